@@ -84,6 +84,37 @@ function workflow.put_step(id, key, step)
     put('key', key, workflow.encode_step(step))
 end
 
+-- Saves a step of a claimed task. Returns the reply, or nil and a refusal, in which case nothing has changed.
+function workflow.save_step(actor, request)
+    local key, record, refusal = task.require_claim_by(actor, request.id, request.token)
+    if refusal then
+        return nil, refusal
+    end
+
+    local step_key = workflow.step_key(record.id, request.kind, request.name)
+    local earlier = workflow.get_step(step_key)
+    if request.kind == 'step' and earlier then
+        return nil, {policy = {policy = 'key_reused', about = 'step/' .. request.name}}
+    end
+
+    local ends = request.timeout and now + request.timeout or limits.NEVER
+    workflow.put_step(record.id, step_key, {
+        targets = earlier and earlier.targets or '', ends = ends, total = request.total, blob = request.blob or '',
+        took = earlier and request.blob and math.max(0, wall - earlier.at) or request.took,
+        ends_at = request.timeout and wall + request.timeout,
+    })
+
+    if request.blob then
+        record = take('task', key)
+        -- A task that gets further each time isn't what's killing its workers.
+        record.crashes = 0
+        record.status = 'in_progress'
+        record.note = request.name
+        put('task', key, record)
+    end
+    return {['until'] = ends}
+end
+
 -- The call log
 
 -- Updates the log for a manual retry, which starts the count of attempts again.

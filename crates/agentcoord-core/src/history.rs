@@ -24,6 +24,7 @@ use crate::{check, limits};
 /// - `kept_tasks_do_not_hold_up_the_rest`.
 /// - `kept_tasks_do_not_push_out_younger_ones`.
 /// - `pruning_by_count_takes_completed_tasks_first`.
+/// - `pruning_skips_the_failures_that_it_has_spared`, until they're old or there are too many.
 /// - `a_chain_of_cancelled_tasks_is_deleted_in_one_prune`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PruneHistory {
@@ -50,6 +51,17 @@ impl Verb for PruneHistory {
         check::range("older_than", self.older_than, 0, limits::DURATION)?;
         check::range("keep", self.keep, 0, crate::time::NEVER)
     }
+}
+
+/// How far pruning has found nothing but failed tasks and tasks that are still needed.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct SparedTasks {
+    /// The last failed task that was spared, as `time/key`.
+    pub(crate) last: String,
+    /// How many of the tasks before it were still needed.
+    pub(crate) kept: u64,
+    /// When this expires, on the lease clock. Those tasks are then checked again.
+    pub(crate) expires: u64,
 }
 
 /// Deletes one finished task or decided approval, whatever its age.

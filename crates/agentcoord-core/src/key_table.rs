@@ -115,6 +115,8 @@ key_kinds! {
     Worker = "worker/" as crate::agent::WorkerRecord,
     /// `vacancy/open/CAPABILITIES/TAG` says that a worker has been lost.
     Vacancy = "vacancy/" as crate::agent::Vacancy,
+    /// `spared/AGE/COUNT` says how far a prune with these limits can skip ahead.
+    Spared = "spared/" as crate::history::SparedTasks,
     /// `sample/NAME` has a member of each type.
     #[cfg(test)]
     Sample = "sample/" as typed::Sample,

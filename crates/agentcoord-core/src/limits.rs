@@ -115,6 +115,8 @@ pub const EVENT_WINDOW: u64 = 100_000;
 pub const RETENTION: u64 = 7 * 24 * 3_600_000; // ms
 /// Maximum finished records kept of each kind (`retained` setting).
 pub const RETAINED: u64 = 100_000;
+/// How long pruning remembers which failed tasks it has passed over, instead of reading them again.
+pub const SPARED_TTL: u64 = 3_600_000; // ms
 /// Time window for detecting a repeated event, such as the same edit being blocked again.
 pub const OUTCOME_TTL: u64 = 3_600_000; // ms
 /// Maximum consecutive identical refusals that are logged. Further repeats are dropped.

@@ -58,6 +58,7 @@ macro_rules! with_all_verbs {
             approval/cancel: CancelApproval,
             approval/consume: ConsumeApproval,
             workflow/save: SaveTimedStep,
+            workflow/save_many: SaveSteps,
             workflow/ask: AskApproval (adds_content),
             workflow/spawn: SpawnBatch (adds_content),
             workflow/park: ParkTask,

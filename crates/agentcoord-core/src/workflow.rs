@@ -4,6 +4,7 @@ mod call_log;
 mod known_steps;
 mod messages;
 mod record;
+mod save_many;
 mod wait;
 
 pub use call_log::{CallLogRecord, FailureSite, RedoStep, SaveCallLog};
@@ -13,6 +14,8 @@ pub(crate) use messages::{LetterRecord, MailboxRecord, letter_name};
 pub use messages::{SendToTask, Sent, TaskMessage};
 pub(crate) use record::{RETRY_KIND, StepRecord, step_key, steps_of, steps_of_kind};
 pub use record::{SavedStep, StepKind};
+#[doc(hidden)]
+pub use save_many::SaveSteps;
 use serde::{Deserialize, Serialize};
 pub use wait::{Awaited, Wait};
 

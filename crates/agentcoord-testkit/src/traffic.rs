@@ -26,11 +26,17 @@ impl<'a> Traffic<'a> {
 
     /// Returns the commands since the last call.
     pub fn take(&mut self) -> Vec<String> {
+        let mut commands = self.take_with_scripts();
+        commands.retain(|line| !line.contains(" lua] "));
+        commands
+    }
+
+    /// Like [`Traffic::take`], but each call of a script is followed by the commands that it has run.
+    pub fn take_with_scripts(&mut self) -> Vec<String> {
         self.server.command(&["ECHO", MARKER]);
 
         let lines = (&mut self.monitor).lines().map(|line| line.expect("the server is up"));
-        let batch = lines.take_while(|line| !line.contains(MARKER));
-        batch.filter(|line| !line.contains(" lua] ")).collect()
+        lines.take_while(|line| !line.contains(MARKER)).collect()
     }
 }
 

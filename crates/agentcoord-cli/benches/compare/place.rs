@@ -120,6 +120,13 @@ pub(crate) fn start_redis() -> RedisServer {
     server
 }
 
+/// Reads a number from a server's `INFO`.
+pub(crate) fn read_statistic(server: &RedisServer, name: &str) -> Outcome<f64> {
+    let mut connection = redis::Client::open(server.url())?.get_connection()?;
+    let info: redis::InfoDict = redis::cmd("INFO").query(&mut connection)?;
+    Ok(info.get(name).ok_or("Redis hides its statistics")?)
+}
+
 /// Describes a session in a directory.
 pub(crate) fn session(dir: PathBuf, agent: &str) -> SessionBuilder {
     CoordinationClient::session(agent).state_dir(dir.join("state")).dir(dir)

@@ -1,6 +1,6 @@
 """Workflows in AgentCoord and in DBOS. Without a URL, each uses SQLite.
 
-    python workflows.py agentcoord [power|REDIS_URL]
+    python workflows.py agentcoord [power|REDIS_URL [BACKEND]]
     python workflows.py dbos [POSTGRES_URL]
 
 Each line on stdin names a measurement and its size, and is answered with the seconds that it took per item.
@@ -19,7 +19,7 @@ from agentcoord import CoordinationClient, Task
 SLOTS = 8
 STEPS = 5
 TURN_BYTES = 5_000
-TURN_PAUSE = 0.01
+TURN_PAUSE = 0.1
 
 
 def answer(number: int) -> str:
@@ -50,18 +50,18 @@ def time_resumption(decide: Callable[[], object], resumed: "queue.Queue[float]")
     return resumed.get() - started
 
 
-def open_session(storage: str) -> CoordinationClient:
+def open_session(storage: str, backend: str) -> CoordinationClient:
     if storage.startswith("redis:"):
         return CoordinationClient.session(
-            "worker", backend="redis", redis_url=storage, namespace="bench", state_dir="state"
+            "worker", backend=backend, redis_url=storage, namespace="bench", state_dir="state"
         )
     return CoordinationClient.session(
         "worker", backend="sqlite", durability="power" if storage == "power" else None, state_dir="state"
     )
 
 
-def serve_agentcoord(storage: str = "") -> None:
-    coord = open_session(storage)
+def serve_agentcoord(storage: str = "", backend: str = "redis") -> None:
+    coord = open_session(storage, backend)
     resumed: queue.Queue[float] = queue.Queue()
 
     def handle(task: Task) -> None:

@@ -30,7 +30,7 @@ use crate::events::{self};
 use crate::exit::Exit;
 use crate::operations::agents::is_merge_queue;
 use crate::operations::blocked::Blocks;
-use crate::operations::inbox::{Survey, survey};
+use crate::operations::inbox::{Survey, survey_up_to};
 use crate::operations::runs::list_unfinished_runs;
 use crate::output::inbox::{self, Inbox, IncidentView};
 use crate::output::needs::NeedView;
@@ -43,6 +43,8 @@ use crate::process::{Signals, StopConditions};
 const RESERVED_ROWS: usize = 6;
 /// A list of agents has at least this many rows, even if that overflows a small screen.
 const MIN_AGENT_ROWS: usize = 3;
+/// No screen has room for more. The rest are only counted, except in JSON.
+const MAX_READ_APPROVALS: usize = 100;
 const MAX_LISTED_BRANCHES: usize = 6;
 const MAX_LISTED_WAITS: usize = 3;
 const MAX_LISTED_FILES: usize = 3;
@@ -360,9 +362,11 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
     let store = context.store().await?;
     let connection = context.connection().await?;
     let read_tasks =
-        async || Ok::<_, CliError>(tokio::try_join!(biased; store.state(), GraphProgress::read_with_waiting(&store))?);
+        async || Ok::<_, CliError>(tokio::try_join!(biased; store.state(), GraphProgress::read_briefly(&store))?);
+    let max_approvals = (context.options().format == Format::Table).then_some(MAX_READ_APPROVALS);
     let read_pauses = async { Ok(store.pauses().await?) };
-    let (survey, tasks, pauses) = tokio::try_join!(biased; survey(context), read_tasks(), read_pauses)?;
+    let (survey, tasks, pauses) =
+        tokio::try_join!(biased; survey_up_to(context, max_approvals), read_tasks(), read_pauses)?;
     let (mut state, (progress, mut waiting)) = if survey.has_evicted { read_tasks().await? } else { tasks };
     let Survey {
         inbox,

@@ -1,6 +1,6 @@
 //! Reads what needs a person.
 
-use agentcoord::attention::{FailureGroup, Need, list_incidents};
+use agentcoord::attention::{FailureGroup, Need, NeedKind, list_incidents};
 use agentcoord::core::agent::Agent;
 use agentcoord::core::boxed;
 use agentcoord::expired::ExpiredProcess;
@@ -29,8 +29,13 @@ pub(crate) async fn read_inbox(context: &Context) -> Result<Inbox, CliError> {
     Ok(survey(context).await?.inbox)
 }
 
-#[boxed]
 pub(crate) async fn survey(context: &Context) -> Result<Survey, CliError> {
+    survey_up_to(context, None).await
+}
+
+/// Like [`survey`], but only counts the approvals after the oldest `max_approvals`.
+#[boxed]
+pub(crate) async fn survey_up_to(context: &Context, max_approvals: Option<usize>) -> Result<Survey, CliError> {
     let connection = context.connection().await?;
     let store = context.store().await?;
     let stuck_after = context.settings().duration(STUCK_AFTER);
@@ -40,7 +45,7 @@ pub(crate) async fn survey(context: &Context) -> Result<Survey, CliError> {
         let (agents, backlog, incidents) = tokio::try_join!(
             biased;
             store.agents().list(false),
-            context.backlog.read(&store),
+            context.backlog.read_up_to(&store, max_approvals),
             list_incidents(connection, stuck_after),
         )?;
         // If the only worker has crashed, no other process is left to notice.
@@ -53,7 +58,17 @@ pub(crate) async fn survey(context: &Context) -> Result<Survey, CliError> {
     let omitted = backlog.omitted();
     let failures = backlog.failure_groups().to_vec();
     let expired = backlog.expired().to_vec();
-    let (needs, reviews) = settle_reviews(context, backlog.into_needs(&store, &agents, stuck_after).await?).await?;
+    let unread_approvals = backlog.count_unread_approvals();
+    let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
+
+    // An agent isn't stuck if it's waiting for one of the approvals that were left out.
+    if unread_approvals > 0 && needs.iter().any(|need| need.kind() == NeedKind::Stuck) {
+        let mut complete = survey(context).await?;
+        complete.has_evicted |= has_evicted;
+        return Ok(complete);
+    }
+
+    let (needs, reviews) = settle_reviews(context, needs).await?;
     let blocks = find_blocks(&store, &agents).await?;
 
     let mut views = view_needs(&needs, &blocks, &reviews);
@@ -66,7 +81,10 @@ pub(crate) async fn survey(context: &Context) -> Result<Survey, CliError> {
     }
 
     Ok(Survey {
-        inbox: Inbox::new(views, omitted, &incidents, &failures),
+        inbox: Inbox {
+            unread_approvals,
+            ..Inbox::new(views, omitted, &incidents, &failures)
+        },
         needs,
         failures,
         agents,

@@ -260,7 +260,12 @@ impl Page {
 
     /// Adds a table with at most `max_rows` rows, followed by the number of hidden rows and the command that shows them.
     pub(crate) fn grid(&mut self, grid: Grid, max_rows: usize, more: &str) {
-        let hidden = grid.len().saturating_sub(max_rows);
+        self.partial_grid(grid, max_rows, 0, more);
+    }
+
+    /// Like [`Self::grid`], for a table that lacks another `unread` rows.
+    pub(crate) fn partial_grid(&mut self, grid: Grid, max_rows: usize, unread: usize, more: &str) {
+        let hidden = grid.len().saturating_sub(max_rows) + unread;
         self.table(grid, max_rows);
         if hidden > 0 {
             self.suggest_command(&format!("{hidden} more"), more);

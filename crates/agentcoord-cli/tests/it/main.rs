@@ -49,6 +49,7 @@ mod run;
 mod screen;
 mod secrets;
 mod serve;
+mod status_backlog;
 mod store;
 mod tasks;
 mod team;

@@ -86,8 +86,9 @@ end
 -- A pass over a table's finished records can take several transactions. src/machine/history/pass.rs explains its
 -- fields.
 local function load_pass(kind, request)
-    local key = string.format('%s%s/%d/%d', key_kinds.PrunePass.prefix, kind, request.older_than, request.keep)
-    local pass = {kind = kind, key = key, kept = 0, must_repeat = false, deleted = 0}
+    local cutoff = string.format('%d/%d', request.older_than, request.keep)
+    local key = key_kinds.PrunePass.prefix .. kind .. '/' .. cutoff
+    local pass = {kind = kind, key = key, cutoff = cutoff, kept = 0, must_repeat = false, deleted = 0, reads = 0}
     local saved = get('key', key)
     if saved then
         local kept, must_repeat = string.match(saved.digest, '^(%d+)/(.*)$')
@@ -96,9 +97,23 @@ local function load_pass(kind, request)
     return pass
 end
 
+-- Moves a pass past a failed task that it has spared. Returns whether it has skipped ahead, to where an earlier pass got.
+local function pass_over(pass, position)
+    local earlier = not pass.spared and key_table.get(key_kinds.Spared, pass.cutoff)
+    if earlier and not sorts_before(earlier.last, position) then
+        pass.last_kept = earlier.last
+        pass.kept = math.max(pass.kept, earlier.kept)
+        return true
+    end
+
+    local latest = pass.spared or earlier
+    pass.last_kept = position
+    pass.spared = {last = position, kept = pass.kept, expires = latest and latest.expires or now + limits.SPARED_TTL}
+    return false
+end
+
 -- Visits the old records. Returns whether it got to the end.
 local function advance_pass(pass, keeps, visit)
-    local reads = 0
     local from, to = under('final', pass.kind)
     if pass.last_kept then
         from = from .. string.gsub(pass.last_kept, '/', '\0') .. '\0'
@@ -110,17 +125,19 @@ local function advance_pass(pass, keeps, visit)
         if keeps(finished_at, finals(pass.kind, state.counts) - pass.kept) then
             break
         end
-        if is_full() or reads >= limits.PRUNE_READS then
+        if is_full() or pass.reads >= limits.PRUNE_READS then
             return false
         end
 
         local outcome, other_reads = visit(key, pass)
-        reads = reads + 1 + other_reads
+        pass.reads = pass.reads + 1 + other_reads
         if outcome == 'kept' then
             pass.last_kept = finished_at .. '/' .. key
             pass.kept = pass.kept + 1
         elseif outcome == 'spared' then
-            pass.last_kept = finished_at .. '/' .. key
+            if pass_over(pass, finished_at .. '/' .. key) then
+                return advance_pass(pass, keeps, visit)
+            end
         elseif outcome == 'deleted' then
             pass.deleted = pass.deleted + 1
         else
@@ -191,6 +208,9 @@ return run_transaction(function(request)
     local tasks = load_pass('task', request)
     local is_complete = advance_pass(approvals, keeps, deletion.visit_approval)
         and advance_pass(tasks, keeps, visit_task)
+    if tasks.spared then
+        key_table.put(key_kinds.Spared, tasks.cutoff, tasks.spared, tasks.spared.expires)
+    end
 
     pruned.approvals, pruned.tasks = approvals.deleted, tasks.deleted
     for _, pass in ipairs({approvals, tasks}) do

@@ -55,6 +55,7 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     limits::SEAL_RUN,
     limits::SEEKS_PER_STEP,
     limits::SHORT_DELAY,
+    limits::SPARED_TTL,
     limits::TASKS_COMPARED,
     limits::TASK_MESSAGES,
     limits::WAIT_READS,

@@ -4,6 +4,7 @@ use async_trait::async_trait;
 
 use super::{Store, record_keys};
 use crate::approval::{Approval, ApprovalDetail, ApprovalStatus, ApprovalWorkflow};
+use crate::boxed;
 use crate::error::{Noun, Result};
 use crate::ids::IdPrefix;
 use crate::record::ApprovalRecord;
@@ -14,6 +15,20 @@ impl Store {
     pub async fn pending_approval_keys(&self) -> Result<Vec<String>> {
         let pending = Range::under(&["approval", ApprovalStatus::Pending.word()]);
         Ok(record_keys(&self.scan_all(pending).await?))
+    }
+
+    /// Like [`Store::pending_approval_keys`], but stops after `limit`, and counts the rest.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn oldest_pending_approval_keys(&self, limit: usize) -> Result<(Vec<String>, usize)> {
+        let pending = Range::under(&["approval", ApprovalStatus::Pending.word()]);
+        let keys = record_keys(&self.engine.scan(&pending, limit).await?);
+        if keys.len() < limit {
+            return Ok((keys, 0));
+        }
+
+        let total = usize::try_from(self.state().await?.counts.approvals).unwrap_or(0);
+        Ok((keys, total.saturating_sub(limit)))
     }
 
     /// Reads approvals by their short IDs, skipping any that don't exist.

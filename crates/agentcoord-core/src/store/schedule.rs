@@ -15,9 +15,16 @@ impl Store {
     }
 
     /// Reads a schedule, even if it has been removed.
-    #[boxed]
     pub async fn schedule(&self, name: &str) -> Result<Option<Schedule>> {
-        let key = KeyKind::Schedule.key(Schedule::record_name(name));
-        Ok(self.get_typed(vec![key]).await?.pop().flatten())
+        Ok(self.schedules_by_name(&[name.to_owned()]).await?.pop())
+    }
+
+    /// Like [`Store::schedule`] for several names, skipping any that don't exist.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn schedules_by_name(&self, names: &[String]) -> Result<Vec<Schedule>> {
+        let to_key = |name: &String| KeyKind::Schedule.key(Schedule::record_name(name));
+        let stored = self.get_typed(names.iter().map(to_key).collect()).await?;
+        Ok(stored.into_iter().flatten().collect())
     }
 }

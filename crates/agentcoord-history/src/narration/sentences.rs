@@ -21,12 +21,12 @@ use super::detail::Detail;
 use super::name_cache::{NameCache, join_paths};
 use super::outcomes::describe_outcome;
 use super::subjects::{
-    find_new_subtasks, find_saving_task, find_subject_approval, find_subject_session, find_subject_tasks,
-    find_workflow_task,
+    find_new_subtasks, find_subject_approval, find_subject_session, find_subject_tasks, find_workflow_task,
+    list_saved_steps,
 };
 use crate::records::{reply, written_records};
 
-/// If a worker completes or claims more tasks than this at once, they're counted instead of named.
+/// If a worker completes or claims more tasks than this at once, or saves more steps, they're counted instead of named.
 const MAX_NAMED_TASKS: usize = 3;
 
 /// Describes what `actor` did and what followed from it. Internal events have no description, and neither do those that
@@ -260,10 +260,14 @@ fn describe_failure(task: &Keyed<TaskRecord>, status: TaskStatus) -> String {
 
 fn describe_workflow_event(event: &Event, verb: &str, who: &str) -> Option<String> {
     Some(match verb {
-        "save" => {
-            let task = find_saving_task(event)?;
-            format!("{who} saved step {} of {}", task.note.as_deref()?, label_task(&task))
-        }
+        "save" | "save_many" => match &list_saved_steps(event)[..] {
+            [] => return None,
+            steps if steps.len() > MAX_NAMED_TASKS => format!("{who} saved {} steps", steps.len()),
+            steps => {
+                let label = |(task, name): &(_, String)| format!("step {name} of {}", label_task(task));
+                format!("{who} saved {}", steps.iter().map(label).collect::<Vec<_>>().join(", "))
+            }
+        },
         "ask" => {
             let request = describe_approval_event(event, "request", who)?;
             format!("{request} (task {})", find_workflow_task(event)?)

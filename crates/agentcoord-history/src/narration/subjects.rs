@@ -45,17 +45,30 @@ pub(super) fn find_workflow_task(event: &Event) -> Option<String> {
             .to_owned(),
         "spawn" => find_new_subtasks(event).pop()?.facts().origin()?.task.to_owned(),
         "send" => reply::<SendToTask>(event).filter(|sent| !sent.duplicate)?.key,
-        "save" => find_saving_task(event)?.key,
+        "save" | "save_many" => {
+            let steps = list_saved_steps(event);
+            let (first, _) = steps.first()?;
+            if steps.iter().any(|(task, _)| task.key != first.key) {
+                return None;
+            }
+            first.key.clone()
+        }
         verb => find_subject_tasks(event, verb).pop()?.key,
     })
 }
 
-/// Finds the task that has saved a function's result. Waits are saved too, but other events describe those.
-pub(super) fn find_saving_task(event: &Event) -> Option<Keyed<TaskRecord>> {
-    written_records::<TaskRecord>(event).find(|task| {
+/// Lists the functions' results that an event has saved, each as a task and a step's name. Waits are saved too, but
+/// other events describe those.
+pub(super) fn list_saved_steps(event: &Event) -> Vec<(Keyed<TaskRecord>, String)> {
+    let records: Vec<Keyed<KeyRecord>> = written_records(event).collect();
+
+    let mut steps = Vec::new();
+    for task in written_records::<TaskRecord>(event) {
         let prefix = format!("saved/{}/step/", task.id);
-        written_records::<KeyRecord>(event).any(|step| step.key.starts_with(&prefix))
-    })
+        let names = records.iter().filter_map(|record| record.key.strip_prefix(&prefix));
+        steps.extend(names.map(|name| (task.clone(), name.to_owned())));
+    }
+    steps
 }
 
 pub(super) fn find_new_subtasks(event: &Event) -> Vec<Keyed<TaskRecord>> {

@@ -9,7 +9,7 @@ use agentcoord::core::op::decode;
 use agentcoord::core::record::{DependencyRecord, Event, TaskRecord};
 use agentcoord::core::table::{Entry, Keyed, Range, Table};
 use agentcoord::core::task::facts::dropped;
-use agentcoord::core::task::{DependencyState, Task, TaskFilter, TaskStatus};
+use agentcoord::core::task::{DependencyState, Task, TaskFilter, TaskStatus, WaitCause};
 use agentcoord::{Result, Store};
 use futures_util::future::{try_join_all, try_join3};
 
@@ -31,6 +31,13 @@ impl TaskGraph {
     }
 }
 
+/// What to do about the tasks that are waiting for approvals, if there's more than a page of them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Approvals {
+    Read,
+    Count,
+}
+
 impl GraphProgress {
     /// Counts the tasks without reading the graph, so a stuck task counts as blocked.
     pub async fn read(store: &Store) -> Result<Self> {
@@ -38,15 +45,29 @@ impl GraphProgress {
     }
 
     /// Like [`Self::read`], but also returns the tasks whose handlers have stopped at a wait.
-    #[boxed]
     pub async fn read_with_waiting(store: &Store) -> Result<(Self, Vec<Task>)> {
+        Self::read_waits(store, Approvals::Read).await
+    }
+
+    /// Like [`Self::read_with_waiting`], but if many tasks are waiting for approvals, most of them are only counted.
+    #[doc(hidden)]
+    pub async fn read_briefly(store: &Store) -> Result<(Self, Vec<Task>)> {
+        Self::read_waits(store, Approvals::Count).await
+    }
+
+    #[boxed]
+    async fn read_waits(store: &Store, approvals: Approvals) -> Result<(Self, Vec<Task>)> {
         let claimed = TaskFilter {
             statuses: vec![TaskStatus::Claimed, TaskStatus::InProgress],
             limit: FETCH_PAGE_TASKS,
             ..TaskFilter::default()
         };
-        let (state, active, mut scheduled) =
-            try_join3(store.state(), store.tasks().list(&claimed), list_scheduled(store)).await?;
+        let (state, active, (mut scheduled, unread_waits)) = try_join3(
+            store.state(),
+            store.tasks().list(&claimed),
+            list_scheduled(store, approvals),
+        )
+        .await?;
 
         let counts = state.counts;
         let size = |count: i64| usize::try_from(count).unwrap_or(0);
@@ -59,6 +80,7 @@ impl GraphProgress {
             failed: size(counts.failed + counts.dead),
             dead: size(counts.dead),
             cancelled: size(counts.cancelled),
+            waiting: unread_waits,
             ..Self::default()
         };
         for task in active.items.iter().chain(&scheduled) {
@@ -94,7 +116,9 @@ async fn list_dropped(store: &Store) -> Result<Vec<Task>> {
 }
 
 /// Reads scheduled tasks for as long as some of them are waiting, so a long backlog of retries only costs one page.
-async fn list_scheduled(store: &Store) -> Result<Vec<Task>> {
+///
+/// Also returns how many of the unread ones are waiting for approvals.
+async fn list_scheduled(store: &Store, approvals: Approvals) -> Result<(Vec<Task>, usize)> {
     let mut filter = TaskFilter {
         statuses: vec![TaskStatus::Scheduled],
         limit: FETCH_PAGE_TASKS,
@@ -105,13 +129,41 @@ async fn list_scheduled(store: &Store) -> Result<Vec<Task>> {
     loop {
         let page = store.tasks().list(&filter).await?;
         let has_waiting = page.items.iter().any(|task| task.facts().wait().is_some());
+        let has_other_waits = page
+            .items
+            .iter()
+            .any(|task| task.facts().wait().is_some() && !awaits_approval(task));
         tasks.extend(page.items);
 
         filter.cursor = page.cursor;
         if filter.cursor.is_none() || !has_waiting {
-            return Ok(tasks);
+            return Ok((tasks, 0));
+        }
+        if approvals == Approvals::Count
+            && !has_other_waits
+            && let Some(unread) = count_unread_approvals(store, &tasks).await?
+        {
+            return Ok((tasks, unread));
         }
     }
+}
+
+/// Works out how many tasks besides these are waiting for approvals, unless there are few enough to read.
+///
+/// The counters don't say whose an approval is, so an agent's own request can make a retry count as a wait.
+async fn count_unread_approvals(store: &Store, read: &[Task]) -> Result<Option<usize>> {
+    let counts = store.state().await?.counts;
+    let size = |count: i64| usize::try_from(count).unwrap_or(0);
+
+    let known = read.iter().filter(|task| awaits_approval(task)).count();
+    let unread = size(counts.approvals).saturating_sub(known);
+    let unread = unread.min(size(counts.scheduled).saturating_sub(read.len()));
+    Ok((unread > FETCH_PAGE_TASKS).then_some(unread))
+}
+
+fn awaits_approval(task: &Task) -> bool {
+    let wait = task.facts().wait();
+    wait.is_some_and(|wait| matches!(wait.cause, WaitCause::Approval(_)))
 }
 
 /// The records that a graph is made of. Events keep them up to date, which is much cheaper than reading them again.

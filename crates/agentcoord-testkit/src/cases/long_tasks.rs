@@ -138,6 +138,53 @@ pub async fn pruning_by_count_takes_completed_tasks_first(scene: Scene) {
     assert_eq!(prune(&system, PRUNE_ALL).await.tasks, 2);
 }
 
+/// Checks the limits while pruning skips ahead, and that a task that's no longer needed is found when it starts over.
+pub async fn pruning_skips_the_failures_that_it_has_spared(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let system = scene.system().await;
+    let finish = async |has_failed| {
+        let run = ada.start_workflow().await;
+        if has_failed {
+            run.fail().await;
+        } else {
+            run.complete().await;
+        }
+        scene.advance(1).await;
+        run.claim.key
+    };
+    let prune_to = async |older_than, keep| prune(&system, PruneHistory { older_than, keep }).await.tasks;
+
+    // A subtask that its parent still needs lies between two failures.
+    let mut failures = vec![finish(true).await];
+    let parent = ada.start_workflow().await;
+    let subtask = parent.spawn("parts", numbered_tasks(1)).await;
+    ada.start_run(&subtask[0]).await.complete().await;
+    scene.advance(1).await;
+    failures.push(finish(true).await);
+
+    for expected in [0, 1, 1] {
+        finish(false).await;
+        assert_eq!(prune_to(DAY, 3).await, expected);
+    }
+    assert_eq!(scene.count_with_status(&failures, TaskStatus::Failed).await, 2);
+
+    parent.complete().await;
+    assert_eq!(prune_to(DAY, 3).await, 1);
+    assert_eq!(scene.count_with_status(&subtask, TaskStatus::Completed).await, 1);
+
+    scene.advance(limits::SPARED_TTL).await;
+    assert_eq!(prune_to(DAY, 3).await, 1);
+    assert_eq!(scene.count_with_status(&subtask, TaskStatus::Completed).await, 0);
+
+    // What has been skipped still goes first once there are too many failures.
+    let bob = scene.agent("bob").await;
+    for _ in 0..2 {
+        bob.start_workflow().await.fail().await;
+    }
+    prune_to(DAY, 3).await;
+    assert_eq!(scene.count_with_status(&failures, TaskStatus::Failed).await, 1);
+}
+
 /// Checks that a task's subtask and approval can only be erased once the task itself has been.
 pub async fn erasing_leaves_what_is_unfinished_or_needed(scene: Scene) {
     let ada = scene.agent("ada").await;

@@ -1,13 +1,14 @@
 //! Saved steps and a task's requests: who may save them, and how long they last.
 
 use agentcoord_core::approval::ApprovalStatus;
+use agentcoord_core::error::Refusal;
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::TaskStatus;
-use agentcoord_core::workflow::{Awaited, KnownSteps, Origin, RedoStep, StepKind};
+use agentcoord_core::workflow::{Awaited, KnownSteps, Origin, RedoStep, SaveSteps, SaveTimedStep, StepKind};
 use agentcoord_core::{Error, limits};
 
 use super::history::{PRUNE_ALL, prune};
-use crate::actor::{Scene, assert_invalid, assert_refused, consume_request, id_prefix, numbered_tasks};
+use crate::actor::{Run, Scene, assert_invalid, assert_refused, consume_request, id_prefix, numbered_tasks};
 use crate::assert_err;
 use crate::random::Random;
 
@@ -301,5 +302,72 @@ pub async fn rereading_steps_notices_every_change(scene: Scene) {
         if earlier.is_none_or(|step| kind == StepKind::Sleep && (step.value.is_none() || step.retried_at.is_some())) {
             ada.run(request).await.expect("claimed");
         }
+    }
+}
+
+fn batch_entry(run: &Run<'_>, name: &str, value: &str) -> SaveTimedStep {
+    SaveTimedStep::new(run.save_request(StepKind::Step, name).with_value(value.to_owned()), 0)
+}
+
+async fn list_values(run: &Run<'_>) -> Vec<String> {
+    run.steps().await.into_iter().filter_map(|step| step.value).collect()
+}
+
+/// Checks a batch with steps of two tasks, which is sent twice.
+pub async fn a_batch_saves_its_steps_in_order(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let first = ada.start_workflow().await;
+    let second = ada.start_workflow().await;
+    let before = scene.csn().await;
+
+    let batch = ada.op(SaveSteps::new(vec![
+        batch_entry(&first, "plan", "1"),
+        batch_entry(&second, "plan", "2"),
+        batch_entry(&first, "draft", "3"),
+    ]));
+    for _ in 0..2 {
+        let replies = ada.send(&batch).await.expect("accepted");
+        assert!(matches!(replies[..], [Ok(_), Ok(_), Ok(_)]), "{replies:?}");
+    }
+
+    assert_eq!(scene.events(before).await.len(), 1);
+    assert_eq!(list_values(&first).await, ["1", "3"]);
+    assert_eq!(list_values(&second).await, ["2"]);
+    assert_eq!(scene.task(first.key()).await.note.as_deref(), Some("draft"));
+}
+
+/// Checks a batch with a cancelled task and a name that's used twice, after an entry that has no value.
+pub async fn a_refused_step_does_not_affect_its_batch(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let cancelled = ada.start_workflow().await;
+    let running = ada.start_workflow().await;
+    ada.cancel(cancelled.key(), None).await.expect("claimed");
+
+    let batch = SaveSteps::new(vec![
+        SaveTimedStep::new(running.save_request(StepKind::Sleep, "nap"), 0),
+        batch_entry(&cancelled, "plan", "1"),
+        batch_entry(&running, "plan", "2"),
+        batch_entry(&running, "plan", "3"),
+        batch_entry(&running, "draft", "4"),
+    ]);
+    let replies = ada.run(batch.clone()).await.expect("accepted");
+    assert!(
+        matches!(
+            replies[..],
+            [
+                Ok(_),
+                Err(Refusal::Stale { .. }),
+                Ok(_),
+                Err(Refusal::Policy { .. }),
+                Ok(_)
+            ]
+        ),
+        "{replies:?}"
+    );
+
+    assert_eq!(cancelled.steps().await, []);
+    assert_eq!(list_values(&running).await, ["2", "4"]);
+    for (blob, is_stored) in batch.blobs().iter().zip([false, true, false, true]) {
+        assert_eq!(scene.has_blob(&blob.name).await, is_stored);
     }
 }

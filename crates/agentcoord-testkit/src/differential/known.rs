@@ -4,6 +4,7 @@ use agentcoord_core::agent::{Beat, Deregistered, Evicted, Registered, Ticked};
 use agentcoord_core::approval::{ApprovalRef, Consumed, RequestApproval};
 use agentcoord_core::audit::{Appended, Sealed};
 use agentcoord_core::board::{InboxRead, Inherited, Posted};
+use agentcoord_core::error::Refusal;
 use agentcoord_core::history::{OutcomeRecorded, Pruned};
 use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
 use agentcoord_core::limiter::{CallsAdmitted, ChargeCorrected, QuotaAdjusted, QuotaTaken};
@@ -272,6 +273,7 @@ ignore_replies!(
     ScheduleChanged,
     Sent,
     StepSaved,
+    Vec<Result<StepSaved, Refusal>>,
     Swept,
     Voided
 );

@@ -13,8 +13,8 @@ use agentcoord_core::task::{
     CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, RedriveTask, SettleTask, TaskStatus, WakeTask,
 };
 use agentcoord_core::workflow::{
-    AskApproval, Awaited, CallLogRecord, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SaveTimedStep,
-    SendToTask, SpawnBatch, SpawnSubtasks, StepKind, Wait,
+    AskApproval, Awaited, CallLogRecord, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SaveSteps,
+    SaveTimedStep, SendToTask, SpawnBatch, SpawnSubtasks, StepKind, Wait,
 };
 
 use super::known_workflows::{StartedWait, TAG};
@@ -165,7 +165,11 @@ impl Generator {
             _ if self.random.one_in(if is_subtask { 3 } else { 12 }) => self.finish_handler(handler),
             _ if self.random.one_in(6) => self.log(handler),
             _ if self.random.one_in(3) => self.ask(handler),
-            _ => self.save(handler),
+            _ if self.random.one_in(5) => self.save_many(handler),
+            _ => {
+                let step = self.pick_save(handler.id, handler.token);
+                self.encode(handler.actor, step)
+            }
         }
     }
 
@@ -220,10 +224,24 @@ impl Generator {
         self.encode(actor, AskApproval { key, token, approval })
     }
 
-    /// Saves a result, or the start of a wait.
-    fn save(&mut self, handler: Handler) -> Request {
+    /// Saves a few steps, some of which may belong to other claims.
+    fn save_many(&mut self, handler: Handler) -> Request {
+        let mut steps = Vec::new();
+        for _ in 0..self.pick(&[1, 2, 4]) {
+            let other = self.pick_workflow(|task| task.token.is_some());
+            let (id, token) = match other {
+                Some((_, task)) if self.random.one_in(2) => (task.id, task.token.unwrap_or(handler.token)),
+                _ => (handler.id.clone(), handler.token),
+            };
+            steps.push(self.pick_save(id, token));
+        }
+        self.encode(handler.actor, SaveSteps::new(steps))
+    }
+
+    /// Returns a result, or the start of a wait.
+    fn pick_save(&mut self, id: Id, token: Token) -> SaveTimedStep {
         let name = self.pick(&STEP_NAMES).to_owned();
-        let mut body = SaveStep::new(handler.id, handler.token, StepKind::Step, name);
+        let mut body = SaveStep::new(id, token, StepKind::Step, name);
         let timeout = self.pick(&[0, 2_000, 10_000, 100_000]);
 
         match self.random.below(10) {
@@ -249,7 +267,7 @@ impl Generator {
                 body.value = Some(self.random.below(100).to_string());
             }
         }
-        self.encode(handler.actor, SaveTimedStep::new(body, timeout))
+        SaveTimedStep::new(body, timeout)
     }
 
     fn send(&mut self, actor: Actor) -> Option<Request> {

@@ -1,24 +1,104 @@
 //! Checks that a claim still holds, without writing anything.
 
+use std::time::{Duration, Instant};
+
 use agentcoord_core::ids::Token;
+use agentcoord_core::record::TaskRecord;
 use agentcoord_core::{Error, Noun, Result, boxed};
+use parking_lot::Mutex;
 
 use crate::session::CoordinationClient;
 
+/// How long a successful save counts as a check. A read's answer would be about this old by the time it was used.
+const SAVE_VALIDITY: Duration = Duration::from_millis(1);
+
+/// Checks one claim, and remembers enough to skip the read just after a save.
+pub(crate) struct ClaimCheck(Mutex<Known>);
+
+struct Known {
+    lease: Lease,
+    save: Option<ConfirmedSave>,
+}
+
+#[derive(Clone, Copy)]
+enum Lease {
+    Unlimited,
+    /// It lasts at least until then.
+    Until(Instant),
+    Unknown,
+}
+
+/// A save, which the backend would have refused if the claim had been over.
+#[derive(Clone, Copy)]
+pub(crate) struct ConfirmedSave {
+    /// When the reply arrived.
+    pub(crate) at: Instant,
+    /// The connection's count of possible losses, from before the request was sent.
+    pub(crate) possible_losses: u64,
+}
+
+impl Known {
+    fn vouches_for_claim(&self, now: Instant, possible_losses: u64) -> bool {
+        let Some(save) = self.save else { return false };
+        let has_time_left = match self.lease {
+            Lease::Unlimited => true,
+            Lease::Until(end) => now < end,
+            Lease::Unknown => false,
+        };
+        has_time_left && now.duration_since(save.at) <= SAVE_VALIDITY && save.possible_losses == possible_losses
+    }
+}
+
+impl ClaimCheck {
+    pub(crate) fn new(claimed: &TaskRecord) -> Self {
+        let lease = claimed.deadline.map_or(Lease::Unlimited, |_| Lease::Unknown);
+        Self(Mutex::new(Known { lease, save: None }))
+    }
+
+    pub(crate) fn record_save(&self, save: ConfirmedSave) {
+        self.0.lock().save = Some(save);
+    }
+
+    /// Makes the next check read the task, because its holder has ended the claim or changed its lease.
+    pub(crate) fn forget(&self) {
+        self.0.lock().lease = Lease::Unknown;
+    }
+
+    /// Like [`require_claim`], unless a save has only just shown that the claim holds.
+    pub(crate) async fn require(&self, client: &CoordinationClient, id: &str, token: Token) -> Result<()> {
+        let possible_losses = client.connection().notifications().count_possible_losses();
+        if self.0.lock().vouches_for_claim(Instant::now(), possible_losses) {
+            return Ok(());
+        }
+
+        let lease = read_lease(client, id, token).await?;
+        self.0.lock().lease = lease;
+        Ok(())
+    }
+}
+
 /// Fails if the claim on the task with this short ID is over. This usually takes a single read, and waits out an outage.
-#[boxed]
 pub(crate) async fn require_claim(client: &CoordinationClient, id: &str, token: Token) -> Result<()> {
+    read_lease(client, id, token).await.map(drop)
+}
+
+#[boxed]
+async fn read_lease(client: &CoordinationClient, id: &str, token: Token) -> Result<Lease> {
     let store = client.retrying_forever().store().await?;
     let record = store.task_records(&[id.to_owned()]).await?.pop().flatten();
-
-    let is_held = match record {
-        Some(record) if record.token == Some(token) => match record.deadline {
-            Some(deadline) => store.state().await?.clock.now < deadline,
-            None => true,
-        },
-        _ => false,
+    let Some(record) = record.filter(|record| record.token == Some(token)) else {
+        return Err(stale_claim_error(id));
     };
-    if is_held { Ok(()) } else { Err(stale_claim_error(id)) }
+    let Some(deadline) = record.deadline else {
+        return Ok(Lease::Unlimited);
+    };
+
+    let asked_at = Instant::now();
+    match deadline.saturating_sub(store.state().await?.clock.now) {
+        0 => Err(stale_claim_error(id)),
+        // The lease clock counts whole milliseconds.
+        left => Ok(Lease::Until(asked_at + Duration::from_millis(left - 1))),
+    }
 }
 
 pub(crate) fn stale_claim_error(id: &str) -> Error {
@@ -27,5 +107,31 @@ pub(crate) fn stale_claim_error(id: &str) -> Error {
         id: id.to_owned(),
         owner: None,
         current: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_save_only_vouches_for_a_claim_while_nothing_can_have_ended_it() {
+        let at = Instant::now();
+        let soon = at + SAVE_VALIDITY / 2;
+        let later = at + 2 * SAVE_VALIDITY;
+        let save = Some(ConfirmedSave { at, possible_losses: 7 });
+
+        let rows = [
+            ("just saved", Lease::Unlimited, save, soon, 7, true),
+            ("time left", Lease::Until(later), save, soon, 7, true),
+            ("nothing saved", Lease::Unlimited, None, soon, 7, false),
+            ("too late", Lease::Unlimited, save, later, 7, false),
+            ("cancelled or woken", Lease::Unlimited, save, soon, 8, false),
+            ("expired", Lease::Until(soon), save, soon, 7, false),
+            ("unknown lease", Lease::Unknown, save, soon, 7, false),
+        ];
+        for (name, lease, save, now, losses, expected) in rows {
+            assert_eq!(Known { lease, save }.vouches_for_claim(now, losses), expected, "{name}");
+        }
     }
 }

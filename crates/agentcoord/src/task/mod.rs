@@ -32,6 +32,7 @@ use agentcoord_core::task::{
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::ParkTask;
 use agentcoord_core::{Result, limits};
+use claim_check::ClaimCheck;
 pub use complete_and_claim::CompleteAndClaimBuilder;
 pub(crate) use complete_and_claim::EndRequest;
 pub use failure::{Failure, FailureCause, IntoFailure};
@@ -74,6 +75,7 @@ pub struct Task {
     detail: TaskDetail,
     /// The last event after which the claim is known to have been valid.
     last_valid_csn: AtomicU64,
+    pub(crate) claim_check: ClaimCheck,
     is_completed: AtomicBool,
     releases_on_drop: bool,
     pub(crate) claimed_in: Option<tokio::task::Id>,
@@ -115,6 +117,7 @@ impl Task {
                 claimed_task: None,
                 ..claim
             },
+            claim_check: ClaimCheck::new(&detail.task),
             detail,
             last_valid_csn: AtomicU64::new(0),
             is_completed: AtomicBool::new(false),
@@ -269,6 +272,7 @@ impl Task {
 
     /// Records that the claim is over, so that it's released if Redis brings it back.
     pub(crate) fn remember_release(&self) {
+        self.claim_check.forget();
         self.client.connection().cancellations().remember_release(self.token());
     }
 
@@ -320,7 +324,9 @@ impl Task {
             token: self.token(),
             lease: millis(lease),
         };
-        self.update(request).await.map(drop)
+        let extended = self.update(request).await;
+        self.claim_check.forget();
+        extended.map(drop)
     }
 
     /// Completes the task with a result. Pass `()` if there isn't one.

@@ -208,7 +208,7 @@ impl IntoFuture for WaitTasksBuilder {
     }
 }
 
-fn open_log(connection: &Connection) -> OpenLog {
+pub(super) fn open_log(connection: &Connection) -> OpenLog {
     // Each wait has its own timeout, so the follower that they share waits out any outage.
     let connection = connection.waiting_until(None);
 
@@ -220,7 +220,7 @@ fn open_log(connection: &Connection) -> OpenLog {
 
         let changes = stream::unfold(events, |mut events| async move {
             let change = events.next().await.map(|item| match item {
-                StreamItem::Event(event) => Change::Records(event.images),
+                StreamItem::Event(event) => Change::Event(event),
                 StreamItem::Gap { .. } | StreamItem::Lost { .. } | StreamItem::Ahead { .. } => Change::Unknown,
             });
             Some((change, events))

@@ -1,26 +1,30 @@
 //! Follows one task until it finishes.
 
+use std::collections::VecDeque;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use agentcoord_core::ids::IdPrefix;
-use agentcoord_core::op::{Verb, decode};
-use agentcoord_core::record::{Event, Image, TaskRecord};
-use agentcoord_core::table::Table;
-use agentcoord_core::task::{ProgressTask, Task as TaskInfo, TaskStatus};
+use agentcoord_core::ids::{Csn, IdPrefix};
+use agentcoord_core::op::decode;
+use agentcoord_core::record::TaskRecord;
+use agentcoord_core::task::{Task as TaskInfo, TaskStatus};
 use agentcoord_core::time::LeaseClock;
-use agentcoord_core::{Result, boxed};
+use agentcoord_core::{Result, Store, boxed};
 use futures_util::{Stream, StreamExt};
 
-use crate::backend::connection::Connection;
-use crate::messaging::events::{EventStream, StreamItem};
+use super::wait::open_log;
+use crate::backend::connection::{Connection, Notice, TaskChange, TaskListener};
 use crate::messaging::updates::Updates;
 use crate::session::{CloseSignal, CoordinationClient};
+
+/// How many events a watcher that has fallen behind reads at a time.
+const EVENT_PAGE_SIZE: u64 = 500;
 
 impl CoordinationClient {
     /// Returns a stream of a task's current state, followed by each progress note and change until it finishes.
     ///
-    /// If part of the event log is missing, as it may be after a failover, the stream skips to the current state.
+    /// If part of the event log is missing, as it may be after a failover, the stream skips to the current state. All
+    /// of a client's watchers share one follower of the log, and a slow one doesn't hold up the others.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -40,7 +44,7 @@ impl CoordinationClient {
     /// `NotFound`, `Invalid` or `Ambiguous` for a bad ID, or `Unavailable` if the backend is unreachable.
     pub async fn watch_task(&self, id: impl AsRef<str>) -> Result<TaskWatch> {
         let id = IdPrefix::parse("id", id.as_ref())?;
-        let watcher = Watcher::start(self.connection().waiting_until(None), self.connection(), &id).await?;
+        let watcher = Watcher::start(self.connection(), &id).await?;
 
         let next = |(mut watcher, mut closing): (Watcher, CloseSignal)| async move {
             let task = closing.run_until_closed(watcher.next()).await;
@@ -89,88 +93,203 @@ impl Stream for TaskWatch {
     }
 }
 
-struct Watcher {
-    connection: Connection,
-    events: EventStream,
+/// A task as of one event.
+struct Snapshot {
+    task: TaskInfo,
+    csn: Csn,
     /// Converts the deadlines in events to wall time.
     clock: LeaseClock,
-    latest: TaskInfo,
-    is_reported: bool,
 }
 
-impl Watcher {
-    /// Reads a task through `reader`, and follows the events that come after that state.
+impl Snapshot {
     #[boxed]
-    async fn start(connection: Connection, reader: &Connection, id: &IdPrefix) -> Result<Self> {
-        let store = reader.store().await?;
-        let before = store.state().await?;
-        let latest = store.tasks().find(id).await?;
-        let after = store.state().await?;
+    async fn read(store: &Store, id: &IdPrefix) -> Result<Self> {
+        loop {
+            let before = store.state().await?;
+            let task = store.tasks().find(id).await?;
+            let after = store.state().await?;
 
-        let mut watcher = Self {
-            events: connection.events(Some(after.csn)),
-            connection,
-            clock: after.clock,
-            latest,
-            is_reported: false,
-        };
-
-        // The task was read somewhere between these events, so apply them all to make sure that none is missed.
-        if after.csn > before.csn {
-            let count = usize::try_from(after.csn.0 - before.csn.0).unwrap_or(usize::MAX);
-            let events = store.events(before.csn, count).await?;
-            if events.first().is_none_or(|event| event.csn.0 != before.csn.0 + 1) {
-                return Self::start(watcher.connection, reader, id).await;
+            // The task was read somewhere between these events, so apply them all to make sure that none is missed.
+            let Some(changes) = read_changes(store, &task.key, before.csn, after.csn).await? else {
+                continue;
+            };
+            let mut snapshot = Self {
+                task,
+                csn: before.csn,
+                clock: after.clock,
+            };
+            for change in &changes {
+                snapshot.apply(change)?;
             }
-            for event in &events {
-                watcher.apply(event)?;
-            }
+            snapshot.csn = after.csn;
+            return Ok(snapshot);
         }
-        Ok(watcher)
     }
 
-    #[boxed]
-    async fn next(&mut self) -> Result<TaskInfo> {
-        while self.is_reported {
-            match self.events.next().await? {
-                StreamItem::Event(event) => self.apply(&event)?,
-                StreamItem::Gap { .. } | StreamItem::Lost { .. } | StreamItem::Ahead { .. } => {
-                    let id = IdPrefix::from(&self.latest.id);
-                    let current = Self::start(self.connection.clone(), &self.connection, &id).await?;
-                    let is_reported = looks_the_same(&self.latest, &current.latest);
-                    *self = Self { is_reported, ..current };
-                }
-            }
-        }
-
-        self.is_reported = true;
-        Ok(self.latest.clone())
-    }
-
-    fn apply(&mut self, event: &Event) -> Result<()> {
+    /// Applies a change, unless it's already included. Returns whether it's worth reporting.
+    fn apply(&mut self, change: &TaskChange) -> Result<bool> {
+        let image = &change.image;
         // An empty image is a deletion, which only comes after the task has finished.
-        let is_new_state =
-            |image: &&Image| image.table == Table::Task && image.key == self.latest.key && !image.record.is_empty();
-        let Some(image) = event.images.iter().find(is_new_state) else {
-            return Ok(());
-        };
+        if change.csn <= self.csn || image.record.is_empty() {
+            return Ok(false);
+        }
         let record: TaskRecord = decode(&image.record, &image.key)?;
 
         // A handler may send the same note twice in a row.
-        let is_note = event.verb == ProgressTask::NAME && record.status == TaskStatus::InProgress;
-        if is_note || !looks_the_same(&self.latest, &record) {
-            self.is_reported = false;
-        }
+        let is_note = change.is_report && record.status == TaskStatus::InProgress;
+        let is_news = is_note || !looks_the_same(&self.task, &record);
 
-        self.latest = TaskInfo {
+        self.csn = change.csn;
+        self.task = TaskInfo {
             key: image.key.clone(),
             deadline_at: record.deadline.map(|at| self.clock.wall_at(at)),
             next_attempt_at: record.retry_at.map(|at| self.clock.wall_at(at)),
             stranded: false,
             record,
         };
+        Ok(is_news)
+    }
+}
+
+/// Reads a task's changes in the events after `after`, up to `last`. Returns `None` if the log no longer has them all.
+async fn read_changes(store: &Store, key: &str, after: Csn, last: Csn) -> Result<Option<VecDeque<TaskChange>>> {
+    if last <= after {
+        return Ok(Some(VecDeque::new()));
+    }
+
+    let count = usize::try_from(last.0 - after.0).unwrap_or(usize::MAX);
+    let events = store.events(after, count).await?;
+    if events.first().is_none_or(|event| event.csn.0 != after.0 + 1) {
+        return Ok(None);
+    }
+
+    let changes = events.into_iter().flat_map(TaskChange::list);
+    Ok(Some(changes.filter(|change| change.image.key == key).collect()))
+}
+
+struct Watcher {
+    connection: Connection,
+    listener: TaskListener,
+    latest: Snapshot,
+    is_reported: bool,
+    /// What comes before the listener's notices, if the watcher has fallen behind.
+    backlog: Option<Backlog>,
+}
+
+/// The part of the log that a watcher has to read for itself.
+struct Backlog {
+    changes: VecDeque<TaskChange>,
+    /// The last event that has been read.
+    read_up_to: Csn,
+    /// The last event that the listener may have missed.
+    last: Csn,
+}
+
+impl Watcher {
+    #[boxed]
+    async fn start(connection: &Connection, id: &IdPrefix) -> Result<Self> {
+        let store = connection.store().await?;
+        let task = store.tasks().find(id).await?;
+
+        // Listen before taking the snapshot, so that no change falls in between.
+        let listener = listen(connection, &task.key);
+        Ok(Self {
+            latest: Snapshot::read(&store, &IdPrefix::from(&task.id)).await?,
+            connection: connection.waiting_until(None),
+            listener,
+            is_reported: false,
+            backlog: None,
+        })
+    }
+
+    #[boxed]
+    async fn next(&mut self) -> Result<TaskInfo> {
+        while self.is_reported {
+            if let Some(backlog) = self.backlog.take() {
+                self.catch_up(backlog).await?;
+                continue;
+            }
+
+            match self.listener.next().await? {
+                Notice::Changed(change) => self.is_reported = !self.latest.apply(&change)?,
+                Notice::Behind => self.listen_again().await?,
+                Notice::Gap => self.skip_to_present().await?,
+            }
+        }
+
+        self.is_reported = true;
+        Ok(self.latest.task.clone())
+    }
+
+    async fn listen_again(&mut self) -> Result<()> {
+        self.listener = listen(&self.connection, &self.latest.task.key);
+        self.backlog = Some(Backlog {
+            changes: VecDeque::new(),
+            read_up_to: self.latest.csn,
+            last: self.connection.store().await?.state().await?.csn,
+        });
         Ok(())
     }
+
+    /// Applies the backlog's next change, or reads its next page.
+    #[boxed]
+    async fn catch_up(&mut self, mut backlog: Backlog) -> Result<()> {
+        if let Some(change) = backlog.changes.pop_front() {
+            self.is_reported = !self.latest.apply(&change)?;
+            self.backlog = Some(backlog);
+            return Ok(());
+        }
+        if backlog.read_up_to >= backlog.last {
+            return self.check_for_rollback(backlog.last).await;
+        }
+
+        let store = self.connection.store().await?;
+        let page_end = backlog.last.min(Csn(backlog.read_up_to.0 + EVENT_PAGE_SIZE));
+        let Some(changes) = read_changes(&store, &self.latest.task.key, backlog.read_up_to, page_end).await? else {
+            return self.skip_to_present().await;
+        };
+        self.backlog = Some(Backlog {
+            changes,
+            read_up_to: page_end,
+            ..backlog
+        });
+        Ok(())
+    }
+
+    /// Starts over if the backend has lost events while the watcher wasn't listening, and so couldn't be told.
+    async fn check_for_rollback(&mut self, caught_up_to: Csn) -> Result<()> {
+        let store = self.connection.store().await?;
+        let current = self.read_snapshot().await?;
+        let Some(later) = read_changes(&store, &current.task.key, caught_up_to, current.csn).await? else {
+            return self.skip_to_present().await;
+        };
+
+        // Any later change is on its way to the listener, and has the whole record.
+        if later.is_empty() || current.csn < self.latest.csn {
+            self.adopt(current);
+        }
+        Ok(())
+    }
+
+    async fn skip_to_present(&mut self) -> Result<()> {
+        let current = self.read_snapshot().await?;
+        self.adopt(current);
+        Ok(())
+    }
+
+    async fn read_snapshot(&self) -> Result<Snapshot> {
+        let store = self.connection.store().await?;
+        Snapshot::read(&store, &IdPrefix::from(&self.latest.task.id)).await
+    }
+
+    fn adopt(&mut self, current: Snapshot) {
+        self.is_reported = looks_the_same(&self.latest.task, &current.task);
+        self.latest = current;
+    }
+}
+
+fn listen(connection: &Connection, key: &str) -> TaskListener {
+    connection.task_follower().listen(key.to_owned(), open_log(connection))
 }
 
 /// Compares two states of a task, ignoring bookkeeping such as a renewed lease or a recheck of a wait.

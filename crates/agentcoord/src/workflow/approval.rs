@@ -73,7 +73,6 @@ impl Task {
         request: RequestApproval,
         defaults: &[String],
     ) -> Result<ApprovalOutcome, WorkflowError> {
-        let client = self.patient_client();
         let saved = self.prepare_wait(call).await?;
         let standing = match &saved {
             Some(saved) => self.find_standing_request(call, saved, &request, defaults).await?,
@@ -95,7 +94,7 @@ impl Task {
         // This only records that the task has moved on. Each replay verifies the votes again.
         if !is_replay {
             let status = json::encode("status", &decision.status)?;
-            client.run(self.finish_request(self.save_request(call), status)).await?;
+            self.save_value(self.save_request(call), status, 0).await?;
         }
         Ok(ApprovalOutcome {
             id: decision.key,

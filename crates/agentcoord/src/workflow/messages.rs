@@ -156,9 +156,8 @@ impl Task {
             until = self.read_deadline(call).await?.unwrap_or(until);
         };
 
-        client
-            .run(self.finish_request(request, format!("[{}]", message.as_deref().unwrap_or_default())))
-            .await?;
+        let outcome = format!("[{}]", message.as_deref().unwrap_or_default());
+        self.save_value(request, outcome, 0).await?;
         call.record(Event::Answered(message.is_some().then_some(number)))?;
         Ok(message)
     }

@@ -34,7 +34,7 @@ mod wait;
 use std::sync::Arc;
 
 use agentcoord_core::ids::Id;
-use agentcoord_core::workflow::{KnownSteps, SaveCallLog, SaveStep};
+use agentcoord_core::workflow::{KnownSteps, SaveCallLog, SaveStep, SaveTimedStep};
 use agentcoord_core::{Result, Store, boxed};
 use agentcoord_system::polling::keep_polling;
 pub use approval::TaskApprovalBuilder;
@@ -45,9 +45,10 @@ pub use replay::{EarlierCalls, Method};
 pub use subtasks::SubtasksBuilder;
 
 use self::replay::{Caller, History, Replay};
-use self::run::{Call, Run, WorkerMode};
+use self::run::{Call, Run, WorkerMode, save_alone};
 use crate::session::CoordinationClient;
 use crate::task::Task;
+use crate::task::claim_check::ConfirmedSave;
 use crate::task::failure::Failure;
 
 #[doc(inline)]
@@ -94,8 +95,11 @@ impl Task {
 
     /// Makes the task's waits end its handler instead of blocking. Call this in the Tokio task that runs the handler.
     pub(crate) fn enter_worker(&self, mode: WorkerMode) {
-        let handler = tokio::task::try_id();
-        self.worker_mode.get_or_init(|| WorkerMode { handler, ..mode });
+        self.worker_mode.get_or_init(|| WorkerMode {
+            handler: tokio::task::try_id(),
+            runtime: tokio::runtime::Handle::try_current().ok(),
+            ..mode
+        });
     }
 
     /// Returns whether this is the Tokio task that runs the handler or, without a worker, the one that made the claim.
@@ -221,11 +225,25 @@ impl Task {
         )
     }
 
-    /// Makes a request finish its step with a JSON value, which the next run won't have to read back.
-    fn finish_request(&self, request: SaveStep, value: String) -> SaveStep {
-        let request = request.with_value(value);
-        self.run().known.lock().expect_value(&request);
-        request
+    /// Finishes a step or a wait with a JSON value, which the next run won't have to read back. `took` is how long a
+    /// step's function ran, in milliseconds.
+    #[boxed]
+    async fn save_value(&self, request: SaveStep, value: String, took: u64) -> Result<()> {
+        let request = SaveTimedStep::new(request.with_value(value), took);
+        self.run().known.lock().expect_value(&request.save);
+
+        let client = self.patient_client();
+        let possible_losses = client.connection().notifications().count_possible_losses();
+        let at = match self.worker_mode.get() {
+            Some(WorkerMode {
+                saves,
+                runtime: Some(runtime),
+                ..
+            }) => Arc::clone(saves).save(runtime.clone(), client, request).await?,
+            _ => save_alone(&client, request).await?,
+        };
+        self.claim_check.record_save(ConfirmedSave { at, possible_losses });
+        Ok(())
     }
 }
 

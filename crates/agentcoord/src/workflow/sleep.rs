@@ -62,9 +62,7 @@ impl Task {
                 .await?;
         }
 
-        client
-            .run(self.finish_request(self.save_request(call), "null".to_owned()))
-            .await?;
+        self.save_value(self.save_request(call), "null".to_owned(), 0).await?;
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use agentcoord_core::ids::Token;
-use agentcoord_core::workflow::{SaveStep, SaveTimedStep};
+use agentcoord_core::workflow::SaveStep;
 use agentcoord_core::{Result, boxed, json};
 use agentcoord_util::duration::millis;
 use futures_util::FutureExt;
@@ -17,7 +17,6 @@ use tracing::{Instrument, info_span};
 
 use crate::session::Mark;
 use crate::task::Task;
-use crate::task::claim_check::require_claim;
 use crate::task::failure::{Failure, FailureCause, IntoFailure};
 use crate::workflow::replay::{Caller, Event, Fault, Method, Poller, Stage, WorkflowError};
 use crate::workflow::results::allows_null;
@@ -176,7 +175,7 @@ impl Task {
             }
 
             self.start_call(call).await?;
-            require_claim(self.client(), self.id(), self.token()).await?;
+            self.claim_check.require(self.client(), self.id(), self.token()).await?;
             call.mark
                 .get_or_init(|| self.client().mark(Mark::Step(call.name().to_owned())));
             Ok(None)
@@ -237,8 +236,7 @@ impl Task {
             total: self.run().replay().number_result(call.name()),
             ..self.save_request(call)
         };
-        let request = SaveTimedStep::new(self.finish_request(request, result), millis(call.elapsed()));
-        let save = async { Ok(self.patient_client().run(request).await.map(drop)?) };
+        let save = async { Ok(self.save_value(request, result, millis(call.elapsed())).await?) };
         self.within_session(save).await.map_err(|error| call.escalate(error))?;
 
         call.record(Event::Saved)?;

@@ -125,9 +125,7 @@ impl Task {
             total: count(keys.len()),
             ..self.save_request(call)
         };
-        client
-            .run(self.finish_request(request, encode_incomplete(&mut outcomes)?))
-            .await?;
+        self.save_value(request, encode_incomplete(&mut outcomes)?, 0).await?;
         Ok(outcomes)
     }
 

@@ -44,6 +44,7 @@ mod reopening;
 mod reordered_payloads;
 mod semaphore;
 mod sessions;
+mod shared_reads;
 mod sharing;
 mod signatures;
 mod ssh_keys;

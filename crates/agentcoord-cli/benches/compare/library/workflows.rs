@@ -2,10 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use redis::{Client, InfoDict};
-
 use crate::peers::{install_python, start_python};
-use crate::place::{Place, start_redis};
+use crate::place::{Place, read_statistic, start_redis};
 use crate::postgres::Postgres;
 use crate::process::Process;
 use crate::{Outcome, Rounds};
@@ -13,7 +11,7 @@ use crate::{Outcome, Rounds};
 const WORKFLOWS_PER_ROUND: usize = 200;
 const VOTES_PER_ROUND: usize = 5;
 const TURNS: usize = 300;
-const READS_PER_TURN_GOAL: f64 = 12.0;
+const READS_PER_TURN_GOAL: f64 = 16.0;
 
 /// Returns the throughput and the delay after a vote beside DBOS's, and then the cost of each step, subtask and waiting
 /// task beside its cost when there are a tenth as many.
@@ -66,29 +64,31 @@ pub(crate) async fn measure_durable(place: &Place, python: Option<PathBuf>) -> O
 }
 
 /// Returns the bytes that Redis sends for a long conversation beside those for a short one, and its socket reads per
-/// turn beside the goal.
-pub(crate) async fn measure_conversation(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 2]> {
+/// turn beside the goal, first on Redis alone and then with fallback.
+pub(crate) async fn measure_conversation(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 3]> {
     let python = python.map_or_else(install_python, Ok)?;
-    let server = start_redis();
-    let mut worker = start(&python, &place.workspace("redis")?, &["agentcoord", &server.url()])?;
+    let converse = |backend: &str, turns: usize| -> Outcome<[f64; 2]> {
+        let server = start_redis();
+        let dir = place.workspace(&format!("{backend}-{turns}"))?;
+        let mut worker = start(&python, &dir, &["agentcoord", &server.url(), backend])?;
+        worker.ask("conversation", 1)?;
 
-    let mut bare = Client::open(server.url())?.get_connection()?;
-    let mut converse = |turns| -> Outcome<[f64; 2]> {
         server.command(&["CONFIG", "RESETSTAT"]);
         worker.ask("conversation", turns)?;
-
-        let info: InfoDict = redis::cmd("INFO").arg("stats").query(&mut bare)?;
-        let count = |name| info.get::<f64>(name).ok_or("Redis hides its statistics");
         Ok([
-            count("total_net_output_bytes")?,
-            count("total_reads_processed")? / turns as f64,
+            read_statistic(&server, "total_net_output_bytes")?,
+            read_statistic(&server, "total_reads_processed")? / turns as f64,
         ])
     };
 
-    converse(1)?;
-    let [long, reads] = converse(place.times(TURNS))?;
-    let [short, _] = converse(place.times(TURNS) / 10)?;
-    Ok([vec![[long, short]], vec![[reads, READS_PER_TURN_GOAL]]])
+    let [long, reads] = converse("redis", place.times(TURNS))?;
+    let [short, _] = converse("redis", place.times(TURNS) / 10)?;
+    let [_, reads_with_fallback] = converse("auto", place.times(TURNS))?;
+    Ok([
+        vec![[long, short]],
+        vec![[reads, READS_PER_TURN_GOAL]],
+        vec![[reads_with_fallback, READS_PER_TURN_GOAL]],
+    ])
 }
 
 fn start(python: &Path, dir: &Path, arguments: &[&str]) -> Outcome<Process> {

@@ -1,9 +1,10 @@
 //! What does a service ask of Redis?
 
 use crate::bench::Bench;
-use crate::library::{permits, service};
+use crate::library::backlogs::{self, Backlog};
+use crate::library::{busy, permits, service};
 use crate::table::Table;
-use crate::table::Unit::{Bytes, Count, Share, Total};
+use crate::table::Unit::{Bytes, Count, Seconds, Share, Total};
 
 const TABLE: Table = Table::new("service", ["On a shared server", "AgentCoord", "Baseline"]);
 
@@ -35,4 +36,28 @@ pub(super) async fn measure(bench: &mut Bench) {
             permits::measure_unused,
         )
         .await;
+
+    let row = TABLE.row("CPU time per saved step, with 50 slots", Seconds);
+    let row = row.baseline("for 50 workers").goal(0.5);
+    bench.row("service-steps", row, busy::cpu_per_step).await;
+
+    let row = TABLE.row("Data sent to a process with 40 watchers", Bytes);
+    let row = row.baseline("with one").goal(1.5);
+    bench.row("service-watchers", row, busy::bytes_for_watchers).await;
+
+    for (name, backlog) in [("approvals", Backlog::Approvals), ("failures", Backlog::Failures)] {
+        let row = |what| {
+            let label = format!("Commands {what}, with 10,000 {name}");
+            TABLE.row(label, Total).baseline("with 100").goal(2.0)
+        };
+        let status = match backlog {
+            Backlog::Approvals => row("for `status`").reason("`status` reads a page of tasks, and 100 don't fill it."),
+            Backlog::Failures => row("for `status`")
+                .reason("To group failures by cause, `status` reads the last day's errors, up to 10,000 of them."),
+        };
+        let rows = [("status", status), ("idle", row("per idle minute"))];
+
+        let measure = async |place: &_| backlogs::count_commands(place, backlog).await;
+        bench.rows(&format!("service-{name}"), rows, measure).await;
+    }
 }

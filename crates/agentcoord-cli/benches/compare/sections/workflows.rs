@@ -50,12 +50,12 @@ pub(super) async fn measure(bench: &mut Bench) {
         .row("Data read from Redis for a conversation of 300 turns", Bytes)
         .baseline("for 30")
         .goal(15.0);
-    let reads = TABLE
-        .row("Redis's socket reads per turn, with 300 turns", Count)
-        .baseline("allowed")
-        .goal(1.0);
+    let reads = |label| TABLE.row(label, Count).baseline("allowed").goal(1.0);
+    let rows = [
+        ("bytes", bytes),
+        ("reads", reads("Redis's socket reads per turn, with 300 turns")),
+        ("fallback", reads("The same with fallback to SQLite")),
+    ];
     let measure = async |place: &Place| workflows::measure_conversation(place, python).await;
-    bench
-        .rows("workflows-conversation", [("bytes", bytes), ("reads", reads)], measure)
-        .await;
+    bench.rows("workflows-conversation", rows, measure).await;
 }

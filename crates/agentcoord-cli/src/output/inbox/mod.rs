@@ -13,6 +13,8 @@ pub(crate) struct Inbox {
     /// In the order that JSON has them in.
     pub(crate) needs: Vec<NeedView>,
     pub(crate) omitted: Omitted,
+    /// How many more approvals are pending. Only a table leaves any out.
+    pub(crate) unread_approvals: usize,
     /// What JSON has besides the needs.
     pub(crate) incidents: Vec<IncidentView>,
     /// Everything that's wrong, most serious first, and with similar things in one row.
@@ -32,6 +34,7 @@ impl Inbox {
         Self {
             needs,
             omitted,
+            unread_approvals: 0,
             incidents,
             rows,
         }

@@ -59,7 +59,7 @@ impl Inbox {
             } else {
                 "other request"
             };
-            add_rest(page, self.requests().count(), noun, SHOW_ALL);
+            add_rest(page, self.requests().count() + self.unread_approvals, noun, SHOW_ALL);
             return Vec::new();
         }
 
@@ -75,7 +75,7 @@ impl Inbox {
         } else if !rows.is_empty() {
             page.gap();
         }
-        page.grid(grid, max_rows, SHOW_ALL);
+        page.partial_grid(grid, max_rows, self.unread_approvals, SHOW_ALL);
         rows.truncate(max_rows);
         rows
     }

@@ -12,6 +12,11 @@ pub(super) struct Cutoff {
 }
 
 impl Cutoff {
+    /// Names these limits, for the records that say how far a prune has come.
+    pub(super) fn name(&self) -> String {
+        format!("{}/{}", self.older_than, self.keep)
+    }
+
     /// Returns whether to keep a record that's the oldest of `count`. If so, all newer ones are kept too.
     pub(super) fn keeps(&self, finished_at: &str, count: u64) -> bool {
         let is_old = finished_at.parse::<u64>().is_ok_and(|time| time <= self.finished_by);

@@ -2,8 +2,12 @@
 //!
 //! The records that are kept stay at the front of the index, and there may be more of them than one transaction can
 //! read. So each one continues where the last one stopped.
+//!
+//! Failed tasks can stay there for days. Once a pass has spared one, it would spare all the younger ones too, so it
+//! skips as far as an earlier pass has come.
 
 use super::cutoff::Cutoff;
+use crate::history::SparedTasks;
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
@@ -39,6 +43,16 @@ pub(super) enum Visit {
     Postponed,
 }
 
+/// Why a pass has stopped going through a scan's records.
+#[derive(PartialEq, Eq)]
+enum Progress {
+    Complete,
+    /// The rest has to wait for a later transaction.
+    Interrupted,
+    /// It has skipped ahead, and has to scan again from there.
+    Skipped,
+}
+
 /// Tries to delete the record with a key, and adds the number of other records that it read to a counter.
 type Visitor<'a> = &'a mut dyn FnMut(&mut Transaction<'_>, &str, &mut usize) -> TransactionResult<Visit>;
 
@@ -47,7 +61,7 @@ impl Pass {
     pub(super) fn load(txn: &mut Transaction<'_>, table: Table, cutoff: &Cutoff) -> TransactionResult<Self> {
         let mut pass = Self {
             table,
-            key: KeyKind::PrunePass.key(format_args!("{}/{}/{}", table.name(), cutoff.older_than, cutoff.keep)),
+            key: KeyKind::PrunePass.key(format_args!("{}/{}", table.name(), cutoff.name())),
             last_kept: None,
             kept: 0,
             must_repeat: false,
@@ -71,7 +85,30 @@ impl Pass {
         visit: Visitor<'_>,
     ) -> TransactionResult<bool> {
         let mut reads = 0;
+        let mut spared = None;
+        let progress = loop {
+            match self.visit_page(txn, cutoff, deleted, &mut reads, &mut spared, visit)? {
+                Progress::Skipped => {}
+                progress => break progress,
+            }
+        };
 
+        if let Some(spared) = spared {
+            txn.put_typed(&cutoff.name(), &spared, spared.expires)?;
+        }
+        Ok(progress == Progress::Complete)
+    }
+
+    /// Visits the records that one scan finds. Sets `spared` if it gets further than any earlier pass.
+    fn visit_page(
+        &mut self,
+        txn: &mut Transaction<'_>,
+        cutoff: &Cutoff,
+        deleted: &mut u64,
+        reads: &mut usize,
+        spared: &mut Option<SparedTasks>,
+        visit: Visitor<'_>,
+    ) -> TransactionResult<Progress> {
         // Scan one more than a transaction can read, to find out whether anything is left.
         for entry in txn.scan(&self.remaining(), limits::PRUNE_READS + 1)? {
             let [_, _, finished_at, key] = entry.parts()[..] else {
@@ -82,22 +119,40 @@ impl Pass {
             if cutoff.keeps(finished_at, finished_count) {
                 break;
             }
-            if txn.is_full() || reads >= limits::PRUNE_READS {
-                return Ok(false);
+            if txn.is_full() || *reads >= limits::PRUNE_READS {
+                return Ok(Progress::Interrupted);
             }
 
-            reads += 1;
-            match visit(txn, key, &mut reads)? {
+            *reads += 1;
+            match visit(txn, key, reads)? {
                 Visit::Deleted => *deleted += 1,
                 Visit::Kept => {
                     self.last_kept = Some(format!("{finished_at}/{key}"));
                     self.kept += 1;
                 }
-                Visit::Spared => self.last_kept = Some(format!("{finished_at}/{key}")),
-                Visit::Postponed => return Ok(false),
+                Visit::Spared => {
+                    let position = format!("{finished_at}/{key}");
+                    let earlier = txn.get_typed::<SparedTasks>(&cutoff.name())?;
+                    let expires = earlier
+                        .as_ref()
+                        .map_or(txn.now + limits::SPARED_TTL, |earlier| earlier.expires);
+
+                    if let Some(earlier) = earlier.filter(|earlier| position <= earlier.last) {
+                        self.last_kept = Some(earlier.last);
+                        self.kept = self.kept.max(earlier.kept);
+                        return Ok(Progress::Skipped);
+                    }
+                    self.last_kept = Some(position.clone());
+                    *spared = Some(SparedTasks {
+                        last: position,
+                        kept: self.kept,
+                        expires,
+                    });
+                }
+                Visit::Postponed => return Ok(Progress::Interrupted),
             }
         }
-        Ok(true)
+        Ok(Progress::Complete)
     }
 
     /// Returns the part of the index that the pass hasn't covered yet.

@@ -12,7 +12,7 @@ mod waits;
 
 pub(super) use call_log::{delete_call_log, log};
 pub(super) use messages::{delete_messages, send};
-pub(super) use steps::{delete_step, save};
+pub(super) use steps::{delete_step, save, save_many};
 pub(super) use waits::{find_deadline, park, recheck};
 
 use crate::approval::ApprovalRef;

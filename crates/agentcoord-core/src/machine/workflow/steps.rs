@@ -1,15 +1,15 @@
 //! Stores and deletes saved steps.
 
-use crate::error::Policy;
+use crate::error::{Policy, Refusal};
 use crate::ids::Id;
 use crate::limits;
 use crate::machine::task;
-use crate::machine::transaction::{Transaction, TransactionResult};
+use crate::machine::transaction::{Transaction, TransactionError, TransactionResult};
 use crate::record::KeyRecord;
 use crate::table::{Entry, Range};
 use crate::task::TaskStatus;
 use crate::time::NEVER;
-use crate::workflow::{SaveTimedStep, StepKind, StepRecord, StepSaved, step_key};
+use crate::workflow::{SaveSteps, SaveTimedStep, StepKind, StepRecord, StepSaved, step_key};
 
 pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveTimedStep) -> TransactionResult<StepSaved> {
     let SaveTimedStep { save: request, took } = request;
@@ -43,6 +43,35 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveTimedStep
         txn.put(&key, &task)?;
     }
     Ok(StepSaved { until })
+}
+
+pub(in crate::machine) fn save_many(
+    txn: &mut Transaction<'_>,
+    request: SaveSteps,
+) -> TransactionResult<Vec<Result<StepSaved, Refusal>>> {
+    txn.require_actor()?;
+    let mut replies = Vec::with_capacity(request.steps.len());
+    // The call's blobs are the values, in the same order as the steps.
+    let mut blob_index = 0;
+
+    for step in request.steps {
+        let has_blob = step.save.blob.is_some();
+        let reply = match save(txn, step) {
+            Ok(saved) => Ok(saved),
+            // A step is refused before it has changed anything, so that needn't undo the whole transaction.
+            Err(TransactionError::Refused(refusal)) => Err(refusal),
+            Err(error) => return Err(error),
+        };
+
+        if has_blob {
+            if reply.is_err() {
+                txn.refused_blobs.insert(blob_index);
+            }
+            blob_index += 1;
+        }
+        replies.push(reply);
+    }
+    Ok(replies)
 }
 
 pub(super) fn get_step(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<Option<StepRecord>> {

@@ -14,6 +14,7 @@ use tokio::sync::Mutex as AsyncMutex;
 
 use super::background::Background;
 use super::progress::Progress;
+use super::schedule_checks::NextCheck;
 use super::task_watch::SharedFollower;
 use crate::backend::engine::notifications::Notifications;
 use crate::backend::engine::{ActiveEngine, Opened};
@@ -31,6 +32,7 @@ pub(super) struct Link {
     /// Held while the first write is being prepared. It's fair, so concurrent writes keep their order.
     pub(super) first_write: AsyncMutex<()>,
     pub(super) task_follower: SharedFollower,
+    pub(super) next_schedule_check: NextCheck,
     /// The clients that are gone, but whose tickets are still subscribed.
     pub(super) departed: Mutex<Vec<Id>>,
     /// `None` until the first session has opened.
@@ -60,6 +62,7 @@ impl Link {
             progress,
             first_write: AsyncMutex::default(),
             task_follower: SharedFollower::default(),
+            next_schedule_check: NextCheck::default(),
             departed: Mutex::default(),
             upkeep: Mutex::default(),
         })

@@ -19,6 +19,7 @@ mod queued;
 mod reads;
 mod requests;
 mod retry_limit;
+mod schedule_checks;
 mod sending;
 mod spellings;
 mod subscription;
@@ -50,8 +51,9 @@ pub(crate) use in_doubt::resolve_all as resolve_all_in_doubt;
 use link::Link;
 pub(crate) use link::WeakUpkeep;
 use requests::{RequestNumberGuard, Requests};
+use schedule_checks::NextCheck;
 use task_watch::SharedFollower;
-pub(crate) use task_watch::{Change, OpenLog, TaskState, ended_tasks};
+pub(crate) use task_watch::{Change, Notice, OpenLog, TaskChange, TaskListener, TaskState, ended_tasks};
 pub(crate) use ticket_watcher::TicketWatcher;
 use tokio::sync::Mutex as AsyncMutex;
 use waits::Waits;
@@ -423,6 +425,10 @@ impl Connection {
 
     pub(crate) fn task_follower(&self) -> &SharedFollower {
         &self.inner.link.task_follower
+    }
+
+    pub(crate) fn next_schedule_check(&self) -> &NextCheck {
+        &self.inner.link.next_schedule_check
     }
 
     pub(crate) fn notifications(&self) -> &Notifications {

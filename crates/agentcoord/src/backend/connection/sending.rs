@@ -165,6 +165,10 @@ impl Connection {
 
         let _in_flight = self.inner.link.progress.begin_call(&opened);
         let outcome = opened.store.engine().step(call).await;
+        if outcome.is_err() || may_take_claims_away(verb) {
+            self.notifications().record_possible_loss();
+        }
+
         match &outcome {
             Ok(_) => self.inner.link.report_reply(&opened, verb),
             Err(error) => {
@@ -176,6 +180,21 @@ impl Connection {
         }
         outcome
     }
+}
+
+/// Returns whether a verb may end a claim without its holder knowing. Only a busy worker's own verbs are ruled out.
+fn may_take_claims_away(verb: &str) -> bool {
+    !matches!(
+        verb,
+        "workflow/save"
+            | "workflow/save_many"
+            | "workflow/log"
+            | "task/create"
+            | "task/claim"
+            | "task/confirm"
+            | "task/progress"
+            | "task/turn"
+    )
 }
 
 /// Returns whether a verb is refused once its connection's lock is gone.

@@ -1,6 +1,7 @@
 //! Delivers wake-ups from the backend to this process's waiting tasks.
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use agentcoord_core::engine::{Channel, Wake, WakeSink};
@@ -17,6 +18,7 @@ pub(crate) struct Notifications {
     /// Shared by all of this process's connections, because it needs a thread. Redis sends wake-ups over each
     /// connection instead.
     sqlite: Arc<Mutex<Option<SqliteWakes>>>,
+    possible_losses: Arc<AtomicU64>,
 }
 
 /// The source of SQLite wake-ups for an epoch.
@@ -42,6 +44,7 @@ impl Notifications {
         let topics = Self {
             topics: Arc::clone(&self.topics),
             sqlite: Arc::default(),
+            possible_losses: Arc::clone(&self.possible_losses),
         };
         Arc::new(move |wake| topics.deliver(&wake))
     }
@@ -83,7 +86,17 @@ impl Notifications {
         }
     }
 
+    /// Counts what may have ended a claim: wake-ups, failed calls, and requests such as a cancellation.
+    pub(crate) fn count_possible_losses(&self) -> u64 {
+        self.possible_losses.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn record_possible_loss(&self) {
+        self.possible_losses.fetch_add(1, Ordering::SeqCst);
+    }
+
     fn deliver(&self, wake: &Wake) {
+        self.record_possible_loss();
         let topics = self.topics.lock();
         match wake {
             Wake::Topic(topic) => {

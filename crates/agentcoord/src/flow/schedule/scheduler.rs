@@ -76,8 +76,13 @@ impl Scheduler {
     #[boxed]
     pub async fn run(&self, connection: &Connection) {
         let mut has_warned = false;
+        let mut checked = None;
         loop {
-            let delay = match self.catch_up(connection).await {
+            let outcome = match checked.take() {
+                Some((schedule, now)) => self.act(connection, schedule, now).await,
+                None => self.catch_up(connection).await,
+            };
+            let delay = match outcome {
                 Ok((schedule, _)) if schedule.is_removed => return,
                 Ok((schedule, now)) => {
                     has_warned = false;
@@ -98,14 +103,30 @@ impl Scheduler {
                     RECHECK_INTERVAL
                 }
             };
-            tokio::time::sleep(delay.min(self.max_sleep)).await;
+
+            // Unless this schedule needs a look sooner, it shares the periodic check with the process's others.
+            if delay >= self.max_sleep
+                && let Ok(store) = connection.store().await
+            {
+                let next_check = connection.next_schedule_check();
+                checked = next_check.wait(&store, &self.name, self.max_sleep).await;
+            } else {
+                tokio::time::sleep(delay.min(self.max_sleep)).await;
+            }
         }
     }
 
     /// Creates a task if one is due. Returns the schedule afterward, and the time on the backend's clock.
     #[boxed]
     pub(super) async fn catch_up(&self, connection: &Connection) -> Result<(Schedule, WallMs)> {
-        let (schedule, now) = self.bid_if_contested(connection).await?;
+        let (schedule, now) = self.read(connection).await?;
+        self.act(connection, schedule, now).await
+    }
+
+    /// Like [`Scheduler::catch_up`], for a schedule and a time that have just been read.
+    #[boxed]
+    async fn act(&self, connection: &Connection, schedule: Schedule, now: WallMs) -> Result<(Schedule, WallMs)> {
+        let (schedule, now) = self.bid_if_contested(connection, schedule, now).await?;
         if schedule.is_removed || now < schedule.next_run || self.is_overruled(&schedule) {
             return Ok((schedule, now));
         }
@@ -121,8 +142,12 @@ impl Scheduler {
     /// Bids for this process's times if others are stored, or if another process is bidding. Returns the schedule
     /// afterward, and the time.
     #[boxed]
-    async fn bid_if_contested(&self, connection: &Connection) -> Result<(Schedule, WallMs)> {
-        let (schedule, now) = self.read(connection).await?;
+    async fn bid_if_contested(
+        &self,
+        connection: &Connection,
+        schedule: Schedule,
+        now: WallMs,
+    ) -> Result<(Schedule, WallMs)> {
         if schedule.is_removed || (self.has_own_times(&schedule) && schedule.bidder.is_none()) {
             return Ok((schedule, now));
         }

@@ -9,17 +9,22 @@ use agentcoord_core::{Result, Store};
 use super::need::{BlockedTask, Need};
 
 /// Lists the pending approvals, oldest first. A request never changes, so the `known` ones aren't read again.
-pub(super) async fn find_needs(store: &Store, known: Vec<Need>) -> Result<Vec<Need>> {
+///
+/// Also counts the ones that are beyond `limit`.
+pub(super) async fn find_needs(store: &Store, known: Vec<Need>, limit: Option<usize>) -> Result<(Vec<Need>, usize)> {
     let by_id = |need: Need| (need.id.clone(), need);
     let mut known: HashMap<String, Need> = known.into_iter().map(by_id).collect();
 
-    let keys = store.pending_approval_keys().await?;
+    let (keys, unread) = match limit {
+        Some(limit) => store.oldest_pending_approval_keys(limit).await?,
+        None => (store.pending_approval_keys().await?, 0),
+    };
     let new_keys = keys.iter().filter(|key| !known.contains_key(*key)).cloned().collect();
     known.extend(read_needs(store, new_keys).await?.into_iter().map(by_id));
 
     let mut needs: Vec<Need> = keys.iter().filter_map(|key| known.remove(key)).collect();
     needs.sort_by_key(|need| need.since);
-    Ok(needs)
+    Ok((needs, unread))
 }
 
 async fn read_needs(store: &Store, keys: Vec<String>) -> Result<Vec<Need>> {

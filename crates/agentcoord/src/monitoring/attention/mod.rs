@@ -64,6 +64,7 @@ pub struct Backlog {
     failure_groups: Vec<FailureGroup>,
     expired: Vec<ExpiredProcess>,
     omitted: Omitted,
+    unread_approvals: usize,
 }
 
 /// Reads the [`Backlog`] again and again, without rereading the requests and failures that it has already seen.
@@ -75,12 +76,19 @@ pub struct BacklogReader {
 impl BacklogReader {
     /// Reads the backlog from the backend.
     pub async fn read(&self, store: &Store) -> Result<Backlog> {
+        self.read_up_to(store, None).await
+    }
+
+    /// Like [`BacklogReader::read`], but only counts the approvals after the oldest `max_approvals`. An agent that's
+    /// waiting for one of those may then seem to be stuck.
+    #[doc(hidden)]
+    pub async fn read_up_to(&self, store: &Store, max_approvals: Option<usize>) -> Result<Backlog> {
         let (known_requests, known_failures) = std::mem::take(&mut *self.known.lock());
 
         // Send the reads together, so that they share round trips to a Redis server that may be far away.
-        let (mut requests, questions, failures, blockers, expired) = tokio::try_join!(
+        let ((mut requests, unread_approvals), questions, failures, blockers, expired) = tokio::try_join!(
             biased;
-            approvals::find_needs(store, known_requests),
+            approvals::find_needs(store, known_requests, max_approvals),
             store.questions(),
             known_failures.refresh(store), store.blockers(),
             list_expired(store),
@@ -104,6 +112,7 @@ impl BacklogReader {
             failure_groups,
             expired,
             omitted,
+            unread_approvals,
         })
     }
 }
@@ -130,6 +139,13 @@ impl Backlog {
     #[must_use]
     pub fn omitted(&self) -> Omitted {
         self.omitted
+    }
+
+    /// Counts the approvals that [`BacklogReader::read_up_to`] has left out.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn count_unread_approvals(&self) -> usize {
+        self.unread_approvals
     }
 
     /// Adds the agents that are waiting or hung, and returns the whole list in the order of [`NeedKind`].

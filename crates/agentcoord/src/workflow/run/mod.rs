@@ -9,6 +9,7 @@ mod held_calls;
 mod holdups;
 mod poll_watch;
 mod refused_calls;
+mod saves;
 mod turns;
 mod worker_mode;
 
@@ -24,6 +25,7 @@ use self::handover::Handovers;
 use self::held_calls::HeldCalls;
 use self::poll_watch::PollWatches;
 pub(crate) use self::refused_calls::RefusedCalls;
+pub(super) use self::saves::save_alone;
 pub(crate) use self::worker_mode::WorkerMode;
 use super::replay::{Replay, Stage};
 

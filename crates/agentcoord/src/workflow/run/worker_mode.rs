@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::runtime::Handle;
 
 use super::cache::StepCache;
+use super::saves::SaveBatcher;
 
 /// What a task gets from the worker that's running its handler.
 #[derive(Clone, Default)]
@@ -13,4 +15,7 @@ pub(crate) struct WorkerMode {
     /// The Tokio task that runs the handler.
     pub(in crate::workflow) handler: Option<tokio::task::Id>,
     pub(in crate::workflow) steps: Arc<Mutex<StepCache>>,
+    pub(in crate::workflow) saves: Arc<SaveBatcher>,
+    /// The runtime that runs the handler.
+    pub(in crate::workflow) runtime: Option<Handle>,
 }

@@ -40,6 +40,45 @@ fn find_owner(nodes: &[RedisServer]) -> usize {
     })
 }
 
+/// Follows the backup guide, starting from each node.
+#[tokio::test]
+async fn the_backup_guide_finds_the_workspace_from_any_node() {
+    let nodes = start_cluster(0);
+    find_owner(&nodes);
+    let host = TestEnv::shared_at(&nodes[0].url());
+    let agent = open_session(&host, "ada").await;
+    agent.create_task("Precious task").await.unwrap();
+
+    let guide = include_str!("../../../../../docs/guides/backup.md");
+    let dir = tempfile::tempdir().unwrap();
+    let follow_guide = |start: &str, address: &str| {
+        let line = guide.lines().find(|line| line.starts_with(start)).unwrap();
+        let (host, port) = address.rsplit_once(':').unwrap();
+        let script = line.replace("redis-cli", &format!("redis-cli -h {host} -p {port}"));
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &script.replace("NAME", SHARED)]).current_dir(&dir);
+        String::from_utf8(shell.output().unwrap().stdout).unwrap()
+    };
+
+    for node in &nodes {
+        node.command(&["CONFIG", "SET", "repl-diskless-sync-delay", "0", "rdbcompression", "no"]);
+    }
+    for node in &nodes {
+        let own_address = format!("127.0.0.1:{}", node.port());
+        let reply = follow_guide("redis-cli exists", &own_address);
+        let address = match reply.split_whitespace().collect::<Vec<_>>()[..] {
+            ["MOVED", _, address] => address,
+            ["1"] => &own_address,
+            _ => panic!("{reply}"),
+        };
+
+        follow_guide("redis-cli --rdb", address);
+        let backup = dir.path().join("backup.rdb");
+        assert!(String::from_utf8_lossy(&std::fs::read(&backup).unwrap()).contains("Precious task"));
+        std::fs::remove_file(backup).unwrap();
+    }
+}
+
 /// Moves the slot of the shared workspace to another node.
 fn move_slot(nodes: &mut [RedisServer]) {
     let owner = find_owner(nodes);

@@ -1,6 +1,7 @@
 //! Saved steps and waits in a task's handler.
 
 mod approvals;
+mod batches;
 mod concurrency;
 mod failures;
 mod messages;

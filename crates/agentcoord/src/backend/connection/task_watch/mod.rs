@@ -1,18 +1,18 @@
-//! Notifies waits when their tasks finish. All the waits on a connection share one follower of the event log, which
-//! starts with the first wait and stops with the last.
+//! Notifies waits when their tasks finish, and listeners whenever theirs change. All those on a connection share one
+//! follower of the event log, which starts with the first of them and stops with the last.
 //!
-//! Workers don't notify anyone when they finish a task, but every change is in the event log. An event only says which
-//! task to look at again. The exception is a completion, which can't be undone and so needs no second look.
+//! Workers don't notify anyone when they finish a task, but every change is in the event log. For a wait, an event only
+//! says which task to look at again. The exception is a completion, which can't be undone and so needs no second look.
 
 mod graph;
+mod listeners;
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use agentcoord_core::op::decode;
-use agentcoord_core::record::{Image, TaskRecord};
-use agentcoord_core::table::Table;
+use agentcoord_core::record::{Event, TaskRecord};
 use agentcoord_core::task::TaskStatus;
 use agentcoord_core::{Disposition, Error, Result, Store};
 use futures_util::TryStreamExt;
@@ -20,13 +20,20 @@ use futures_util::future::{BoxFuture, try_join};
 use futures_util::stream::BoxStream;
 pub(crate) use graph::TaskState;
 use graph::{Graph, Report, WatchId};
+use listeners::Listeners;
+pub(crate) use listeners::{Notice, TaskChange};
 use parking_lot::Mutex;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::AbortHandle;
+
+/// How many changes are kept for a listener that isn't reading them.
+const MAX_QUEUED_NOTICES: usize = 256;
+
+const CANNOT_FOLLOW: &str = "could not follow the event log";
 
 /// What a follower learns from the event log.
 pub(crate) enum Change {
-    Records(Vec<Image>),
+    Event(Box<Event>),
     /// Some events are missing, so anything may have changed.
     Unknown,
 }
@@ -34,19 +41,30 @@ pub(crate) enum Change {
 /// Opens the event log and the store. Reads from the store must be at least as recent as the start of the stream.
 pub(crate) type OpenLog = BoxFuture<'static, Result<(BoxStream<'static, Result<Change>>, Store)>>;
 
-/// A connection's follower, while any wait is using it.
+/// A connection's follower, while any wait or listener is using it.
 #[derive(Debug, Default)]
 pub(crate) struct SharedFollower(Mutex<Weak<Follower>>);
 
 impl SharedFollower {
-    /// Watches some tasks. `open_log` is only used if no other wait is following the log already.
+    /// Watches some tasks. `open_log` is only used if the follower isn't running already.
     pub(crate) fn watch(&self, keys: Vec<String>, open_log: OpenLog) -> TaskWatch {
+        TaskWatch::new(self.join(open_log), keys)
+    }
+
+    /// Listens to one task. The listener either gets every change after this call, or is told that it hasn't.
+    pub(crate) fn listen(&self, key: String, open_log: OpenLog) -> TaskListener {
+        let follower = self.join(open_log);
+        let (sender, notices) = mpsc::channel(MAX_QUEUED_NOTICES);
+        follower.send(Command::Listen(key.clone(), sender));
+        TaskListener { follower, key, notices }
+    }
+
+    fn join(&self, open_log: OpenLog) -> Arc<Follower> {
         let mut shared = self.0.lock();
         let running = shared.upgrade().filter(|follower| !follower.commands.is_closed());
         let follower = running.unwrap_or_else(|| Arc::new(Follower::start(open_log)));
         *shared = Arc::downgrade(&follower);
-
-        TaskWatch::new(follower, keys)
+        follower
     }
 }
 
@@ -64,9 +82,11 @@ struct Follower {
 enum Command {
     Watch(WatchId, Vec<String>, UnboundedSender<Report>),
     Unwatch(WatchId, Vec<String>),
-    Completed(String, Arc<TaskRecord>),
-    /// A task failed, was cancelled or was pruned. It may have been retried since.
-    Recheck(String),
+    Listen(String, mpsc::Sender<Notice>),
+    Unlisten(String),
+    /// The log is being followed from here on.
+    Opened,
+    Changed(TaskChange),
     /// Events are missing.
     RecheckAll,
 }
@@ -81,8 +101,9 @@ impl Follower {
             let failure = Arc::clone(&failure);
             async move {
                 let mut graph = Graph::default();
-                let Err(error) = follow(open_log, &mut graph, &commands, &mut inbox).await;
-                // The waits look for the failure once their channels close, which is when the graph is dropped.
+                let mut listeners = Listeners::default();
+                let Err(error) = follow(open_log, &mut graph, &mut listeners, &commands, &mut inbox).await;
+                // Waits and listeners look for the failure once their channels close, at the end of this block.
                 *failure.lock() = Some(Arc::new(error));
             }
         });
@@ -99,6 +120,18 @@ impl Follower {
         // If the task has stopped, the watch finds out from its own channel.
         drop(self.commands.send(command));
     }
+
+    /// Returns why the task has stopped, if it has failed.
+    fn find_error(&self) -> Option<Error> {
+        let error = self.failure.lock().clone()?;
+        if error.disposition() == Disposition::Permanent {
+            return Some(Error::backend(CANNOT_FOLLOW, error));
+        }
+        Some(Error::Unavailable {
+            reason: CANNOT_FOLLOW.to_owned(),
+            source: Some(error.into()),
+        })
+    }
 }
 
 impl Drop for Follower {
@@ -110,48 +143,54 @@ impl Drop for Follower {
 async fn follow(
     open_log: OpenLog,
     graph: &mut Graph,
+    listeners: &mut Listeners,
     commands: &UnboundedSender<Command>,
     inbox: &mut UnboundedReceiver<Command>,
 ) -> Result<Infallible> {
     let (changes, store) = open_log.await?;
-    let (never, _) = try_join(forward_endings(changes, commands), serve(&store, graph, inbox)).await?;
+    let (never, _) = try_join(
+        forward_changes(changes, commands),
+        serve(&store, graph, listeners, inbox),
+    )
+    .await?;
     Ok(never)
 }
 
-async fn forward_endings(
+async fn forward_changes(
     mut changes: BoxStream<'static, Result<Change>>,
     commands: &UnboundedSender<Command>,
 ) -> Result<Infallible> {
+    // The receiver belongs to this same task, so it's still there.
+    let send = |command| drop(commands.send(command));
+
+    send(Command::Opened);
     while let Some(change) = changes.try_next().await? {
-        let pending = match change {
-            Change::Records(images) => images.into_iter().filter_map(command_for_image).collect(),
-            Change::Unknown => vec![Command::RecheckAll],
-        };
-        for command in pending {
-            // The receiver belongs to this same task, so it's still there.
-            drop(commands.send(command));
+        match change {
+            Change::Event(event) => TaskChange::list(*event).map(Command::Changed).for_each(send),
+            Change::Unknown => send(Command::RecheckAll),
         }
     }
     Err(Error::unavailable("the event stream has ended"))
 }
 
-/// Returns what to do about a changed record, if it's a task that has finished.
-fn command_for_image(image: Image) -> Option<Command> {
-    if image.table != Table::Task {
-        return None;
-    }
-
+/// Updates the waits for a task, if it has finished.
+fn update_graph(graph: &mut Graph, TaskChange { image, .. }: TaskChange) {
     match decode::<TaskRecord>(&image.record, &image.key) {
-        Ok(record) if record.status == TaskStatus::Completed => Some(Command::Completed(image.key, Arc::new(record))),
-        Ok(record) if !record.status.is_final() => None,
-        // A pruned task has an empty image. If a record is damaged instead, reading it reports that.
-        Ok(_) | Err(_) => Some(Command::Recheck(image.key)),
+        Ok(record) if record.status == TaskStatus::Completed => graph.end(&image.key, Some(Arc::new(record))),
+        Ok(record) if !record.status.is_final() => {}
+        // It may have been retried since. A pruned task has an empty image, and reading a damaged record reports that.
+        Ok(_) | Err(_) => graph.mark_stale(image.key),
     }
 }
 
 /// Applies commands in batches. A batch's reads finish before the next batch starts, so a wait never gets a state that
 /// was read before it began.
-async fn serve(store: &Store, graph: &mut Graph, inbox: &mut UnboundedReceiver<Command>) -> Result<Infallible> {
+async fn serve(
+    store: &Store,
+    graph: &mut Graph,
+    listeners: &mut Listeners,
+    inbox: &mut UnboundedReceiver<Command>,
+) -> Result<Infallible> {
     let mut batch = Vec::new();
     loop {
         inbox.recv_many(&mut batch, usize::MAX).await;
@@ -159,9 +198,18 @@ async fn serve(store: &Store, graph: &mut Graph, inbox: &mut UnboundedReceiver<C
             match command {
                 Command::Watch(watch, keys, reports) => graph.watch(watch, keys, &reports),
                 Command::Unwatch(watch, keys) => graph.unwatch(watch, keys),
-                Command::Completed(key, record) => graph.end(&key, Some(record)),
-                Command::Recheck(key) => graph.mark_stale(key),
-                Command::RecheckAll => graph.mark_all_stale(),
+                Command::Listen(key, listener) => listeners.add(key, listener),
+                Command::Unlisten(key) => listeners.remove_closed(&key),
+                // Those who were already listening may have missed the changes up to here.
+                Command::Opened => listeners.clear(),
+                Command::Changed(change) => {
+                    listeners.announce(&change);
+                    update_graph(graph, change);
+                }
+                Command::RecheckAll => {
+                    listeners.announce_gap();
+                    graph.mark_all_stale();
+                }
             }
         }
         graph.refresh(store).await?;
@@ -198,15 +246,8 @@ impl TaskWatch {
             return Ok(reports);
         }
 
-        let reason = "could not follow the event log";
-        Err(match self.follower.failure.lock().clone() {
-            Some(error) if error.disposition() == Disposition::Permanent => Error::backend(reason, error),
-            Some(error) => Error::Unavailable {
-                reason: reason.to_owned(),
-                source: Some(error.into()),
-            },
-            None => Error::unavailable(format!("{reason}: the runtime has shut down")),
-        })
+        let shut_down = || Error::unavailable(format!("{CANNOT_FOLLOW}: the runtime has shut down"));
+        Err(self.follower.find_error().unwrap_or_else(shut_down))
     }
 }
 
@@ -214,6 +255,31 @@ impl Drop for TaskWatch {
     fn drop(&mut self) {
         let keys = std::mem::take(&mut self.keys);
         self.follower.send(Command::Unwatch(self.id, keys));
+    }
+}
+
+/// One watcher's interest in the changes to a task.
+#[derive(Debug)]
+pub(crate) struct TaskListener {
+    follower: Arc<Follower>,
+    key: String,
+    notices: mpsc::Receiver<Notice>,
+}
+
+impl TaskListener {
+    /// Waits for the next notice. Cancel-safe.
+    pub(crate) async fn next(&mut self) -> Result<Notice> {
+        match self.notices.recv().await {
+            Some(notice) => Ok(notice),
+            None => self.follower.find_error().map_or(Ok(Notice::Behind), Err),
+        }
+    }
+}
+
+impl Drop for TaskListener {
+    fn drop(&mut self) {
+        self.notices.close();
+        self.follower.send(Command::Unlisten(std::mem::take(&mut self.key)));
     }
 }
 
