@@ -163,7 +163,7 @@ impl Ledger {
         let progress = self.progress.get_mut(&key).unwrap();
 
         match verb {
-            "workflow/save" => {
+            "workflow/save" | "workflow/save_many" => {
                 let earlier = progress.steps.insert(name.to_owned(), self.tasks[&key].token.unwrap());
                 assert_eq!(earlier, None, "{} was saved twice", image.key);
             }
