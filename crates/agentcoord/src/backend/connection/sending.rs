@@ -183,13 +183,13 @@ impl Connection {
 }
 
 /// Returns whether a verb may end a claim without its holder knowing. Only a busy worker's own verbs are ruled out.
+/// Creating a task isn't among them, because it may replace others.
 fn may_take_claims_away(verb: &str) -> bool {
     !matches!(
         verb,
         "workflow/save"
             | "workflow/save_many"
             | "workflow/log"
-            | "task/create"
             | "task/claim"
             | "task/confirm"
             | "task/progress"
