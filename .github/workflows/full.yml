@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [land-and-team, macos-check, windows-check, api, site, semver, msrv, rusqlite, models, random, servers, privileged, installers, promtool, portable, wine, wheel, deployment, python-versions, frameworks, agents, demo, packages]
+        stage: [land-and-team, macos-check, windows-check, api, site, semver, msrv, rusqlite, models, random, servers, privileged, installers, promtool, portable, wine, wheel, deployment, python-versions, frameworks, support-page, agents, demo, packages]
     runs-on: ubuntu-latest
     # Several stages unpack Debian packages, mount file systems or create namespaces.
     container:

@@ -22,12 +22,12 @@ def support(task: Task) -> str:
             return "Thanks for getting in touch."
 
         history.append(Line("customer", message))
-        reply = task.step(f"reply-{turn}", ask_model, history)
+        reply = task.step(f"reply-{turn}", ask_model, history, task.emit)
         history.append(Line("agent", reply.text))
 
         if reply.order_to_refund is not None:
             history.append(Line("shop", request_refund(task, turn, reply.order_to_refund)))
-            reply = task.step(f"reply-{turn}-outcome", ask_model, history)
+            reply = task.step(f"reply-{turn}-outcome", ask_model, history, task.emit)
             history.append(Line("agent", reply.text))
 
     return "This chat is full. Please start another."

@@ -2,6 +2,8 @@
 
 import os
 import re
+import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Literal
 
@@ -9,6 +11,7 @@ from pydantic import BaseModel
 
 INSTRUCTIONS = """You're a kitchen shop's support agent. Write your next reply in this chat, and keep it short.
 To ask a manager for a refund, set order_to_refund. The shop will then report the outcome, so don't promise one."""
+SECONDS_PER_WORD = 0.1
 
 
 @dataclass(frozen=True)
@@ -22,24 +25,39 @@ class Reply(BaseModel):
     order_to_refund: int | None = None
 
 
-def ask_model(history: list[Line]) -> Reply:
+def ask_model(history: list[Line], emit: Callable[[str], None]) -> Reply:
+    """Returns the reply, and passes its text to `emit` as that arrives."""
     if os.environ.get("ANTHROPIC_API_KEY"):
-        return ask_claude(history)
-    return ask_stand_in(history[-1])
+        return ask_claude(history, emit)
+
+    reply = ask_stand_in(history[-1])
+    for word in re.findall(r"\S+\s*", reply.text):
+        emit(word)
+        time.sleep(SECONDS_PER_WORD)
+    return reply
 
 
-def ask_claude(history: list[Line]) -> Reply:
+def ask_claude(history: list[Line], emit: Callable[[str], None]) -> Reply:
     from anthropic import Anthropic
 
     transcript = "\n".join(f"{line.speaker}: {line.text}" for line in history)
-    with Anthropic() as claude:
-        response = claude.messages.parse(
+    text = ""
+    with (
+        Anthropic() as claude,
+        claude.messages.stream(
             model="claude-sonnet-5-6",
             max_tokens=4096,
             system=INSTRUCTIONS,
             messages=[{"role": "user", "content": transcript}],
             output_format=Reply,
-        )
+        ) as events,
+    ):
+        for event in events:
+            # The model writes JSON, so this is its `text` field so far.
+            if event.type == "text" and (longer := event.parsed_snapshot().get("text", "")) != text:
+                emit(longer.removeprefix(text))
+                text = longer
+        response = events.get_final_message()
     return response.parsed_output or Reply(text="Sorry, I can't help with that.")
 
 

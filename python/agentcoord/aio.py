@@ -30,7 +30,7 @@ from ._worker.asyncio_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, ch
 from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed
-from .records import LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
+from .records import Chunk, LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
@@ -459,6 +459,14 @@ class CoordinationClient:
         watch = await run(_native.Tasks(self._session).watch(parse.text("task_id", task_id)))
         while task := await run(watch.next()):
             yield task
+
+    async def stream(self, task_id: str, *, after: str | None = None) -> AsyncIterator[Chunk]:
+        """Yields what a task's steps `emit`, from the start or `after` a chunk's cursor, until the task finishes."""
+        cursor = parse.optional(parse.text, "after", after)
+        stream = await run(_native.open_stream(self._session, parse.text("task_id", task_id), cursor))
+        while chunks := await run(stream.next()):
+            for chunk in chunks:
+                yield chunk
 
     async def wait_task(self, task_id: str, *, timeout: Timeout = math.inf) -> TaskOutcome:
         """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait.

@@ -31,7 +31,7 @@ from ._worker.thread_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, che
 from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed
-from .records import LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
+from .records import Chunk, LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
@@ -458,6 +458,14 @@ class CoordinationClient:
         watch = run(_native.Tasks(self._session).watch(parse.text("task_id", task_id)))
         while task := run(watch.next()):
             yield task
+
+    def stream(self, task_id: str, *, after: str | None = None) -> Iterator[Chunk]:
+        """Yields what a task's steps `emit`, from the start or `after` a chunk's cursor, until the task finishes."""
+        cursor = parse.optional(parse.text, "after", after)
+        stream = run(_native.open_stream(self._session, parse.text("task_id", task_id), cursor))
+        while chunks := run(stream.next()):
+            for chunk in chunks:
+                yield chunk
 
     def wait_task(self, task_id: str, *, timeout: Timeout = math.inf) -> TaskOutcome:
         """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait.

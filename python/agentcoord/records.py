@@ -77,6 +77,26 @@ class TaskOutcome:
 
 
 @dataclass(frozen=True)
+class Chunk:
+    """One item of a task's stream."""
+
+    cursor: str
+    """Pass this to `stream` as `after`, to continue from here."""
+    kind: Literal["value", "reset", "gap"]
+    """`reset` means that you should discard the step's values and gaps so far. `gap` means that some of its values are
+    missing, so use its saved result instead.
+    """
+    step: str | None
+    """The step that it's about. A reset or a gap without one is about every step so far."""
+    _json: str | None
+
+    @property
+    def value(self) -> Any:
+        """What the step has emitted, as decoded JSON. It's `None` for a reset or a gap."""
+        return decode(self._json)
+
+
+@dataclass(frozen=True)
 class Worked:
     """A worker's statistics, as returned by `work`."""
 

@@ -9,6 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
+from claude import stream_reply
 from clients import PATIENCE
 
 COMMAND = [sys.executable, Path(__file__).parents[2] / "examples/support/chat.py"]
@@ -76,11 +77,7 @@ class Provider(BaseHTTPRequestHandler):
             return
 
         reply = {"text": "I'll ask.", "order_to_refund": 1001} if len(prompts) == 1 else {"text": "It's on its way."}
-        content = [{"type": "text", "text": json.dumps(reply)}]
-        self.send_response(200)
-        self.send_header("content-type", "application/json")
-        self.end_headers()
-        self.wfile.write(json.dumps({"type": "message", "role": "assistant", "content": content}).encode())
+        stream_reply(self, json.dumps(reply))
 
 
 @pytest.fixture

@@ -32,6 +32,17 @@ def load(function, **variables):
     return variables[function]
 
 
+def test_a_reply_is_relayed_from_a_cursor(coord):
+    task_id = coord.create_task("Hello")
+    coord.work(load("write_reply", stream_model=lambda prompt: ["Good ", "day"]), until_empty=True)
+
+    sent = []
+    relay = load("relay", send_to_browser=lambda *event: sent.append(event))
+    relay(coord, task_id, None)
+    relay(coord, task_id, sent[0][0])
+    assert [event[1:] for event in sent] == [("value", "write", word) for word in ["Good ", "day", "day"]]
+
+
 @contextmanager
 def running(*arguments):
     with subprocess.Popen([sys.executable, *arguments], stdout=subprocess.PIPE, text=True) as process:

@@ -133,7 +133,13 @@ def openai(calls, body):
         return response
     events = [{"type": "response.created", "response": response | {"status": "in_progress", "output": []}}]
     for index, item in enumerate(items):
-        events += [{"type": f"response.output_item.{what}", "output_index": index, "item": item} for what in ("added", "done")]
+        added, done = [{"type": f"response.output_item.{what}", "output_index": index, "item": item} for what in ("added", "done")]
+        # The frameworks' tests use this model, and get its text a letter at a time.
+        if body.get("model") == "scripted" and item["type"] == "message":
+            delta = {"type": "response.output_text.delta", "item_id": item["id"], "output_index": index, "content_index": 0}
+            events += [added | {"item": item | {"content": []}}, *(delta | {"delta": letter} for letter in item["content"][0]["text"]), done]
+        else:
+            events += [added, done]
     events.append({"type": "response.completed", "response": response})
     return [event | {"sequence_number": number} for number, event in enumerate(events)]
 

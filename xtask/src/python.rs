@@ -64,6 +64,14 @@ pub(crate) const FRAMEWORKS: Suite = Suite {
     is_parallel: true,
 };
 
+/// The support example's web page, which needs Chromium.
+pub(crate) const SUPPORT_PAGE: Suite = Suite {
+    packages: &["selenium"],
+    sources: &["examples/support"],
+    tests: &["python/tests/browser"],
+    is_parallel: false,
+};
+
 /// The journey of a deployed service, which needs root to set up its containers.
 pub(crate) const DEPLOYMENT: Suite = Suite {
     packages: &[],

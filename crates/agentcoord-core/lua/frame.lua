@@ -289,6 +289,10 @@ function frame.commit(reply, refusal)
         elseif was_stored then
             local list = HOT_TABLES[kind] and hot_deleted or cold_deleted
             list[#list + 1] = slot.name
+            if kind == 'task' then
+                -- Its stream isn't a record, so the rules don't know about it.
+                list[#list + 1] = ROOT .. ':stream/' .. slot.key
+            end
         end
 
         if kind ~= 'pulse' and (slot.bytes or was_stored) then

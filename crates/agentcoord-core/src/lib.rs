@@ -45,6 +45,8 @@ pub mod schedule;
 pub mod script;
 pub mod snapshot;
 pub mod store;
+#[doc(hidden)]
+pub mod stream;
 mod string_enum;
 mod system_times;
 pub mod table;

@@ -74,6 +74,10 @@ pub const TASK_MESSAGES: usize = 1_000;
 pub const STEP_NAME_BYTES: usize = 128; // bytes
 /// Time allowed for running steps to finish after their handler has failed.
 pub const STEP_GRACE: u64 = 600_000; // ms
+/// Maximum size of a task's stream.
+pub const STREAM_BYTES: usize = 4 << 20; // bytes
+/// How long Redis keeps a task's stream after its last write.
+pub const STREAM_TTL: u64 = 24 * 3_600_000; // ms
 /// Maximum warnings kept per task.
 pub const TASK_WARNINGS: usize = 10;
 /// Maximum subtasks per call.

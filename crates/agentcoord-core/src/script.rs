@@ -78,6 +78,9 @@ pub const MARK: &str = include_str!("../lua/namespace/mark.lua");
 pub const STATE: &str = include_str!("../lua/namespace/state.lua");
 /// The script that deletes the oldest events.
 pub const TRIM: &str = include_str!("../lua/namespace/trim.lua");
+/// The script that appends pages to tasks' streams.
+#[doc(hidden)]
+pub const STREAM: &str = include_str!("../lua/namespace/stream.lua");
 
 /// The script of one verb.
 #[derive(Clone, Copy, Debug)]

@@ -11,7 +11,8 @@
 //!
 //! - `purge`, and `relocation/`, which moves the state to a local disk if a repository is on NFS, 9p or FUSE;
 //! - `failover/`: the journals, the replica, and switching the active backend;
-//! - `engine`, `wakes` and `change_feed`, which implement core's three ports, plus `sessions` and `audit_checkpoint`;
+//! - `engine`, `wakes` and `change_feed`, which implement core's three ports, plus `pages`, `sessions` and
+//!   `audit_checkpoint`;
 //! - `namespace` and `state_dir`: the directories;
 //! - `sqlite/`: commits, rows and SQL;
 //! - `ipc/`: file locks, notifications and process liveness;
@@ -31,6 +32,7 @@ mod layout;
 mod namespace;
 pub mod notes;
 pub mod open;
+mod pages;
 mod purge;
 pub mod relocation;
 pub mod sessions;
@@ -54,6 +56,8 @@ pub use failover::seen_changes::SeenChanges;
 pub use ipc::clock::SystemClock;
 pub use ipc::process;
 pub use namespace::Namespace;
+#[doc(hidden)]
+pub use pages::FsPages;
 pub use purge::{purge, purge_closed};
 pub use sqlite::connection::Durability;
 pub use sqlite::reads::Reader;

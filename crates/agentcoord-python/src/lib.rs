@@ -28,6 +28,7 @@ mod runtime;
 mod schedule;
 mod session;
 mod settings;
+mod stream;
 mod task;
 mod testing;
 mod views;
@@ -65,6 +66,8 @@ mod _native {
     use super::schedule::{list_schedules, remove_schedule, start_schedule};
     #[pymodule_export]
     use super::session::{Message, Session, open};
+    #[pymodule_export]
+    use super::stream::{TaskStream, open_stream};
     #[pymodule_export]
     use super::task::Task;
     #[pymodule_export]

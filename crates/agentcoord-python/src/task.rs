@@ -110,7 +110,10 @@ impl Claim {
     pub(crate) async fn lost(&self) -> Error {
         // This can only fail if the sender is dropped, and `self` owns it.
         drop(self.is_lost.subscribe().wait_for(|is_lost| *is_lost).await);
+        self.loss_error()
+    }
 
+    fn loss_error(&self) -> Error {
         if self.client().is_lost() {
             return self.client().stale_session_error();
         }
@@ -343,6 +346,17 @@ impl Task {
     fn warn(&self, py: Python<'_>, warning: &Bound<'_, PyString>) -> PyResult<()> {
         self.claimed(py)?.warn(&warning.to_string_lossy());
         Ok(())
+    }
+
+    fn emit(&self, py: Python<'_>, step: Option<&str>, json: String) -> PyResult<()> {
+        // Nothing else would stop a thread that's still reading from its model.
+        let claim = self.claim.get(py)?;
+        if *claim.is_lost.borrow() {
+            return Err(CallError::from(claim.loss_error()).raise(py));
+        }
+
+        let emitted = claim.task.emit_json(step, json);
+        emitted.map_err(|error| CallError::from(error).raise(py))
     }
 
     /// Makes the task fail without a retry, and raises `Fatal`.

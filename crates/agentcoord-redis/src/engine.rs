@@ -1,6 +1,7 @@
 //! The Redis backend. A transaction is one script call, and a read is one round trip.
 
 mod blobs;
+mod pages;
 
 use std::sync::Arc;
 

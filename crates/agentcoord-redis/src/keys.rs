@@ -129,6 +129,11 @@ impl Keys {
         format!("{}:blob:{name}", self.root)
     }
 
+    /// Returns the key of a task's stream. With a colon instead of the slash, a snapshot would take it for a record.
+    pub(crate) fn stream(&self, task: &str) -> String {
+        format!("{}:stream/{task}", self.root)
+    }
+
     /// Returns whether one of the namespace's keys belongs to another generation. Keys without a generation don't.
     pub(crate) fn is_in_other_generation(&self, key: &str) -> bool {
         let Some((generation, _)) = key.strip_prefix(&self.prefix).and_then(|rest| rest.split_once(':')) else {

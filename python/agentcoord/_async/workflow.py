@@ -12,6 +12,7 @@ from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
 from .._workflow.failures.causes import mark
 from .._workflow.steps import (
+    find_enclosing_step,
     is_failure,
     open_call,
     open_section,
@@ -101,6 +102,17 @@ class WorkflowMethods:
                         record_failure(step, error)
                     raise
                 return await self._save(codec, result)
+
+    def emit(self, value: object) -> None:
+        """Adds a value to the task's `stream`, such as a token from a model. It can be anything that a payload can.
+
+        This never waits: values are sent within 100 ms, and before their step is saved. If the step fails or is
+        interrupted, readers are told to discard them.
+
+        Raises `Fatal` outside a step, where a replay would repeat it. A thread needs the step's `contextvars`.
+        Raises `LeaseLost` once the worker has heard that the claim is over, for example after a cancellation.
+        """
+        self._task.emit(find_enclosing_step(self._task), _json.encode("value", value, has_shape=False) or "null")
 
     @overload
     async def section(

@@ -62,6 +62,10 @@ def open_step(task: _native.Task, name: str, is_main_branch: bool) -> Generator[
         yield step
 
 
+def find_enclosing_step(task: _native.Task) -> str | None:
+    return _step.get(task)
+
+
 @contextmanager
 def open_section(task: _native.Task, name: str) -> Generator[_native.Step, None, None]:
     with open_call(task, "section", name) as step, _section.enter(task, name):

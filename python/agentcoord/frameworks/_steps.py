@@ -40,11 +40,13 @@ class RunFailed(Exception):
 class AgentSteps:
     """The steps of one run of an agent. Call `load` first, and `finish` or `recover` last."""
 
-    def __init__(self, task: Task, name: str, approval_expires_in: Duration | None) -> None:
+    def __init__(self, task: Task, name: str, approval_expires_in: Duration | None, stream: bool = False) -> None:
         if not isinstance(task, Task):
             given = f"{type(task).__module__}.{type(task).__name__}"
             raise Fatal(f"a durable agent needs an agentcoord.aio.Task, but got {given}; use an asyncio worker")
 
+        self.emit = task.emit if parse.flag("stream", stream) else None
+        """Takes the model's text, if the run streams it."""
         self._task = task
         self._prefix = parse.text("name", name) + "/"
         self._approval_expires_in = approval_expires_in

@@ -6,6 +6,7 @@ import re
 import signal
 import subprocess
 import sys
+from itertools import groupby
 from pathlib import Path
 
 import pytest
@@ -38,6 +39,21 @@ async def test_a_kill_only_repeats_the_call_in_flight(framework, chat, llm, tick
     assert effects() == ["found A", "killed", "refunded A"]
     assert llm.results["help"] == ["found A", "refunded A"]
     assert len(llm.requests) == 3
+
+
+@async_test
+async def test_the_text_is_streamed_once(chat, llm, ticket):
+    llm.scripts["help"] = [call("refund") | {"say": "Let me ask."}]
+    handler = answer_with(chat(gated=[refund]), stream=True)
+    await work_once(handler)
+    ticket.vote()
+    assert await ticket.finish(handler) == "done"
+
+    chunks = list(ticket.coord.stream(ticket.id))
+    replies = groupby(chunks, lambda chunk: chunk.step)
+    assert [[chunk.value for chunk in reply] for _, reply in replies] == [list("Let me ask."), list("done")]
+    assert effects() == ["refunded A"]
+    assert len(llm.requests) == 2
 
 
 @async_test

@@ -3,7 +3,7 @@
 use anyhow::Result;
 
 use crate::agents::{self, Which};
-use crate::python::{DEPLOYMENT, FRAMEWORKS, Install, PACKAGE, versions};
+use crate::python::{DEPLOYMENT, FRAMEWORKS, Install, PACKAGE, SUPPORT_PAGE, versions};
 use crate::{
     api, browser, code_size, dist, docs, github, installers, lint, lua, macos, msrv, prerequisites, promtool, rusqlite,
     semver, servers, shared_build, site, test, tidy, windows,
@@ -102,6 +102,10 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Full, "deployment", || DEPLOYMENT.test(Install::Wheel, &[])).after(|| DEPLOYMENT.prepare()),
     Stage::new(Tier::Full, "python-versions", versions::test).after(versions::prepare),
     Stage::new(Tier::Full, "frameworks", || FRAMEWORKS.test(Install::Wheel, &[])).after(|| FRAMEWORKS.prepare()),
+    Stage::new(Tier::Full, "support-page", || {
+        SUPPORT_PAGE.test(Install::Workspace, &[])
+    })
+    .after(|| browser::prepare().and_then(|()| SUPPORT_PAGE.prepare())),
     Stage::new(Tier::Full, "agents", agents::meet).after(|| agents::prepare(Which::Fast)),
     Stage::new(Tier::Full, "demo", test::demo),
     Stage::new(Tier::Full, "packages", dist::check).after(dist::prepare),

@@ -3,6 +3,7 @@
 mod actions;
 mod logs;
 mod placement;
+mod stream;
 mod view;
 
 #[cfg(feature = "serve")]
@@ -12,4 +13,7 @@ pub(crate) use self::logs::LogFile;
 #[cfg(feature = "serve")]
 pub(crate) use self::placement::read_run_of;
 pub(crate) use self::placement::{Placement, list_missing_work};
+pub(crate) use self::stream::StreamPrinter;
+#[cfg(feature = "serve")]
+pub(crate) use self::stream::format_value;
 pub(crate) use self::view::StoryView;

@@ -1,5 +1,7 @@
 //! Watching and repairing a service.
 
+use agentcoord::{BackendChoice, CoordinationClient};
+
 use crate::chromium::Chromium;
 use crate::http::Server;
 use crate::terminal::{Repository, Terminal};
@@ -113,4 +115,27 @@ fn decisions_get_a_tab_and_are_found_by_their_reason() {
     browser.visit(&format!("http://{}/?find=carrier", server.address));
     browser.find("//li[contains(., 'order 4100')]/blockquote[.='The carrier lost it']");
     browser.find("//p[contains(., 'Only recent events were searched')]");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn task_page_shows_what_a_running_step_emits() {
+    let repository = Repository::new();
+    let session = CoordinationClient::session("writer").dir(repository.root());
+    let coord = session.backend(BackendChoice::Files).await.unwrap();
+    coord.create_task("Reply").await.unwrap();
+    let task = coord.claim_task([]).await.unwrap().unwrap();
+    let mut server = Server::start(&repository.terminal(), &[]);
+    let browser = Chromium::open(&mut server, 390, 844);
+    browser.visit(&format!("http://{}/tasks/{}", server.address, task.id()));
+
+    let write = async || {
+        task.emit("Use <b>")?;
+        browser.find("//pre[.='Use <b>']");
+        // No event announces this one.
+        task.emit(" sparingly.")?;
+        browser.find("//pre[.='Use <b> sparingly.']");
+        task.emit("\n")
+    };
+    task.step("write", write).await.unwrap();
+    assert_nothing_is_wider_than_the_screen(&browser);
 }

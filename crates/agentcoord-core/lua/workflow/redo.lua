@@ -8,8 +8,10 @@ return run_transaction(function(request)
         keep[name] = true
     end
 
+    local earlier = key_table.get(key_kinds.CallLog, request.id)
     local reply, id = workflow.start_over(request.id, keep)
     -- Without `ended_by`, the retry would reopen the last call that's left.
-    key_table.put(key_kinds.CallLog, id, {blob = request.blob, ended_by = {request.name}}, limits.NEVER)
+    local log = {blob = request.blob, ended_by = {request.name}, has_stream = earlier and earlier.has_stream or false}
+    key_table.put(key_kinds.CallLog, id, log, limits.NEVER)
     return reply
 end)

@@ -32,6 +32,8 @@ pub struct CallLogRecord {
     pub warnings: Vec<String>,
     /// What to know before retrying the task, given how its latest run ended, or empty if there's nothing.
     pub advice: String,
+    /// Whether a step has emitted anything. If the task's stream is empty all the same, it has been lost.
+    pub has_stream: bool,
     // The members of a `FailureSite`, and the number of the failed attempt that it belongs to.
     pub(crate) failure_number: u32,
     pub(crate) failure_step: Option<String>,
@@ -151,6 +153,7 @@ impl Verb for SaveCallLog {
 ///
 /// # Behavior
 /// - `redo_only_forgets_and_cancels_the_later_calls`, and reopens none of the earlier ones.
+/// - `redo_remembers_that_the_task_has_a_stream`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RedoStep {

@@ -12,6 +12,7 @@ pub(crate) mod database;
 mod log_flusher;
 mod log_size;
 pub(crate) mod mode_row;
+pub(crate) mod pages;
 pub(crate) mod reads;
 pub(crate) mod rows;
 pub(crate) mod schema;

@@ -95,6 +95,20 @@ pub(crate) const EVENTS_AFTER: &str = "SELECT event FROM event WHERE csn > ?1 OR
 pub(crate) const EVENT_BOUNDS: &str = "SELECT (SELECT min(csn) FROM event), (SELECT max(csn) FROM event)";
 pub(crate) const WAKES_AFTER: &str = "SELECT wakes FROM event WHERE csn > ?1 AND wakes IS NOT NULL ORDER BY csn";
 
+/// The triggers delete a stream with its task, and every stream once Redis takes over and they fall behind. That way,
+/// earlier releases delete them too.
+pub(crate) const STREAM_CREATE: &str = "CREATE TABLE stream (task TEXT NOT NULL, token INTEGER NOT NULL, \
+     number INTEGER NOT NULL, page BLOB NOT NULL, PRIMARY KEY (task, token, number)) WITHOUT ROWID; \
+     CREATE TRIGGER delete_stream AFTER DELETE ON task BEGIN DELETE FROM stream WHERE task = OLD.key; END; \
+     CREATE TRIGGER clear_streams AFTER INSERT ON mode WHEN NEW.engine = 'redis' AND NEW.phase = 'serving' \
+     BEGIN DELETE FROM stream; END";
+pub(crate) const STREAM_EXISTS: &str = "SELECT 1 FROM sqlite_schema WHERE name = 'stream'";
+pub(crate) const STREAM_PUT: &str = "INSERT OR IGNORE INTO stream (task, token, number, page) VALUES (?1, ?2, ?3, ?4)";
+pub(crate) const STREAM_FROM: &str = "SELECT token, number, page FROM stream WHERE task = ?1 \
+     AND (token, number) >= (?2, ?3) ORDER BY token, number LIMIT ?4";
+pub(crate) const STREAM_LAST: &str =
+    "SELECT token, number, page FROM stream WHERE task = ?1 ORDER BY token DESC, number DESC LIMIT 1";
+
 pub(crate) const MODE_GET: &str = "SELECT epoch, engine, phase, attempt, reported_by, reason, run_id, instance, \
      generation, replica_complete, right_to_take_over, owner FROM mode WHERE one = 1";
 pub(crate) const MODE_PUT: &str = "INSERT OR REPLACE INTO mode (one, epoch, engine, phase, attempt, reported_by, \

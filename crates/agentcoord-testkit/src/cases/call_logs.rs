@@ -125,6 +125,20 @@ pub async fn redo_only_forgets_and_cancels_the_later_calls(scene: Scene) {
     assert_eq!(scene.approval_status(&approval).await, ApprovalStatus::Cancelled);
 }
 
+/// Checks that the steps that a redo keeps don't lose their values unnoticed.
+pub async fn redo_remembers_that_the_task_has_a_stream(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let run = ada.start_workflow().await;
+    let mut request = log_request(&run, 1);
+    request.log.has_stream = true;
+    ada.run(request).await.expect("claimed");
+    run.fail().await;
+
+    let redo = RedoStep::new(run.id.clone(), "draft".to_owned(), Vec::new(), "{}".to_owned());
+    ada.run(redo).await.expect("failed");
+    assert!(scene.store().call_log(&run.id).await.expect("readable").has_stream);
+}
+
 /// Checks that a function's time comes from its worker, and a wait's from the backend.
 pub async fn steps_and_waits_record_how_long_they_took(scene: Scene) {
     let ada = scene.agent("ada").await;

@@ -198,6 +198,8 @@ impl Generator {
         body.log.refunded_attempts = self.pick(&[0, 1, 5]);
         body.log.ended_by = self.pick_step_names();
         body.log.warnings = self.pick_step_names();
+        // Drawing another number would change every later request of a seed.
+        body.log.has_stream = body.log.revision > 1;
         self.encode(handler.actor, body)
     }
 

@@ -14,6 +14,7 @@ mod fate;
 mod idle;
 pub(crate) mod outcome;
 mod queue;
+mod stream;
 mod tags;
 mod wait;
 mod watch;
@@ -44,12 +45,16 @@ pub use queue::ClaimBuilder;
 pub(crate) use queue::claim;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+pub use stream::TaskStream;
 pub use tags::Tags;
 pub use wait::{WaitTaskBuilder, WaitTasksBuilder};
 pub use watch::TaskWatch;
 
 use crate::audit::entry::Entry;
 use crate::backend::connection::UnreadClaim;
+#[doc(hidden)]
+pub use crate::backend::connection::streams::StreamReader;
+pub use crate::backend::connection::streams::{Chunk, ChunkKind};
 use crate::lock::{FileLock, LockBuilder};
 use crate::paths::path_like::PathLike;
 use crate::session::CoordinationClient;

@@ -148,7 +148,11 @@ impl Task {
 
     #[boxed]
     async fn store_final_log(&self) {
-        match self.within_session(async { Ok(self.store_log().await?) }).await {
+        let store = async {
+            self.close_stream().await?;
+            Ok(self.store_log().await?)
+        };
+        match self.within_session(store).await {
             // Whoever records the outcome finds out about a lost claim.
             Ok(()) | Err(WorkflowError::Backend(Error::Stale { .. })) => {}
             // This is like a crash at this point: the next run replays what has been stored.

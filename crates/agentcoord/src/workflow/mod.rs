@@ -6,6 +6,7 @@
 //! | To | Call |
 //! |---|---|
 //! | run a function and save its result | [`Task::step`] |
+//! | stream a step's output while it runs | [`Task::emit`] |
 //! | skip a finished part of the handler | [`Task::section`] |
 //! | wait for a person's decision | [`Task::approval`] |
 //! | hand out work, and wait for it | [`Task::subtasks`] |
@@ -18,6 +19,7 @@
 // Each method opens a `Call` in the task's current `run`, asks `replay` what an earlier run has saved under the same
 // name, and only does what's left. The halves that take a `Call` are shared with Python.
 mod approval;
+mod emit;
 mod ending;
 mod messages;
 mod progress;
@@ -46,6 +48,7 @@ pub use subtasks::SubtasksBuilder;
 
 use self::replay::{Caller, History, Replay};
 use self::run::{Call, Run, WorkerMode};
+use crate::backend::connection::streams::StreamWriter;
 use crate::session::CoordinationClient;
 use crate::task::Task;
 use crate::task::failure::Failure;
@@ -150,13 +153,19 @@ impl Task {
         }
 
         let (id, worker) = (self.detail().task.id.clone(), self.worker_mode.get().cloned());
+        let (key, token) = (self.id().to_owned(), self.token());
         keep_polling(async move {
             let read = || async {
                 let store = client.store().await?;
                 let known = worker.map(|worker| worker.steps.lock().take(&id));
                 let (mut history, known) = read_history(&store, &id, known.unwrap_or_default()).await?;
                 approval::read_verdicts(&store, &mut history).await?;
+                if let Some(saved) = history.saved_if_streamed() {
+                    let stream = StreamWriter::resume(client.connection(), &key, token, saved).await?;
+                    run.stream.get_or_init(|| stream);
+                }
 
+                run.runtime.get_or_init(tokio::runtime::Handle::current);
                 *run.known.lock() = known;
                 run.replay().load(history);
                 Ok(())
@@ -192,13 +201,17 @@ impl Task {
     /// Stores the call log, if it has changed.
     #[boxed]
     async fn store_log(&self) -> Result<()> {
-        let run = Arc::clone(self.run());
-        if run.replay().is_stored() {
+        if self.run().replay().is_stored() {
             return Ok(());
         }
+        self.write_log().await
+    }
 
+    /// Returns a future that does the same, and can outlive this handle.
+    fn write_log(&self) -> impl Future<Output = Result<()>> + use<> {
+        let run = Arc::clone(self.run());
         let (client, id, token) = (self.patient_client(), self.detail().task.id.clone(), self.token());
-        keep_polling(async move {
+        let write = async move {
             let _storing = run.storing.lock().await;
             let Some(draft) = run.replay().draft()? else {
                 return Ok(());
@@ -208,8 +221,8 @@ impl Task {
                 .await?;
             run.replay().mark_stored(draft.version);
             Ok(())
-        })
-        .await
+        };
+        async move { keep_polling(write).await }
     }
 
     fn save_request(&self, call: &Call) -> SaveStep {

@@ -232,6 +232,7 @@ impl Task {
         if call.method() == Method::Section {
             self.within_session(self.start_call(call)).await?;
         }
+        self.flush_step(call).await?;
 
         let request = SaveStep {
             total: self.run().replay().number_result(call.name()),
@@ -246,6 +247,11 @@ impl Task {
         Ok(())
     }
 
+    /// Returns the name of the step whose function is running in this Tokio task.
+    pub(super) fn enclosing_step(&self) -> Option<String> {
+        self.read_enclosing(&ENCLOSING_STEP)
+    }
+
     fn read_enclosing(&self, key: &'static LocalKey<(Token, String)>) -> Option<String> {
         let read = |(token, name): &(Token, String)| (*token == self.token()).then(|| name.clone());
         key.try_with(read).ok().flatten()
@@ -253,7 +259,7 @@ impl Task {
 
     pub(super) async fn open_in_rust(&self, method: Method, name: &str) -> Result<Call, WorkflowError> {
         let caller = Caller {
-            enclosing: self.read_enclosing(&ENCLOSING_STEP),
+            enclosing: self.enclosing_step(),
             section: self.read_enclosing(&ENCLOSING_SECTION),
             is_side_branch: false,
             poller: if self.is_in_handlers_task() {

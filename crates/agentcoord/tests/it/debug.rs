@@ -18,10 +18,10 @@ const PASSWORD: &str = "hunter2-correct-horse";
 const MAX_BYTES: usize = 1_000;
 
 /// The types that only hold what their caller gave them or asked for, and never see the configuration.
-const PLAIN_DATA: &str = "Advisory Anchor ApprovalOutcome BackendChange BackendChoice Ballot Decision Doubt Entry \
-    Failure FailureCause Fate Missing OutcomeKind ProcessLifetime Purged RedisNow Report Spelling Standing StreamItem \
-    Caller EarlierCalls Listing Method Replay Retry Scheduler Switched TaskOutcome TaskSelection WorkerSummary \
-    WorkflowError Workspace";
+const PLAIN_DATA: &str = "Advisory Anchor ApprovalOutcome BackendChange BackendChoice Ballot Chunk ChunkKind \
+    Decision Doubt Entry Failure FailureCause Fate Missing OutcomeKind ProcessLifetime Purged RedisNow Report \
+    Spelling Standing StreamItem Caller EarlierCalls Listing Method Replay Retry Scheduler Switched TaskOutcome \
+    TaskSelection WorkerSummary WorkflowError Workspace";
 
 /// The parts of `src/` that only the CLI and the Python package use.
 const INTERNAL: [&str; 5] = [
@@ -134,6 +134,8 @@ async fn debug_is_short_and_hides_the_password() {
     check!(client.wait_task(&id), client.wait_tasks(vec![&id; 1_000]));
     check!(
         client.watch_task(id.as_ref()).await.unwrap(),
+        client.stream(id.as_ref(), None).await.unwrap(),
+        agentcoord::task::StreamReader::new(client.connection().clone(), &task.detail().task),
         task.open_call(
             agentcoord::workflow::Method::Step,
             "draft",

@@ -10,6 +10,7 @@ from openai.types.responses import Response
 from pydantic import TypeAdapter
 
 from .._steps import AgentSteps
+from ._streaming import collect_response
 
 M = TypeVar("M", bound=Model | str | None)
 
@@ -23,6 +24,8 @@ def wrap_model(steps: AgentSteps, model: M) -> M:
 
     async def get_response(*args: Any, **kwargs: Any) -> ModelResponse:
         async def request() -> object:
+            if steps.emit is not None:
+                return _encode_response(await collect_response(model.stream_response(*args, **kwargs), steps.emit))
             return _encode_response(await model.get_response(*args, **kwargs))
 
         return _decode_response(await steps.save_reply(request))

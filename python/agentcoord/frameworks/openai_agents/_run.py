@@ -40,6 +40,7 @@ async def run_durably(
     agent: Agent[Any],
     input: str | list[TResponseInputItem],
     *,
+    stream: bool = False,
     approval_expires_in: Duration | None = None,
     run_config: RunConfig | dict[str, Any] | None = None,
     **options: Any,
@@ -48,13 +49,13 @@ async def run_durably(
 
         result = await run_durably(task, "support", agent, prompt)
 
-    Give each run in a task its own `name`. Other options are passed on to `Runner.run`. Raises `Fatal` if the agent
-    uses a feature that can't be replayed.
+    Give each run in a task its own `name`. With `stream`, the model's text goes to the task's stream as it arrives.
+    Other options are passed on to `Runner.run`. Raises `Fatal` if the agent uses a feature that can't be replayed.
     """
     config = run_config if isinstance(run_config, RunConfig) else RunConfig(**(run_config or {}))
     _require_replayable(config, options)
 
-    steps = AgentSteps(task, name, approval_expires_in)
+    steps = AgentSteps(task, name, approval_expires_in, stream)
     provider = DurableProvider(steps, config.model_provider)
     config = replace(config, model=wrap_model(steps, config.model), model_provider=provider)
 

@@ -34,6 +34,7 @@ from .._outputs import read_output_leniently
 from .._steps import AgentSteps, Diverged
 from ._backend import CannotSerialize, StepBackend
 from ._results import RunState
+from ._streaming import emit_text
 
 
 class Durable(BaseDurabilityCapability[Any]):
@@ -41,8 +42,9 @@ class Durable(BaseDurabilityCapability[Any]):
 
         result = await agent.run(prompt, capabilities=[Durable(task, "support")])
 
-    Give each run in a task its own `name`. `models` registers any `Model` objects that the run uses besides the
-    agent's own. `event_stream_handler` gets events as they arrive, and isn't called again in a replay.
+    Give each run in a task its own `name`. With `stream`, the model's text goes to the task's stream as it arrives.
+    `models` registers any `Model` objects that the run uses besides the agent's own. `event_stream_handler` gets events
+    as they arrive, and isn't called again in a replay.
     """
 
     engine_spec = DurabilityEngineSpec(
@@ -64,12 +66,16 @@ class Durable(BaseDurabilityCapability[Any]):
         task: Task,
         name: str,
         *,
+        stream: bool = False,
         approval_expires_in: Duration | None = None,
         models: Mapping[str, Model] | None = None,
         event_stream_handler: EventStreamHandler[Any] | None = None,
     ) -> None:
+        steps = AgentSteps(task, name, approval_expires_in, stream)
+        if steps.emit is not None:
+            event_stream_handler = emit_text(steps.emit, event_stream_handler)
         super().__init__(name=name, models=models, event_stream_handler=event_stream_handler)
-        self._steps = AgentSteps(task, name, approval_expires_in)
+        self._steps = steps
         self._default_run_id = f"{task.id}/{name}"
         # Pydantic AI makes a shallow copy of this object for each run, and the copies share this.
         self._state = RunState()

@@ -4,6 +4,7 @@ pub(crate) mod callers;
 pub(crate) mod groups;
 pub(crate) mod permits;
 pub(crate) mod service;
+pub(crate) mod streams;
 pub(crate) mod waits;
 pub(crate) mod workers;
 pub(crate) mod workflows;

@@ -12,6 +12,7 @@ mod plans;
 mod queue;
 mod scale;
 mod service;
+mod streams;
 mod waiting;
 mod workflows;
 
@@ -31,6 +32,7 @@ pub(crate) async fn measure(bench: &mut Bench) {
     scale::measure(bench).await;
     memory::measure(bench).await;
     service::measure(bench).await;
+    streams::measure(bench).await;
     limiter::measure(bench).await;
     limiter_faults::measure(bench).await;
     outages::measure(bench).await;

@@ -1,11 +1,13 @@
-//! `tasks show --follow`: prints a task's actions as they happen, until it ends.
+//! `tasks show --follow`: prints a task's actions and its stream as they happen, until it ends.
 
 use std::time::Duration;
 
 use agentcoord::core::task::TaskDetail;
+use agentcoord::task::{Chunk, StreamReader};
 use agentcoord::task_state::TaskState;
 use agentcoord_team::{Action, ActionReader};
 use agentcoord_util::text::shorten_title;
+use serde_json::Value;
 
 use crate::context::Context;
 use crate::error::CliError;
@@ -14,7 +16,7 @@ use crate::exit::Exit;
 use crate::operations::tasks::lookup::find_task;
 use crate::output::{self, Format, Page, Tone, json};
 use crate::process::StopConditions;
-use crate::story::{LogFile, Placement, catch_up, print_action, print_session_command};
+use crate::story::{LogFile, Placement, StreamPrinter, catch_up, print_action, print_session_command};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A log has at most this many actions, unless a plain command prints nothing but very short lines.
@@ -26,7 +28,10 @@ pub(super) async fn follow(context: &Context, key: &str) -> Result<Exit, CliErro
         context,
         reader: None,
         last_number: 0,
+        has_heading: false,
         last_state: None,
+        stream: None,
+        printer: StreamPrinter::default(),
     };
 
     tokio::select! {
@@ -41,8 +46,12 @@ struct Follower<'a> {
     reader: Option<ActionReader>,
     /// The number of the last action that was printed.
     last_number: u64,
-    /// The task's state at the previous poll, or `None` before the heading has been printed.
+    has_heading: bool,
+    /// The task's state when it was last described.
     last_state: Option<TaskState>,
+    /// `None` until the task has been read.
+    stream: Option<StreamReader>,
+    printer: StreamPrinter,
 }
 
 impl Follower<'_> {
@@ -52,22 +61,39 @@ impl Follower<'_> {
             // The log is read second, so that it's complete if the task has ended.
             let detail = retry_while_unavailable(context, async || find_task(context, key).await).await?;
             let actions = self.read_new_actions(key)?;
+            let chunks = retry_while_unavailable(context, async || self.read_new_chunks(&detail).await).await?;
 
             let text = match context.options().format {
                 Format::Table => {
-                    self.describe(&detail, &actions, Placement::read(context, &detail.task).await.sentence)
+                    let placement = Placement::read(context, &detail.task).await.sentence;
+                    self.describe(&detail, &actions, &chunks, placement)
                 }
                 Format::Id => actions.iter().map(|action| format!("{}\n", action.number)).collect(),
-                Format::Json | Format::Jsonl => actions.iter().map(to_json_line).collect(),
+                Format::Json | Format::Jsonl => {
+                    let actions = actions.iter().map(|action| serde_json::json!(action));
+                    actions
+                        .chain(chunks.iter().map(chunk_to_json))
+                        .map(|item| to_json_line(&item))
+                        .collect()
+                }
             };
             if let Some(exit) = output::write(&text).break_value() {
                 return Ok(exit);
             }
-            if is_over(&detail) {
+            // A finished task's stream is read until it's empty, since only that shows whether its end is missing.
+            if is_over(&detail) && chunks.is_empty() {
                 return Ok(Exit::Done);
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+    }
+
+    async fn read_new_chunks(&mut self, detail: &TaskDetail) -> Result<Vec<Chunk>, CliError> {
+        let connection = self.context.connection().await?;
+        let stream = self
+            .stream
+            .get_or_insert_with(|| StreamReader::new(connection.clone(), &detail.task));
+        Ok(stream.read_new_chunks().await?)
     }
 
     fn read_new_actions(&mut self, key: &str) -> Result<Vec<Action>, CliError> {
@@ -88,10 +114,16 @@ impl Follower<'_> {
         Ok(actions)
     }
 
-    fn describe(&mut self, detail: &TaskDetail, actions: &[Action], placement: Option<String>) -> String {
+    fn describe(
+        &mut self,
+        detail: &TaskDetail,
+        actions: &[Action],
+        chunks: &[Chunk],
+        placement: Option<String>,
+    ) -> String {
         let task = &detail.task;
         let mut page = Page::for_terminal(self.context.options().colour);
-        if self.last_state.is_none() {
+        if !self.has_heading {
             page.wrapped(
                 Tone::Strong,
                 "",
@@ -102,6 +134,24 @@ impl Follower<'_> {
             print_action(action, usize::MAX, &mut page);
         }
 
+        let mut text = page.finish();
+        text.extend(chunks.iter().map(|chunk| self.printer.print(chunk)));
+
+        // The state comes once the stream has paused, so that it doesn't split a sentence.
+        if chunks.is_empty() {
+            let outcome = self.describe_progress(detail, placement);
+            if !outcome.is_empty() {
+                text += self.printer.interrupt();
+            }
+            text += &outcome;
+        }
+        self.has_heading = true;
+        text
+    }
+
+    fn describe_progress(&mut self, detail: &TaskDetail, placement: Option<String>) -> String {
+        let task = &detail.task;
+        let mut page = Page::for_terminal(self.context.options().colour);
         let state = TaskState::of(task);
         let is_news = self.last_state != Some(state) || is_over(detail);
         self.last_state = Some(state);
@@ -128,7 +178,8 @@ impl Follower<'_> {
         Some(match TaskState::of(task) {
             // The agent's actions already show that the task is active.
             TaskState::Active if self.reader.is_some() || task.facts().is_part_of_run() => return None,
-            TaskState::Active => "It's claimed. Only the agents that `team` starts have a transcript.".to_owned(),
+            TaskState::Active if self.printer.has_printed() => return None,
+            TaskState::Active => "It's claimed. Only `team`'s agents and steps that emit have any output.".to_owned(),
             TaskState::Landing => "Its work is being checked.".to_owned(),
             TaskState::Waiting => match task.facts().wait() {
                 Some(wait) => format!("It's {wait}."),
@@ -154,6 +205,12 @@ fn is_over(detail: &TaskDetail) -> bool {
     detail.task.status.is_final() || detail.task.lost.is_some_and(|lost| lost > 0)
 }
 
-fn to_json_line(action: &Action) -> String {
-    json::escape_invisible(&serde_json::json!(action).to_string()) + "\n"
+fn chunk_to_json(chunk: &Chunk) -> Value {
+    // The library has stored valid JSON.
+    let value: Value = chunk.value().unwrap_or_default();
+    serde_json::json!({"cursor": chunk.cursor, "kind": chunk.kind.word(), "step": chunk.step, "value": value})
+}
+
+fn to_json_line(item: &Value) -> String {
+    json::escape_invisible(&item.to_string()) + "\n"
 }

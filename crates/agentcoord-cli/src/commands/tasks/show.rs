@@ -16,7 +16,7 @@ use crate::story::{LatestActions, Placement, StoryView};
 pub(crate) struct Args {
     /// Task ID, unique prefix or label
     id: String,
-    /// Print everything that a team's agent says and does on the task, until the task ends
+    /// Print what the task's steps emit, or what a team's agent says and does, until the task ends
     #[arg(short, long)]
     follow: bool,
     /// List every saved step and subtask, not just 20 of each. JSON output always does, and has the steps' whole results

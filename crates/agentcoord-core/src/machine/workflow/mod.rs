@@ -106,11 +106,13 @@ pub(super) fn restart(txn: &mut Transaction<'_>, request: RestartTask) -> Transa
 }
 
 pub(super) fn redo(txn: &mut Transaction<'_>, request: RedoStep) -> TransactionResult<TaskChanged> {
+    let earlier = txn.get_typed::<CallLogRecord>(request.id.as_str())?;
     let (id, changed) = start_over(txn, request.id.as_str(), &request.keep)?;
     let log = CallLogRecord {
         blob: request.blob.to_string(),
         // Otherwise, the retry would reopen the last call that's left.
         ended_by: vec![request.name],
+        has_stream: earlier.is_some_and(|log| log.has_stream),
         ..CallLogRecord::default()
     };
     txn.put_typed(id.as_str(), &log, NEVER)?;

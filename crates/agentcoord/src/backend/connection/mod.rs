@@ -21,6 +21,7 @@ mod requests;
 mod retry_limit;
 mod sending;
 mod spellings;
+pub(crate) mod streams;
 mod subscription;
 mod switching;
 mod task_watch;
@@ -112,6 +113,7 @@ struct Shared {
     requests: Requests,
     cancellations: Cancellations,
     waits: Waits,
+    outbox: streams::Outbox,
 }
 
 impl Shared {
@@ -123,6 +125,7 @@ impl Shared {
             requests,
             cancellations: Cancellations::new(),
             waits: Waits::default(),
+            outbox: streams::Outbox::default(),
         }
     }
 }

@@ -1,6 +1,8 @@
 //! Waits for other processes' changes by reading, waiting for a wake-up, and reading again. Nothing is registered in
 //! the backend, so there's nothing to withdraw.
 
+use std::borrow::Cow;
+
 use agentcoord_core::engine::Channel;
 use agentcoord_core::{Result, boxed};
 use futures_util::future::select_all;
@@ -13,7 +15,7 @@ use crate::backend::engine::notifications::Interest;
 /// A subscription to one or more channels.
 #[derive(Debug)]
 pub(crate) struct Subscription<'a> {
-    connection: &'a Connection,
+    connection: Cow<'a, Connection>,
     channels: Vec<Channel>,
     interests: Vec<Interest>,
     /// The serial number of the opened backend on which the channels are subscribed.
@@ -29,6 +31,14 @@ enum Subscribed {
 
 impl<'a> Subscription<'a> {
     pub(crate) fn new(connection: &'a Connection, channels: impl IntoIterator<Item = Channel>) -> Self {
+        Self::with(Cow::Borrowed(connection), channels)
+    }
+
+    pub(crate) fn owning(connection: Connection, channels: impl IntoIterator<Item = Channel>) -> Self {
+        Self::with(Cow::Owned(connection), channels)
+    }
+
+    fn with(connection: Cow<'a, Connection>, channels: impl IntoIterator<Item = Channel>) -> Self {
         let channels: Vec<Channel> = channels.into_iter().collect();
         let interests = channels
             .iter()
@@ -36,11 +46,11 @@ impl<'a> Subscription<'a> {
             .collect();
 
         Self {
-            connection,
             channels,
             interests,
             subscribed: None,
             switches: connection.engine().watch_switches(),
+            connection,
         }
     }
 

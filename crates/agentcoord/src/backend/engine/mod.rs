@@ -2,6 +2,7 @@
 
 pub(crate) mod absent;
 pub(crate) mod notifications;
+pub(crate) mod pages;
 mod purge;
 mod recover;
 pub(crate) mod room;
@@ -19,7 +20,7 @@ use agentcoord_core::op::{Actor, Op, Verb};
 use agentcoord_core::replica::Gap;
 use agentcoord_core::script::Script;
 use agentcoord_core::{Error, Result, Store, boxed};
-use agentcoord_fs::{FsEngine, FsFeed, FsWakes, ModeEngine, ModeRow, ModeWatch};
+use agentcoord_fs::{FsEngine, FsFeed, FsPages, FsWakes, ModeEngine, ModeRow, ModeWatch};
 use agentcoord_redis::{RedisEngine, RedisFeed, Risk, ServerInfo};
 use tokio::sync::watch;
 
@@ -31,6 +32,7 @@ use crate::backend::host::outage_report::reporting_process;
 use crate::backend::host::{Host, clones, naming, relevant_risks, run_on_own_thread, servers};
 use absent::{ABSENT_EPOCH, AbsentEngine};
 use notifications::Notifications;
+use pages::PageStore;
 use witnessed::WitnessedEngine;
 
 pub use crate::backend::failover::Switched;
@@ -87,6 +89,7 @@ pub struct Opened {
     pub(crate) epoch: Epoch,
     pub(crate) wakes: Arc<dyn Wakes>,
     pub(crate) feed: Arc<dyn Feed>,
+    pub(crate) pages: PageStore,
     /// The Redis backend, if it's active.
     redis: Option<Arc<RedisEngine>>,
     /// The server, if it doesn't have the workspace. Reads then see an empty one.
@@ -268,7 +271,10 @@ impl ActiveEngine {
         let feed = FsFeed::new(host.namespace(), Arc::clone(&engine));
 
         let serving = describe_sqlite(host, row, choice);
-        Ok(self.new_opened(engine, wakes, Arc::new(feed), serving, None))
+        Ok(Opened {
+            pages: PageStore::Sqlite(Arc::new(FsPages::new(host.namespace(), row.epoch))),
+            ..self.new_opened(engine, wakes, Arc::new(feed), serving, None)
+        })
     }
 
     /// Opens Redis as the row describes it. If Redis doesn't match the row, this finds out why, which can trigger a
@@ -424,6 +430,7 @@ impl ActiveEngine {
             serving,
             wakes,
             feed,
+            pages: redis.clone().map_or(PageStore::Absent, PageStore::Redis),
             redis,
             absent_from: None,
             serial,

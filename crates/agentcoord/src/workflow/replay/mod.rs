@@ -194,6 +194,15 @@ impl Replay {
         &self.headway
     }
 
+    pub(super) fn is_running(&self, step: &str) -> bool {
+        self.running_steps.contains(step)
+    }
+
+    /// Records that the first page of the task's stream has been stored.
+    pub(super) fn record_stream(&mut self) {
+        self.history.record_stream();
+    }
+
     pub(super) fn has_running_steps(&self) -> bool {
         !self.running_steps.is_empty()
     }

@@ -145,6 +145,9 @@ impl Call {
     pub(in crate::workflow) fn start(&self) -> Result<(), WorkflowError> {
         self.run.replay().start(&self.name)?;
         self.started_at.get_or_init(Instant::now);
+        if let Some(stream) = self.run.stream.get() {
+            stream.record_start(&self.name);
+        }
         Ok(())
     }
 
@@ -155,6 +158,11 @@ impl Call {
 
     /// Records what has happened to the call. Fails if that has ended the run.
     pub(in crate::workflow) fn record(&self, event: Event<'_>) -> Result<(), WorkflowError> {
+        match (self.run.stream.get(), &event) {
+            (Some(stream), Event::Saved) => stream.record_saved(&self.name),
+            (Some(stream), Event::Failed { .. }) => stream.record_failure(&self.name),
+            _ => {}
+        }
         self.run.replay().record(&self.name, event)
     }
 

@@ -12,10 +12,11 @@ mod refused_calls;
 mod turns;
 mod worker_mode;
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use agentcoord_core::workflow::KnownSteps;
 use parking_lot::{Mutex, MutexGuard};
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, OnceCell};
 use tokio::time::Instant;
 
@@ -26,6 +27,7 @@ use self::poll_watch::PollWatches;
 pub(crate) use self::refused_calls::RefusedCalls;
 pub(crate) use self::worker_mode::WorkerMode;
 use super::replay::{Replay, Stage};
+use crate::backend::connection::streams::StreamWriter;
 
 pub(crate) struct Run {
     // Never held across an await.
@@ -36,6 +38,10 @@ pub(crate) struct Run {
     pub(super) storing: tokio::sync::Mutex<()>,
     /// The steps of this run and the earlier ones, for the worker to keep.
     pub(super) known: Mutex<KnownSteps>,
+    /// Set once the task has a stream, from this run or an earlier one.
+    pub(super) stream: OnceLock<Arc<StreamWriter>>,
+    /// Where the history was read. A step may emit from a thread that has no runtime.
+    pub(super) runtime: OnceLock<Handle>,
     first_call_at: OnceLock<Instant>,
     /// Announces the end of each call, and each new stage.
     changed: Notify,
@@ -51,6 +57,8 @@ impl Run {
             loaded: OnceCell::new(),
             storing: tokio::sync::Mutex::default(),
             known: Mutex::default(),
+            stream: OnceLock::new(),
+            runtime: OnceLock::new(),
             first_call_at: OnceLock::new(),
             changed: Notify::new(),
             held: HeldCalls::default(),

@@ -10,6 +10,7 @@ mod new_server;
 mod outages;
 mod partial;
 mod shared;
+mod streams;
 mod task_waits;
 mod trims;
 mod workflows;

@@ -7,6 +7,7 @@ mod messages;
 mod oracle;
 mod sections;
 mod steps;
+pub(crate) mod streams;
 mod subtasks;
 
 use std::sync::Arc;

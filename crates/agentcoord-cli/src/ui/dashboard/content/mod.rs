@@ -3,6 +3,7 @@
 mod overview;
 
 use agentcoord::core::task::Task;
+use agentcoord::task::StreamReader;
 use agentcoord_history::story::{Story, Subject};
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
@@ -18,6 +19,7 @@ use super::html::merge_queue::render_merge_queue;
 use super::html::output::{self, DetailsPage};
 use super::html::steps::render_steps;
 use super::html::story::{render_agent_story, render_task_story};
+use super::html::stream::render_stream;
 use super::html::timeline::render_timeline;
 use super::html::{lists, locks, log, table};
 use super::merge_queue::MergeQueue;
@@ -204,7 +206,12 @@ impl ContentLoader<'_> {
         let context = self.runner.context();
         let detail = find_task(context, id).await?;
         let TeamParts { run_link, transcript } = self.runs().load_team_parts(&detail.task).await?;
-        let more = html! { div { (self.load_step_chart(&detail.task).await?) } (transcript) };
+        let mut stream = StreamReader::new(context.connection().await?.clone(), &detail.task);
+        let more = html! {
+            div { (self.load_step_chart(&detail.task).await?) }
+            div { (render_stream(&stream.read_new_chunks().await?)) }
+            (transcript)
+        };
         let details = self.load_details("tasks show", id, &more).await?;
 
         let render = |story: &Story| render_task_story(context, story, &detail);

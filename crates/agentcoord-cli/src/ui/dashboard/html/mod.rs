@@ -22,6 +22,7 @@ pub(super) mod run;
 pub(super) mod service;
 pub(super) mod steps;
 pub(super) mod story;
+pub(super) mod stream;
 mod style;
 pub(super) mod table;
 pub(super) mod timeline;

@@ -216,6 +216,16 @@ impl History {
         self.saved.iter().any(|saved| saved == name)
     }
 
+    /// Returns the saved calls in order, if the task has a stream.
+    pub(in crate::workflow) fn saved_if_streamed(&self) -> Option<&[String]> {
+        self.record.has_stream.then_some(self.saved.as_slice())
+    }
+
+    pub(super) fn record_stream(&mut self) {
+        self.changes += u64::from(!self.record.has_stream);
+        self.record.has_stream = true;
+    }
+
     pub(super) fn last_saved(&self) -> Option<&String> {
         self.saved.last()
     }

@@ -1,0 +1,132 @@
+"""Uses the support example's page in Chromium, while a scripted model streams its replies."""
+
+import os
+import shutil
+import subprocess
+import sys
+import threading
+from contextlib import contextmanager, suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from queue import Queue
+
+import pytest
+from claude import stream_reply
+from clients import PATIENCE
+from ports import free_port
+from selenium import webdriver
+from selenium.common.exceptions import TimeoutException
+from selenium.webdriver.support.wait import WebDriverWait
+
+PROGRAM = Path(__file__).parents[3] / "examples/support/web.py"
+
+
+class Model(BaseHTTPRequestHandler):
+    """Gives the test a queue for each request. The test puts the reply's words there, and then `None`."""
+
+    def do_POST(self):
+        self.rfile.read(int(self.headers["content-length"]))
+        self.server.replies.put(words := Queue())
+
+        def pieces():
+            yield '{"text": "'
+            yield from iter(words.get, None)
+            yield '"}'
+
+        with suppress(ConnectionError):
+            stream_reply(self, pieces())
+
+
+@pytest.fixture
+def next_reply(monkeypatch):
+    with ThreadingHTTPServer(("127.0.0.1", 0), Model) as server:
+        server.replies = Queue()
+        monkeypatch.setenv("ANTHROPIC_BASE_URL", f"http://127.0.0.1:{server.server_port}")
+        monkeypatch.setenv("ANTHROPIC_API_KEY", "test")
+        monkeypatch.setenv("NO_PROXY", "127.0.0.1,localhost")
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield lambda: server.replies.get(timeout=PATIENCE)
+        server.shutdown()
+
+
+@pytest.fixture
+def browser(next_reply):
+    options = webdriver.ChromeOptions()
+    for argument in ["--headless=new", "--no-sandbox", "--window-size=800,700", "--disable-background-networking"]:
+        options.add_argument(argument)
+    # Without a path, Selenium would try to download a driver.
+    driver = shutil.which("chromedriver")
+    assert driver, "chromedriver is missing; `cargo xtask setup` installs it"
+    with webdriver.Chrome(options, webdriver.ChromeService(driver)) as browser:
+        yield browser
+
+
+@contextmanager
+def serving(port):
+    with subprocess.Popen([sys.executable, PROGRAM, str(port)], stdout=subprocess.PIPE, text=True) as server:
+        try:
+            yield server.stdout.readline().split()[-1]
+        finally:
+            server.kill()
+
+
+def expect(browser, *lines):
+    def read_lines():
+        return browser.execute_script("return [...document.querySelectorAll('#lines p')].map(p => p.textContent)")
+
+    with suppress(TimeoutException):
+        WebDriverWait(browser, PATIENCE, poll_frequency=0.05).until(lambda _: read_lines() == list(lines))
+    assert read_lines() == list(lines)
+
+
+def wait_until_shown(browser, selector):
+    element = browser.find_element("css selector", selector)
+    WebDriverWait(browser, PATIENCE, poll_frequency=0.05).until(lambda _: element.is_displayed())
+    return element
+
+
+def send(browser, message):
+    is_ready = "return document.forms[0].onsubmit != null"
+    WebDriverWait(browser, PATIENCE, poll_frequency=0.05).until(lambda _: browser.execute_script(is_ready))
+    browser.find_element("css selector", "input").send_keys(message + "\n")
+
+
+def test_a_reply_is_right_after_a_reload_a_kill_and_stop(workspace, browser, next_reply):
+    port = free_port()
+    with serving(port) as url:
+        browser.get(url)
+        send(browser, "Hello")
+        reply = next_reply()
+        reply.put("Good ")
+        expect(browser, "Hello", "Good ")
+
+        browser.refresh()
+        expect(browser, "Hello", "Good ")
+        reply.put("morn")
+        expect(browser, "Hello", "Good morn")
+
+    # The page reconnects by itself, and the model starts again with other words.
+    with serving(port):
+        reply = next_reply()
+        expect(browser, "Hello")
+        reply.put("Hi ")
+        expect(browser, "Hello", "Hi ")
+        reply.put("there!")
+        reply.put(None)
+        expect(browser, "Hello", "Hi there!")
+
+        send(browser, "Tell me about teapots")
+        reply = next_reply()
+        reply.put("The first teapots were")
+        conversation = ["Hello", "Hi there!", "Tell me about teapots", "The first teapots were"]
+        expect(browser, *conversation)
+        if picture := os.environ.get("SUPPORT_SCREENSHOT"):
+            browser.save_screenshot(picture)
+
+        wait_until_shown(browser, "#stop").click()
+        assert "stopped" in wait_until_shown(browser, "#ending").text
+        reply.put(" made in China.")
+        reply.put(None)
+        browser.refresh()
+        wait_until_shown(browser, "#ending")
+        expect(browser, *conversation)

@@ -1,0 +1,131 @@
+"""What a step emits, as both clients and the CLI show it."""
+
+import asyncio
+import json
+import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+
+import pytest
+from agentcoord import InvalidInput, LeaseLost, NotFound, aio
+from clients import PATIENCE, async_test
+
+
+@dataclass
+class Source:
+    page: int
+
+
+def describe(chunk):
+    return chunk.kind, chunk.step, chunk.value
+
+
+def test_a_reader_follows_a_retry_and_can_reconnect(coord):
+    task_id = coord.create_task("reply", backoff=0.001)
+    has_been_read = threading.Event()
+
+    def write(task):
+        if task.attempt == 1:
+            task.emit("wrong")
+            assert has_been_read.wait(PATIENCE)
+            raise ConnectionError("overloaded")
+        for value in ["right", Source(7), None]:
+            task.emit(value)
+
+    with ThreadPoolExecutor() as pool:
+        worker = pool.submit(coord.work, lambda task: task.step("write", write, task), until_done=True)
+        first = next(coord.stream(task_id))
+        has_been_read.set()
+        rest = [describe(chunk) for chunk in coord.stream(task_id, after=first.cursor)]
+        worker.result()
+
+    values = [("value", "write", value) for value in ["right", {"page": 7}, None]]
+    assert describe(first) == ("value", "write", "wrong")
+    assert rest == [("reset", "write", None), *values]
+    assert [describe(chunk) for chunk in coord.stream(task_id)] == values
+
+
+@async_test
+async def test_concurrent_steps_stream_under_their_own_names(workspace):
+    async def count(task):
+        for number in range(3):
+            await asyncio.to_thread(task.emit, number)
+
+    async def handle(task):
+        await asyncio.gather(task.step("left", count, task), task.step("right", count, task))
+        await task.sleep("replay", 0.001)
+
+    async def read(coord, task_id):
+        return [(chunk.step, chunk.value) async for chunk in coord.stream(task_id)]
+
+    async with aio.CoordinationClient.session("amber") as coord:
+        task_id = await coord.create_task("count")
+        chunks, _ = await asyncio.gather(read(coord, task_id), coord.work(handle, until_done=True, strict=True))
+
+    for name in ["left", "right"]:
+        assert [value for step, value in chunks if step == name] == [0, 1, 2]
+
+
+def test_cancelling_stops_a_thread_that_keeps_emitting(coord):
+    task_id = coord.create_task("reply")
+    has_stopped = threading.Event()
+
+    def write(task):
+        with pytest.raises(LeaseLost):
+            for _ in range(100 * PATIENCE):
+                task.emit("word")
+                time.sleep(0.01)
+        has_stopped.set()
+
+    with ThreadPoolExecutor() as pool:
+        pool.submit(coord.work, lambda task: task.step("write", write, task), limit=1)
+        next(coord.stream(task_id))
+        coord.cancel_task(task_id)
+        assert has_stopped.wait(PATIENCE)
+
+    assert {describe(chunk) for chunk in coord.stream(task_id)} == {("value", "write", "word")}
+
+
+def test_mistakes_are_refused(coord):
+    task_id = coord.create_task("reply")
+    assert coord.work(lambda task: task.emit("word"), until_empty=True).failed == 1
+    assert "only works inside a step" in coord.wait_task(task_id).reason
+    assert list(coord.stream(task_id)) == []
+
+    with pytest.raises(InvalidInput, match="cursor"):
+        next(coord.stream(task_id, after="yesterday"))
+    with pytest.raises(NotFound):
+        next(coord.stream("0123abcd"))
+
+
+def test_the_cli_follows_a_stream(coord, agentcoord):
+    task_id = coord.create_task("reply")
+    task = coord.claim_task()
+
+    command = ["agentcoord", "tasks", "show", "--follow", task_id]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as cli:
+
+        def fail():
+            task.emit("Wrong\n")
+            assert "Wrong\n" in cli.stdout
+            raise ConnectionError
+
+        def write():
+            for value in ["Hello, ", "world\x1b[2J"]:
+                task.emit(value)
+
+        with pytest.raises(ConnectionError):
+            task.step("write", fail)
+        task.step("write", write)
+        task.step("cite", task.emit, {"page": 7})
+        task.complete()
+        rest = cli.stdout.read().splitlines()
+
+    assert rest[:2] == ["[write: output discarded]", "[write]"]
+    assert rest[2].startswith("Hello, world") and "\x1b" not in rest[2]
+    assert [rest[3], json.loads(rest[4]), *rest[5:]] == ["[cite]", {"page": 7}, "It's done."]
+
+    last = json.loads(agentcoord("-o", "jsonl", "tasks", "show", "--follow", task_id).splitlines()[-1])
+    assert (last["kind"], last["step"], last["value"]) == ("value", "cite", {"page": 7})
