@@ -44,7 +44,7 @@ class Handler(BaseHTTPRequestHandler):
             case "GET", ["chats", chat_id]:
                 self.reply(json.dumps(self.describe(chat_id)), "application/json")
             case "GET", ["chats", chat_id, "stream"]:
-                self.send_stream(chat_id)
+                self.send_stream(self.coord.tasks.get(chat_id).id)
             case "POST", ["chats", chat_id, "messages"]:
                 self.coord.send_to_task(chat_id, self.rfile.read(int(self.headers["Content-Length"])).decode())
                 self.reply("")

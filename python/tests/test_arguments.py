@@ -35,7 +35,7 @@ ODD_VALUES = [
 ]
 TIMEOUTS = {"wait", "timeout", "grace"}
 DURATIONS = TIMEOUTS | {"seconds", "ttl", "lease", "backoff", "delay", "expires_in", "threshold", "duration"}
-WORKFLOW_METHODS = {"step", "step_as", "section", "approval", "subtasks", "sleep", "receive", "receive_as"}
+WORKFLOW_METHODS = {"step", "step_as", "emit", "section", "approval", "subtasks", "sleep", "receive", "receive_as"}
 # What PyO3's own errors say, or leave in their notes.
 PYO3 = re.compile("extract|while processing|argument '|not an instance of|cannot be (cast|converted|interpreted)")
 
@@ -83,7 +83,10 @@ class Api:
 
         def handle(task):
             try:
-                self._invoke(getattr(task, name), parameter, value)
+                if name == "emit":
+                    task.step("write", task.emit, value)
+                else:
+                    self._invoke(getattr(task, name), parameter, value)
             except (agentcoord.Suspended, agentcoord.NoMessage):
                 raise
             except BaseException as error:

@@ -284,3 +284,16 @@ async def test_mcp_calls_are_approved_and_saved(llm, ticket):
 async def test_what_cannot_be_replayed_is_refused_up_front(llm, ticket, handler, advice):
     assert advice in await ticket.fail(handler)
     assert llm.requests == []
+
+
+@async_test
+async def test_a_chat_completions_model_streams_and_keeps_its_usage(llm, ticket):
+    async def handle(task):
+        agent = Agent("Support", model=agents.OpenAIChatCompletionsModel("scripted", AsyncOpenAI()), tools=tools)
+        result = await run_durably(task, "support", agent, "help", stream=True)
+        return result.final_output, result.context_wrapper.usage.total_tokens
+
+    tools = [function_tool(look_up)]
+    llm.scripts["help"] = [call("look_up")]
+    assert await ticket.finish(handle) == ("done", 36)
+    assert [(chunk.step, chunk.value) for chunk in ticket.coord.stream(ticket.id)] == [("support/model-2", "done")]

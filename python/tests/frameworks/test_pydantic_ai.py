@@ -121,15 +121,16 @@ async def test_a_stream_is_replayed(llm, ticket):
     assert len(llm.requests) == 2
 
 
+@pytest.mark.parametrize("stream", [False, True])
 @async_test
-async def test_live_events_are_not_replayed(llm, ticket):
+async def test_live_events_are_not_replayed(llm, ticket, stream):
     seen = []
 
     async def show(ctx, events):
         seen.extend([event.event_kind async for event in events])
 
     async def handle(task):
-        durable = Durable(task, "support", event_stream_handler=show)
+        durable = Durable(task, "support", stream=stream, event_stream_handler=show)
         await Agent(MODEL, tools=[look_up]).run("help", capabilities=[durable])
         return list(seen)
 

@@ -52,9 +52,9 @@ pub use watch::TaskWatch;
 
 use crate::audit::entry::Entry;
 use crate::backend::connection::UnreadClaim;
+pub use crate::backend::connection::stream_pages::chunk::{Chunk, ChunkKind};
 #[doc(hidden)]
 pub use crate::backend::connection::streams::StreamReader;
-pub use crate::backend::connection::streams::{Chunk, ChunkKind};
 use crate::lock::{FileLock, LockBuilder};
 use crate::paths::path_like::PathLike;
 use crate::session::CoordinationClient;

@@ -8,7 +8,8 @@ use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::{Result, boxed};
 use futures_util::{Stream, StreamExt};
 
-use crate::backend::connection::streams::{Chunk, StreamReader};
+use crate::backend::connection::stream_pages::chunk::Chunk;
+use crate::backend::connection::streams::StreamReader;
 use crate::messaging::updates::Updates;
 use crate::session::{CloseSignal, CoordinationClient};
 

@@ -72,9 +72,9 @@ impl Task {
     }
 
     /// Stores what has been emitted, and then a call log that says that the task has a stream.
-    fn store_stream(&self, stream: &Arc<StreamWriter>) -> impl Future<Output = Result<()>> + use<> {
+    fn store_stream(&self, stream: &StreamWriter) -> impl Future<Output = Result<()>> + use<> {
         let run = Arc::clone(self.run());
-        let stream = Arc::clone(stream);
+        let stream = stream.clone();
         let write_log = self.write_log();
 
         async move {

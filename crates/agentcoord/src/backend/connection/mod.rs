@@ -21,6 +21,7 @@ mod requests;
 mod retry_limit;
 mod sending;
 mod spellings;
+pub(crate) mod stream_pages;
 pub(crate) mod streams;
 mod subscription;
 mod switching;
@@ -51,6 +52,7 @@ pub(crate) use in_doubt::resolve_all as resolve_all_in_doubt;
 use link::Link;
 pub(crate) use link::WeakUpkeep;
 use requests::{RequestNumberGuard, Requests};
+use stream_pages::outbox::Outbox;
 use task_watch::SharedFollower;
 pub(crate) use task_watch::{Change, OpenLog, TaskState, ended_tasks};
 pub(crate) use ticket_watcher::TicketWatcher;
@@ -113,7 +115,7 @@ struct Shared {
     requests: Requests,
     cancellations: Cancellations,
     waits: Waits,
-    outbox: streams::Outbox,
+    outbox: Outbox,
 }
 
 impl Shared {
@@ -125,7 +127,7 @@ impl Shared {
             requests,
             cancellations: Cancellations::new(),
             waits: Waits::default(),
-            outbox: streams::Outbox::default(),
+            outbox: Outbox::default(),
         }
     }
 }

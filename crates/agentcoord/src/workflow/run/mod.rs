@@ -12,7 +12,7 @@ mod refused_calls;
 mod turns;
 mod worker_mode;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
 use agentcoord_core::workflow::KnownSteps;
 use parking_lot::{Mutex, MutexGuard};
@@ -39,7 +39,7 @@ pub(crate) struct Run {
     /// The steps of this run and the earlier ones, for the worker to keep.
     pub(super) known: Mutex<KnownSteps>,
     /// Set once the task has a stream, from this run or an earlier one.
-    pub(super) stream: OnceLock<Arc<StreamWriter>>,
+    pub(super) stream: OnceLock<StreamWriter>,
     /// Where the history was read. A step may emit from a thread that has no runtime.
     pub(super) runtime: OnceLock<Handle>,
     first_call_at: OnceLock<Instant>,

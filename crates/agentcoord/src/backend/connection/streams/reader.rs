@@ -10,10 +10,10 @@ use agentcoord_core::{Result, boxed, stream};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-use super::chunk::Chunk;
-use super::page::{LOST, START};
-use super::position::Position;
 use super::storage::next_id;
+use crate::backend::connection::stream_pages::chunk::Chunk;
+use crate::backend::connection::stream_pages::page::{LOST, START};
+use crate::backend::connection::stream_pages::position::Position;
 use crate::backend::connection::subscription::Subscription;
 use crate::backend::connection::{Connection, RECHECK_INTERVAL};
 

@@ -6,8 +6,8 @@ use agentcoord_core::stream::{NewPage, PageId, PageRange};
 use agentcoord_core::{Result, boxed};
 use agentcoord_redis::is_out_of_memory;
 
-use super::page::Page;
 use crate::backend::connection::Connection;
+use crate::backend::connection::stream_pages::page::Page;
 use crate::backend::engine::pages::PageStore;
 
 const PAGES_PER_READ: usize = 256;

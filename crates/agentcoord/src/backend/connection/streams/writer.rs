@@ -1,7 +1,6 @@
 //! Sends a run's pages to the backend. In the background, all of a client's tasks share each request.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::ids::Token;
@@ -10,44 +9,33 @@ use agentcoord_core::{Disposition, Result, boxed};
 use agentcoord_fs::is_disk_full;
 use agentcoord_redis::is_out_of_memory;
 use futures_util::future::join_all;
-use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-use super::buffer::Buffer;
-use super::page::START;
 use crate::backend::connection::Connection;
+use crate::backend::connection::stream_pages::buffer::Buffer;
+use crate::backend::connection::stream_pages::outbox::Outgoing;
+use crate::backend::connection::stream_pages::page::START;
 
 /// The longest that a value waits to be sent.
 const SEND_INTERVAL: Duration = Duration::from_millis(100);
 const PAGES_PER_REQUEST: usize = 64;
 
 /// One run's end of its task's stream.
+#[derive(Clone)]
 pub(crate) struct StreamWriter {
     connection: Connection,
-    /// The task's short ID.
-    task: String,
-    buffer: Mutex<Buffer>,
-    is_in_outbox: AtomicBool,
+    outgoing: Arc<Outgoing>,
 }
-
-/// A client's writers that have something to send, or `None` while the job that sends it isn't running.
-#[derive(Debug, Default)]
-pub(in crate::backend::connection) struct Outbox(Mutex<Option<Vec<Weak<StreamWriter>>>>);
 
 impl StreamWriter {
     /// Starts the stream of a task that doesn't have one.
-    pub(crate) fn start(connection: &Connection, task: &str, token: Token) -> Arc<Self> {
+    pub(crate) fn start(connection: &Connection, task: &str, token: Token) -> Self {
         Self::new(connection, task, Buffer::new(token.0))
     }
 
     /// Continues a task's stream, and resets any step that isn't among the `saved` ones, which are in order.
     #[boxed]
-    pub(crate) async fn resume(
-        connection: &Connection,
-        task: &str,
-        token: Token,
-        saved: &[String],
-    ) -> Result<Arc<Self>> {
+    pub(crate) async fn resume(connection: &Connection, task: &str, token: Token, saved: &[String]) -> Result<Self> {
         let last = connection.read_last_page(task).await?;
         let mut streamed = last.as_ref().map(|page| page.steps.clone()).unwrap_or_default();
 
@@ -72,126 +60,105 @@ impl StreamWriter {
         Ok(writer)
     }
 
-    fn new(connection: &Connection, task: &str, buffer: Buffer) -> Arc<Self> {
-        Arc::new(Self {
+    fn new(connection: &Connection, task: &str, buffer: Buffer) -> Self {
+        Self {
             connection: connection.waiting_until(None),
-            task: task.to_owned(),
-            buffer: Mutex::new(buffer),
-            is_in_outbox: AtomicBool::new(false),
-        })
+            outgoing: Arc::new(Outgoing::new(task, buffer)),
+        }
     }
 
-    pub(crate) fn push_value(self: &Arc<Self>, step: &str, json: String) {
-        self.buffer.lock().push_value(step, json);
+    pub(crate) fn push_value(&self, step: &str, json: String) {
+        self.outgoing.buffer.lock().push_value(step, json);
         self.send_soon();
     }
 
-    pub(crate) fn record_start(self: &Arc<Self>, step: &str) {
-        self.buffer.lock().reset(step);
+    pub(crate) fn record_start(&self, step: &str) {
+        self.outgoing.buffer.lock().reset(step);
         self.send_soon();
     }
 
-    pub(crate) fn record_failure(self: &Arc<Self>, step: &str) {
-        self.buffer.lock().record_failure(step);
+    pub(crate) fn record_failure(&self, step: &str) {
+        self.outgoing.buffer.lock().record_failure(step);
         self.send_soon();
     }
 
     /// Records that a step's function has returned. Returns whether it has emitted anything.
     pub(crate) fn record_saving(&self, step: &str) -> bool {
-        self.buffer.lock().record_saving(step)
+        self.outgoing.buffer.lock().record_saving(step)
     }
 
     pub(crate) fn record_saved(&self, step: &str) {
-        self.buffer.lock().record_saved(step);
+        self.outgoing.buffer.lock().record_saved(step);
     }
 
     /// Ends the run's part of the stream. Call [`StreamWriter::flush`] afterwards.
     pub(crate) fn close(&self) {
-        self.buffer.lock().close();
+        self.outgoing.buffer.lock().close();
     }
 
     /// Waits until everything so far has been stored, or has been replaced with a gap. This waits out an outage.
-    pub(crate) async fn flush(self: &Arc<Self>) -> Result<()> {
-        self.buffer.lock().seal();
+    pub(crate) async fn flush(&self) -> Result<()> {
+        self.outgoing.buffer.lock().seal();
 
         let mut retries = self.connection.retry_limit();
-        while self.buffer.lock().first_unstored().is_some() {
-            if let Err(error) = send_next_pages(&self.connection, std::slice::from_ref(self)).await {
+        while self.outgoing.buffer.lock().first_unstored().is_some() {
+            if let Err(error) = send_next_pages(&self.connection, std::slice::from_ref(&self.outgoing)).await {
                 retries.wait_or_fail(error).await?;
             }
         }
         Ok(())
     }
 
-    fn send_soon(self: &Arc<Self>) {
-        if self.buffer.lock().is_stored() || self.is_in_outbox.swap(true, Ordering::AcqRel) {
-            return;
-        }
-
-        let mut outbox = self.connection.outbox().0.lock();
-        if let Some(writers) = &mut *outbox {
-            return writers.push(Arc::downgrade(self));
-        }
-
-        match self.connection.spawn_background(|own| Box::pin(empty_outbox(own))) {
-            Ok(()) => *outbox = Some(vec![Arc::downgrade(self)]),
-            Err(error) => tracing::debug!(%error, "a task's stream will only be sent when its steps end"),
-        }
+    fn send_soon(&self) {
+        send_soon(&self.connection, &self.outgoing);
     }
 }
 
-impl Connection {
-    fn outbox(&self) -> &Outbox {
-        &self.inner.shared.outbox
-    }
+fn send_soon(connection: &Connection, stream: &Arc<Outgoing>) {
+    connection.inner.shared.outbox.add(stream, || {
+        let started = connection.spawn_background(empty_outbox);
+        started
+            .inspect_err(|error| tracing::debug!(%error, "a task's stream will only be sent when its steps end"))
+            .is_ok()
+    });
 }
 
-impl Outbox {
-    /// Takes the writers. If there are none, the job has to exit.
-    fn take(&self) -> Option<Vec<Arc<StreamWriter>>> {
-        let mut outbox = self.0.lock();
-        let writers = outbox.take().filter(|writers| !writers.is_empty())?;
-        *outbox = Some(Vec::new());
-        Some(writers.iter().filter_map(Weak::upgrade).collect())
-    }
-}
-
+#[boxed]
 async fn empty_outbox(connection: Connection) {
-    while let Some(writers) = connection.outbox().take() {
+    while let Some(streams) = connection.inner.shared.outbox.take() {
         let next_round = Instant::now() + SEND_INTERVAL;
-        for writer in &writers {
-            writer.is_in_outbox.store(false, Ordering::Release);
+        for stream in &streams {
             // During an outage, one growing page is cheaper than many small ones.
-            let mut buffer = writer.buffer.lock();
+            let mut buffer = stream.buffer.lock();
             if buffer.first_unstored().is_none() {
                 buffer.seal();
             }
         }
 
         // Whatever fails is sent again in the next round.
-        let batches = writers.chunks(PAGES_PER_REQUEST);
+        let batches = streams.chunks(PAGES_PER_REQUEST);
         drop(join_all(batches.map(|batch| send_next_pages(&connection, batch))).await);
-        for writer in writers {
-            writer.send_soon();
+        for stream in streams {
+            send_soon(&connection, &stream);
         }
         sleep_until(next_round).await;
     }
 }
 
-/// Tries once to store the next page of each writer. Two calls may send the same page, which does no harm.
+/// Tries once to store the next page of each stream. Two calls may send the same page, which does no harm.
 ///
 /// # Errors
 /// Fails if it's worth sending the same pages again.
 #[boxed]
-async fn send_next_pages(connection: &Connection, writers: &[Arc<StreamWriter>]) -> Result<()> {
+async fn send_next_pages(connection: &Connection, streams: &[Arc<Outgoing>]) -> Result<()> {
     let mut pages = Vec::new();
     let mut sent = Vec::new();
-    for writer in writers {
-        if let Some(page) = writer.buffer.lock().first_unstored() {
+    for stream in streams {
+        if let Some(page) = stream.buffer.lock().first_unstored() {
             let has_values = page.has_values();
-            sent.push((writer, page.id, has_values));
+            sent.push((stream, page.id, has_values));
             pages.push(NewPage {
-                task: writer.task.clone(),
+                task: stream.task.clone(),
                 page: page.encode()?,
                 has_values,
             });
@@ -209,16 +176,16 @@ async fn send_next_pages(connection: &Connection, writers: &[Arc<StreamWriter>])
         Err(error) => return Err(error),
     };
 
-    for (writer, id, has_values) in sent {
+    for (stream, id, has_values) in sent {
         match &refusal {
             Some(error) if has_values => {
-                tracing::warn!(task = writer.task, %error, "the task's stream has a gap");
-                writer.buffer.lock().record_refusal(id);
+                tracing::warn!(task = stream.task, %error, "the task's stream has a gap");
+                stream.buffer.lock().record_refusal(id);
             }
             // The other pages may have been the reason.
             Some(_) if batch_has_values => {}
             // If not even a gap can be stored, the next page shows that this one is missing.
-            Some(_) | None => writer.buffer.lock().record_stored(id),
+            Some(_) | None => stream.buffer.lock().record_stored(id),
         }
     }
     Ok(())

@@ -6,38 +6,38 @@ use agentcoord_core::{Error, Result};
 use serde::{Deserialize, Serialize};
 
 /// Stands for the page before a stream's first.
-pub(super) const START: PageId = PageId { token: 0, number: 0 };
+pub(crate) const START: PageId = PageId { token: 0, number: 0 };
 /// Stands for a page that was already gone when a run began.
-pub(super) const LOST: PageId = PageId { token: 0, number: 1 };
+pub(crate) const LOST: PageId = PageId { token: 0, number: 1 };
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Page {
+pub(crate) struct Page {
     #[serde(skip)]
-    pub(super) id: PageId,
+    pub(crate) id: PageId,
     /// The token and the number of the page before it.
     #[serde(rename = "p")]
-    pub(super) previous: (u64, u64),
+    pub(crate) previous: (u64, u64),
     /// Roughly how large the stream is, up to and including this page.
     #[serde(rename = "b")]
-    pub(super) total_bytes: usize,
+    pub(crate) total_bytes: usize,
     /// The steps that it inherits, followed by any others that its entries are about.
     #[serde(rename = "s")]
-    pub(super) steps: Vec<String>,
+    pub(crate) steps: Vec<String>,
     /// How many steps it inherits: the unsaved ones that have values in earlier pages, and the latest saved one that
     /// does. A retry that forgets any saved step forgets that one too, so the last page shows whether a reset is due.
     #[serde(rename = "i")]
-    pub(super) inherited: usize,
+    pub(crate) inherited: usize,
     /// Each with the index of its step.
     #[serde(rename = "e")]
-    pub(super) entries: Vec<(usize, Entry)>,
+    pub(crate) entries: Vec<(usize, Entry)>,
     /// Whether it's the last of its run. The task may then be about to finish.
     #[serde(rename = "c")]
-    pub(super) is_closing: bool,
+    pub(crate) is_closing: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Entry {
+pub(crate) enum Entry {
     /// JSON text.
     #[serde(rename = "v")]
     Value(String),
@@ -48,7 +48,7 @@ pub(super) enum Entry {
 }
 
 impl Page {
-    pub(super) fn decode(stored: &StoredPage) -> Result<Self> {
+    pub(crate) fn decode(stored: &StoredPage) -> Result<Self> {
         let page: Self = decode(&stored.bytes, "a task's stream")?;
         if page.inherited > page.steps.len() || page.entries.iter().any(|(step, _)| *step >= page.steps.len()) {
             return Err(Error::corrupt("a task's stream", "a page lacks one of its steps"));
@@ -56,29 +56,29 @@ impl Page {
         Ok(Self { id: stored.id, ..page })
     }
 
-    pub(super) fn encode(&self) -> Result<StoredPage> {
+    pub(crate) fn encode(&self) -> Result<StoredPage> {
         Ok(StoredPage {
             id: self.id,
             bytes: encode(self)?,
         })
     }
 
-    pub(super) fn previous(&self) -> PageId {
+    pub(crate) fn previous(&self) -> PageId {
         let (token, number) = self.previous;
         PageId { token, number }
     }
 
-    pub(super) fn has_values(&self) -> bool {
+    pub(crate) fn has_values(&self) -> bool {
         self.entries.iter().any(|(_, entry)| matches!(entry, Entry::Value(_)))
     }
 
     /// Returns each entry with the name of its step.
-    pub(super) fn named_entries(&self) -> impl Iterator<Item = (&String, &Entry)> {
+    pub(crate) fn named_entries(&self) -> impl Iterator<Item = (&String, &Entry)> {
         self.entries.iter().map(|(step, entry)| (&self.steps[*step], entry))
     }
 
     /// Updates a list of the steps that have values or gaps, given that this page comes next.
-    pub(super) fn track_steps(&self, steps: &mut Vec<String>) {
+    pub(crate) fn track_steps(&self, steps: &mut Vec<String>) {
         for (step, entry) in self.named_entries() {
             if *entry == Entry::Reset {
                 steps.retain(|other| other != step);

@@ -1,4 +1,4 @@
-//! How far a reader has come, and which chunks the pages after that make. Nothing here talks to the backend.
+//! How far a reader has come, and which chunks the pages after that make.
 
 use agentcoord_core::stream::PageId;
 use agentcoord_core::{Error, Result};
@@ -8,17 +8,17 @@ use super::page::{Entry, LOST, Page, START};
 
 /// A place in a stream. As text, it's a chunk's cursor.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Position {
-    pub(super) page: PageId,
+pub(crate) struct Position {
+    pub(crate) page: PageId,
     /// How many of that page's entries have been read.
     entries: usize,
     /// Whether the page may have further entries.
-    pub(super) is_inside_page: bool,
+    pub(crate) is_inside_page: bool,
 }
 
 impl Position {
     /// An empty cursor is the start, since that's what a browser's `lastEventId` is at first.
-    pub(super) fn parse(cursor: &str) -> Result<Self> {
+    pub(crate) fn parse(cursor: &str) -> Result<Self> {
         if cursor.is_empty() {
             return Ok(Self::default());
         }
@@ -39,7 +39,7 @@ impl Position {
     }
 
     /// Returns whether reading can continue with this page, which is `None` if there are no more.
-    pub(super) fn leads_to(&self, next: Option<&Page>) -> bool {
+    pub(crate) fn leads_to(&self, next: Option<&Page>) -> bool {
         if self.is_inside_page {
             return next.is_some_and(|page| page.id == self.page);
         }
@@ -47,7 +47,7 @@ impl Position {
     }
 
     /// Moves past some pages, and returns their chunks, apart from those that a later one discards.
-    pub(super) fn advance(&mut self, pages: &[Page]) -> Vec<Chunk> {
+    pub(crate) fn advance(&mut self, pages: &[Page]) -> Vec<Chunk> {
         let has_nothing_to_discard = self.page == START;
         let mut chunks = Vec::new();
         for page in pages {
@@ -101,7 +101,7 @@ impl Position {
     }
 
     /// Goes back to the start, and moves past the pages that the backend has now.
-    pub(super) fn start_over(&mut self, pages: &[Page]) -> Vec<Chunk> {
+    pub(crate) fn start_over(&mut self, pages: &[Page]) -> Vec<Chunk> {
         *self = Self::default();
         let mut chunks = vec![self.chunk(ChunkKind::Reset, None)];
         if pages.is_empty() {
@@ -112,7 +112,7 @@ impl Position {
     }
 
     /// Moves past a stream whose pages are all gone.
-    pub(super) fn skip_lost_pages(&mut self) -> Chunk {
+    pub(crate) fn skip_lost_pages(&mut self) -> Chunk {
         self.page = LOST;
         self.chunk(ChunkKind::Gap, None)
     }

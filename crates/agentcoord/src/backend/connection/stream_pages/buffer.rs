@@ -1,4 +1,4 @@
-//! Turns what one run emits into pages, and keeps them until they're stored. Nothing here talks to the backend.
+//! Turns what one run emits into pages, and keeps them until they're stored.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
@@ -24,7 +24,7 @@ enum Stage {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Buffer {
+pub(crate) struct Buffer {
     token: u64,
     /// The latest page, which may be from an earlier run.
     latest: PageId,
@@ -42,7 +42,7 @@ pub(super) struct Buffer {
 
 impl Buffer {
     /// Starts a task's stream.
-    pub(super) fn new(token: u64) -> Self {
+    pub(crate) fn new(token: u64) -> Self {
         Self {
             token,
             latest: START,
@@ -51,7 +51,7 @@ impl Buffer {
     }
 
     /// Continues a stream after its last page, and resets those of the `streamed` steps that aren't among the `saved`.
-    pub(super) fn resume(token: u64, last: Option<&Page>, streamed: &[String], saved: &[String]) -> Self {
+    pub(crate) fn resume(token: u64, last: Option<&Page>, streamed: &[String], saved: &[String]) -> Self {
         let last_saved = saved.iter().rev().find(|step| streamed.contains(step)).cloned();
         let unsaved = streamed.iter().filter(|step| !saved.contains(step));
 
@@ -66,7 +66,7 @@ impl Buffer {
         }
     }
 
-    pub(super) fn push_value(&mut self, step: &str, json: String) {
+    pub(crate) fn push_value(&mut self, step: &str, json: String) {
         let stage = self.unsaved.entry(step.to_owned()).or_insert(Stage::Emitting);
         if *stage != Stage::Emitting {
             return;
@@ -83,25 +83,25 @@ impl Buffer {
     }
 
     /// Discards what an earlier try of a step has emitted in this run.
-    pub(super) fn reset(&mut self, step: &str) {
+    pub(crate) fn reset(&mut self, step: &str) {
         if self.unsaved.remove(step).is_some() {
             self.pending.push_back((step.to_owned(), Entry::Reset));
         }
     }
 
     /// Like [`Buffer::reset`], unless the step may have been saved. The next run finds out whether it was.
-    pub(super) fn record_failure(&mut self, step: &str) {
+    pub(crate) fn record_failure(&mut self, step: &str) {
         if self.unsaved.get(step) != Some(&Stage::Saving) {
             self.reset(step);
         }
     }
 
     /// Records that a step's function has returned. Returns whether it has emitted anything.
-    pub(super) fn record_saving(&mut self, step: &str) -> bool {
+    pub(crate) fn record_saving(&mut self, step: &str) -> bool {
         self.unsaved.get_mut(step).map(|stage| *stage = Stage::Saving).is_some()
     }
 
-    pub(super) fn record_saved(&mut self, step: &str) {
+    pub(crate) fn record_saved(&mut self, step: &str) {
         if self.unsaved.remove(step).is_some()
             && let Some(earlier) = self.last_saved.replace(step.to_owned())
         {
@@ -109,19 +109,19 @@ impl Buffer {
         }
     }
 
-    pub(super) fn is_stored(&self) -> bool {
+    pub(crate) fn is_stored(&self) -> bool {
         self.pending.is_empty() && self.unstored.is_empty()
     }
 
     /// Puts everything that's pending into pages.
-    pub(super) fn seal(&mut self) {
+    pub(crate) fn seal(&mut self) {
         while !self.pending.is_empty() {
             self.add_page(false);
         }
     }
 
     /// Like [`Buffer::seal`], at the end of the run. The extra page lets readers notice if the last one is lost.
-    pub(super) fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         self.seal();
         self.add_page(true);
     }
@@ -164,16 +164,16 @@ impl Buffer {
     }
 
     /// Returns the page that has to be stored next.
-    pub(super) fn first_unstored(&self) -> Option<&Page> {
+    pub(crate) fn first_unstored(&self) -> Option<&Page> {
         self.unstored.front()
     }
 
-    pub(super) fn record_stored(&mut self, id: PageId) {
+    pub(crate) fn record_stored(&mut self, id: PageId) {
         self.unstored.retain(|page| page.id != id);
     }
 
     /// Gives up on the values that are waiting, because the backend has refused this page. Their steps get gaps.
-    pub(super) fn record_refusal(&mut self, id: PageId) {
+    pub(crate) fn record_refusal(&mut self, id: PageId) {
         if self.unstored.front().is_none_or(|page| page.id != id) {
             return;
         }
