@@ -4,7 +4,7 @@ use agentcoord_core::record::TaskRecord;
 use agentcoord_core::stream::{self, NewPage, PageId, PageRange, StoredPage};
 use agentcoord_core::table::{Shape, Table};
 use agentcoord_core::{Error, Result, boxed, limits, script};
-use redis::Cmd;
+use redis::{Cmd, Value};
 
 use super::RedisEngine;
 use crate::wire::convert_reply;
@@ -66,7 +66,10 @@ impl RedisEngine {
         let mut pipe = redis::pipe();
         pipe.cmd(command).arg(&key).arg(start).arg(end).arg("COUNT").arg(limit);
 
-        let entries = self.read_one::<Vec<Entry>>(pipe, None).await?.answer;
+        // This skips the fence, which would double the commands. A reader that finds no page reads the task next.
+        let replies = self.connection.read(&pipe).await;
+        let reply = replies.and_then(|mut replies| convert_reply(replies.pop().unwrap_or(Value::Nil)));
+        let entries: Vec<Entry> = reply.map_err(self.read_error())?;
         let to_page = |(id, (_, bytes)): Entry| {
             let id = parse_id(&id).ok_or_else(|| Error::corrupt(&key, "an entry has no valid ID"))?;
             Ok(StoredPage { id, bytes })

@@ -3,7 +3,6 @@
 use std::fmt;
 use std::time::Duration;
 
-use agentcoord_core::engine::EngineKind;
 use agentcoord_core::ids::Id;
 use agentcoord_core::task::Task;
 use agentcoord_core::{Result, boxed, stream};
@@ -146,7 +145,7 @@ impl StreamReader {
 
     async fn wait(&mut self) -> Result<()> {
         let quiet = self.last_page_at.elapsed();
-        if self.connection.store().await?.engine().kind() != EngineKind::Redis {
+        if !self.connection.was_on_redis() {
             tokio::time::sleep((quiet / 8).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL)).await;
             return Ok(());
         }
