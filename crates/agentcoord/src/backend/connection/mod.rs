@@ -22,6 +22,8 @@ mod retry_limit;
 mod schedule_checks;
 mod sending;
 mod spellings;
+pub(crate) mod stream_pages;
+pub(crate) mod streams;
 mod subscription;
 mod switching;
 mod task_watch;
@@ -52,6 +54,7 @@ use link::Link;
 pub(crate) use link::WeakUpkeep;
 use requests::{RequestNumberGuard, Requests};
 use schedule_checks::NextCheck;
+use stream_pages::outbox::Outbox;
 use task_watch::SharedFollower;
 pub(crate) use task_watch::{Change, Notice, OpenLog, TaskChange, TaskListener, TaskState, ended_tasks};
 pub(crate) use ticket_watcher::TicketWatcher;
@@ -114,6 +117,7 @@ struct Shared {
     requests: Requests,
     cancellations: Cancellations,
     waits: Waits,
+    outbox: Outbox,
 }
 
 impl Shared {
@@ -125,6 +129,7 @@ impl Shared {
             requests,
             cancellations: Cancellations::new(),
             waits: Waits::default(),
+            outbox: Outbox::default(),
         }
     }
 }
