@@ -141,6 +141,11 @@ const OTHER_ROWS: &[&str] = &[
     "The handler waits inside",
     "A Rust handler waits while",
     "An approval's payload",
+    "Values are sent every",
+    "A step is reset when",
+    "Cancelling a task keeps",
+    "If the stream reaches",
+    "Streams aren't replicated",
 ];
 
 fn matches(transcript: &str, pattern: &str) -> bool {
