@@ -100,10 +100,8 @@ def test_healthy_service_raises_no_incident(service, agentcoord, monkeypatch):
         agentcoord("tasks", "wait", task, f"--timeout={PATIENCE}s")
         worker.send_signal(stop)
         worker.wait()
-    create("mail", 3)
-    create("never-served", 3)
-    service.start_worker("billing")
-    agentcoord("tasks", "wait", *create("billing", 1), f"--timeout={PATIENCE}s")
+    service.start_worker("mail")
+    agentcoord("tasks", "wait", *create("mail", 3), f"--timeout={PATIENCE}s")
 
     monkeypatch.setenv("AGENTCOORD_STUCK_AFTER", "1ms")
     assert kinds() == []

@@ -9,8 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 import pytest
-from agentcoord import InvalidInput, LeaseLost, NotFound, aio
+from agentcoord import CoordinationClient, InvalidInput, LeaseLost, NotFound, aio
 from clients import PATIENCE, async_test
+from operations import Service
 
 
 @dataclass
@@ -129,3 +130,14 @@ def test_the_cli_follows_a_stream(coord, agentcoord):
 
     last = json.loads(agentcoord("-o", "jsonl", "tasks", "show", "--follow", task_id).splitlines()[-1])
     assert (last["kind"], last["step"], last["value"]) == ("value", "cite", {"page": 7})
+
+
+def test_purging_a_namespace_removes_its_streams(home, agentcoord, monkeypatch):
+    with Service(home, monkeypatch.setenv) as service:
+        with CoordinationClient.session("writer", use_settings=True) as coord:
+            coord.create_task("reply")
+            coord.work(lambda task: task.step("write", task.emit, "Hello"), until_empty=True)
+        assert "stream" in service.redis("keys", "*")
+
+        agentcoord("store", "purge", "--yes", "--namespace", "shop")
+        assert "stream" not in service.redis("keys", "*")

@@ -26,7 +26,7 @@ end
 function cleanups.keep_options(id, options)
     if options.cleanup or options.trace_context then
         local kept = {cleanup = options.cleanup, trace_context = options.trace_context}
-        key_table.put(key_kinds.Options, id, kept, limits.NEVER)
+        key_table.put(key_kinds.Extras, id, kept, limits.NEVER)
     end
 end
 
@@ -45,7 +45,7 @@ end
 -- Creates the cleanup of a task that has just ended without completing, if it has asked for one. `stopping` is the
 -- token of a run that may still be going.
 function cleanups.follow_ending(key, record, member, stopping)
-    local kept = key_table.get(key_kinds.Options, record.id)
+    local kept = key_table.get(key_kinds.Extras, record.id)
     if not kept or not kept.cleanup then
         return
     end
@@ -54,9 +54,11 @@ function cleanups.follow_ending(key, record, member, stopping)
     local id = new_key .. string.sub(record.id, limits.SHORT_ID + 1)
     kept.last_cleanup = new_key
     kept.stopping = stopping
-    key_table.put(key_kinds.Options, record.id, kept, limits.NEVER)
+    key_table.put(key_kinds.Extras, record.id, kept, limits.NEVER)
 
-    local ending = {id = record.id, status = record.status, reason = record.error, group = member and member.group or nil}
+    local ending = {
+        id = record.id, status = record.status, reason = record.error, group = member and member.group or nil,
+    }
     key_table.put(key_kinds.Ending, id, ending, limits.NEVER)
     cleanups.keep_options(id, {trace_context = kept.trace_context})
 
@@ -82,7 +84,7 @@ function cleanups.release_group(key, record)
 end
 
 function cleanups.find_last(record)
-    local kept = key_table.get(key_kinds.Options, record.id)
+    local kept = key_table.get(key_kinds.Extras, record.id)
     return kept and kept.last_cleanup
 end
 
@@ -122,7 +124,8 @@ function cleanups.prepare_retry(key, record)
     if ended_key then
         local ended = get('task', ended_key)
         if not (ended and task.is_retriable(ended) and cleanups.find_last(ended) == key) then
-            refuse({wrong_state = {noun = 'task', id = key, actual = 'outdated', expected = "its task's latest cleanup"}})
+            local expected = "its task's latest cleanup"
+            refuse({wrong_state = {noun = 'task', id = key, actual = 'outdated', expected = expected}})
         end
         return
     end
@@ -153,5 +156,5 @@ function cleanups.delete_options(record)
     if cleanups.cleanup_of(record) then
         delete('key', key_kinds.Ending.prefix .. record.id)
     end
-    key_table.delete_if_stored(key_kinds.Options.prefix .. record.id)
+    key_table.delete_if_stored(key_kinds.Extras.prefix .. record.id)
 end

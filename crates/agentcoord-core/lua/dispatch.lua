@@ -153,6 +153,11 @@ function task.hand_over_task(key, record)
     if state.counts.task_waiters > 0 then
         record.search = task.offer_to_oldest_waiter(key, record, start)
     end
+    if record.status == 'pending' and wall > record.created_at then
+        local extras = key_table.get(key_kinds.Extras, record.id) or {}
+        extras.ready_since = wall
+        key_table.put(key_kinds.Extras, record.id, extras, limits.NEVER)
+    end
     put('task', key, record)
     return 'pending'
 end

@@ -216,8 +216,8 @@ function groups.has_unfinished_cleanup(name)
     end
 end
 
--- Lists a group's unfinished tasks and its failed replacement, or at least more than can be replaced. Those in line come
--- first.
+-- Lists a group's unfinished tasks and its failed replacement, or at least more than can be replaced. Those in line
+-- come first.
 function groups.list_superseded(name)
     local limit = limits.REPLACED_TASKS + 1
     local group = key_table.get(key_kinds.Group, name)

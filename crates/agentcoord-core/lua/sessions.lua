@@ -4,7 +4,10 @@
 local function record_heartbeat(session, progress)
     local last = get('pulse', session)
     local progress_at = not progress and last and last.progress or now
-    put('pulse', session, {beat = now, progress = progress_at, handlers = last and last.handlers or nil})
+    put('pulse', session, {
+        beat = now, progress = progress_at,
+        handlers = last and last.handlers or nil, worker = last and last.worker or nil,
+    })
 end
 
 local function last_heartbeat(id)
@@ -69,7 +72,9 @@ local function record_actor_heartbeat(actor, progress)
         local ancestor = #part == 32 and string.find(part, '^%x+$') and get('pulse', part)
         -- An ended session's heartbeat record has been deleted, and must not be recreated.
         if ancestor then
-            put('pulse', part, {beat = now, progress = ancestor.progress, handlers = ancestor.handlers})
+            put('pulse', part, {
+                beat = now, progress = ancestor.progress, handlers = ancestor.handlers, worker = ancestor.worker,
+            })
         end
     end
 end

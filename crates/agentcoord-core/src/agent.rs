@@ -5,11 +5,14 @@ mod record;
 mod workers;
 
 use async_trait::async_trait;
-pub use handlers::{FullPulseRecord, HandlerPulse, HandlerReport, HungTask, SendHeartbeat};
+pub use handlers::{
+    BackoffReport, FullPulseRecord, HandlerPulse, HandlerReport, HungTask, SendHeartbeat, WorkerActivity, WorkerPulse,
+    WorkerReport,
+};
 pub use record::{AgentRecord, PulseRecord, SessionRecord};
 use serde::{Deserialize, Serialize};
 pub(crate) use workers::WorkerRecord;
-pub use workers::{ANY_TAG, LiveWorker, UnservedTasks, Vacancy};
+pub use workers::{ANY_TAG, LastWorker, LiveWorker, UnservedTasks, Vacancy, Workforce};
 
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
@@ -509,6 +512,11 @@ impl Suspect {
             verdict,
             evidence,
         };
+
+        // Whatever it held has been released. It may also just have closed while the agents were being listed.
+        if agent.ended.is_some() {
+            return None;
+        }
 
         let is_silent =
             matches!(agent.state, AgentState::Silent | AgentState::Gone) || agent.heartbeat_age >= threshold;

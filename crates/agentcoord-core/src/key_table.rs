@@ -111,8 +111,8 @@ key_kinds! {
     Group = "group/" as crate::task::Group,
     /// `member/TASK_ID` is the group that a task was created in.
     Membership = "member/" as crate::task::Membership,
-    /// `options/TASK_ID` has a task's trace context, the tag of its cleanups, and the latest of those.
-    Options = "options/" as crate::task::KeptOptions,
+    /// `extras/TASK_ID` has a task's trace context, its cleanups' tag, the latest of those, and when it was requeued.
+    Extras = "extras/" as crate::task::TaskExtras,
     /// `ending/TASK_ID` is the ending that a cleanup task was created for.
     Ending = "ending/" as crate::task::TaskEnding,
     /// `pause/tag/TAG` says who has paused the tasks with a tag.
@@ -121,6 +121,12 @@ key_kinds! {
     Worker = "worker/" as crate::agent::WorkerRecord,
     /// `vacancy/open/CAPABILITIES/TAG` says that a worker has been lost.
     Vacancy = "vacancy/" as crate::agent::Vacancy,
+    /// `last-worker/TAG` says which worker with a tag was the last to exit cleanly.
+    LastWorker = "last-worker/" as crate::agent::LastWorker,
+    /// `workforce/` says what kinds of agents the workspace has had.
+    Workforce = "workforce/" as crate::agent::Workforce,
+    /// `backlog/` has the last two counts of the ready tasks.
+    Backlog = "backlog/" as crate::task::BacklogSamples,
     /// `spared/AGE/COUNT` says how far a prune with these limits can skip ahead.
     Spared = "spared/" as crate::history::SparedTasks,
     /// `sample/NAME` has a member of each type.

@@ -13,6 +13,10 @@ pub const SHELL_SESSION_TTL: u64 = 3_600_000; // ms
 pub const HUNG_THRESHOLD: u64 = 300_000; // ms
 /// How long `hung` lists a process after its session has expired.
 pub const EXPIRED_LISTING: u64 = 3_600_000; // ms
+/// How long a tag's last worker is remembered after it has exited.
+pub const LAST_WORKER_TTL: u64 = 400 * 24 * 3_600_000; // ms
+/// Minimum time between the two counts that show whether a backlog is growing.
+pub const BACKLOG_SAMPLING: u64 = 30_000; // ms
 
 // Waiting
 

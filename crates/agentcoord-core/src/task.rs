@@ -8,12 +8,14 @@ mod cleanup;
 mod create;
 mod dependency;
 mod edit;
+mod extras;
 #[doc(hidden)]
 pub mod facts;
 mod group;
 mod issue;
 mod pause;
 mod prolong;
+mod ready;
 mod record;
 mod retry;
 mod setters;
@@ -33,12 +35,12 @@ pub(crate) use backoff::DelayRecord;
 #[doc(hidden)]
 pub use cancel_many::{CancelTasks, Cancelling};
 pub use claim::{Claim, ClaimRef, ClaimTask, ClaimedTask, ConfirmTask, WithdrawTask, Withdrawn};
-pub(crate) use cleanup::KeptOptions;
 #[doc(hidden)]
 pub use cleanup::TaskEnding;
 pub use create::{CreateTasks, Created, CreatedTask, NewTask};
 pub use dependency::{Blocker, Dependency, DependencyRecord, DependencyState, Dependent};
 pub use edit::EditTask;
+pub(crate) use extras::TaskExtras;
 #[doc(inline)]
 pub use facts::{Hold, StepWait, TaskFacts, WaitCause};
 pub(crate) use group::Roster;
@@ -47,6 +49,9 @@ pub use issue::Issue;
 pub use pause::{Pause, PauseTasks, ResumeTasks, SweepTasks, Swept, TaskScope};
 #[doc(hidden)]
 pub use prolong::{ProlongTask, Prolonged};
+pub(crate) use ready::BacklogSamples;
+#[doc(hidden)]
+pub use ready::{ReadyQueue, ReadyTask};
 pub use record::{FailedAttemptRecord, TaskRecord, TaskTicketRecord};
 pub use retry::{FailTask, RedriveTask};
 use serde::{Deserialize, Serialize};

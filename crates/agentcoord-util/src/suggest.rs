@@ -1,6 +1,6 @@
 //! "Did you mean" suggestions for mistyped names.
 
-use strsim::levenshtein;
+use strsim::osa_distance;
 
 /// Finds the candidate closest to `typed`, if it's close enough for `typed` to be a typo.
 pub fn closest<'a>(typed: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
@@ -9,7 +9,7 @@ pub fn closest<'a>(typed: &str, candidates: impl IntoIterator<Item = &'a str>) -
 
     candidates
         .into_iter()
-        .map(|candidate| (levenshtein(typed, candidate), candidate))
+        .map(|candidate| (osa_distance(typed, candidate), candidate))
         .filter(|(distance, _)| *distance <= max_distance)
         .min_by_key(|(distance, _)| *distance)
         .map(|(_, candidate)| candidate)
@@ -22,6 +22,7 @@ mod tests {
     #[test]
     fn typo_is_corrected_but_a_different_word_is_not() {
         assert_eq!(closest("namspace", ["backend", "namespace"]), Some("namespace"));
+        assert_eq!(closest("mial", ["mail"]), Some("mail"));
         assert_eq!(closest("colour", ["backend", "namespace"]), None);
     }
 }

@@ -12,6 +12,12 @@ use serde::{Serialize, Serializer};
 pub(crate) struct Stamp(pub(crate) u64);
 
 impl Stamp {
+    /// Says how long it has been since then, unless that's less than a minute.
+    pub(crate) fn so_far(self) -> Option<String> {
+        let millis = Self::now().0.saturating_sub(self.0.saturating_add(age_discount()));
+        (millis >= 60_000).then(|| duration::format_short(millis))
+    }
+
     pub(crate) fn now() -> Self {
         Self(duration::now_millis())
     }

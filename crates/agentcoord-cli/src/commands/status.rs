@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use agentcoord::attention::Omitted;
 use agentcoord::core::agent::Agent;
-use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord::core::task::TaskStatus;
+use agentcoord::monitoring::backlog::ReadyBacklog;
 use agentcoord::outage::name_server;
 use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord::settings::{GENERIC_REDIS_VARIABLE, Settings};
@@ -22,7 +23,7 @@ use serde::Serialize;
 
 use super::agents::view::{self, AgentView, ExpiredView};
 use super::land::listing::{Landing, list_landings};
-use super::tasks::view::WaitView;
+use super::tasks::view::{WaitView, describe_waits};
 use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
@@ -32,10 +33,11 @@ use crate::operations::agents::is_merge_queue;
 use crate::operations::blocked::Blocks;
 use crate::operations::inbox::{Survey, survey_up_to};
 use crate::operations::runs::list_unfinished_runs;
+use crate::output::backlog::BacklogView;
 use crate::output::inbox::{self, Inbox, IncidentView};
 use crate::output::needs::NeedView;
 use crate::output::pause::{PauseView, describe_pauses};
-use crate::output::text::{brief_list, count, join_nonempty, task_label};
+use crate::output::text::{brief_list, count, join_nonempty};
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, render, stdout_is_terminal, write};
 use crate::process::{Signals, StopConditions};
 
@@ -46,7 +48,6 @@ const MIN_AGENT_ROWS: usize = 3;
 /// No screen has room for more. The rest are only counted, except in JSON.
 const MAX_READ_APPROVALS: usize = 100;
 const MAX_LISTED_BRANCHES: usize = 6;
-const MAX_LISTED_WAITS: usize = 3;
 const MAX_LISTED_FILES: usize = 3;
 /// The shortest time between two updates.
 const MIN_REDRAW_INTERVAL: Duration = Duration::from_millis(250);
@@ -94,6 +95,9 @@ pub(crate) struct View {
     audit: Audit,
     /// The protections that aren't active.
     unprotected: Vec<Gap>,
+    /// Only for a service.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    backlog: Option<BacklogView>,
     /// The active backend, for people. The JSON has it in `meta`.
     #[serde(skip)]
     backend: String,
@@ -196,6 +200,7 @@ impl View {
         let expired_rows = usize::from(self.expired_summary.is_some());
         RESERVED_ROWS
             + expired_rows
+            + usize::from(self.backlog.is_some())
             + run_rows
             + describe_pauses(&self.pauses).len()
             + self.waits.len()
@@ -217,6 +222,10 @@ impl View {
             join_nonempty(&tasks).as_deref().unwrap_or("none")
         ));
 
+        if let Some(backlog) = &self.backlog {
+            let tone = if backlog.is_growing() { Tone::Warn } else { Tone::Plain };
+            page.toned(tone, format!("backlog {}", backlog.describe()));
+        }
         for (index, pause) in describe_pauses(&self.pauses).iter().enumerate() {
             page.toned(
                 Tone::Warn,
@@ -365,8 +374,9 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
         async || Ok::<_, CliError>(tokio::try_join!(biased; store.state(), GraphProgress::read_briefly(&store))?);
     let max_approvals = (context.options().format == Format::Table).then_some(MAX_READ_APPROVALS);
     let read_pauses = async { Ok(store.pauses().await?) };
-    let (survey, tasks, pauses) =
-        tokio::try_join!(biased; survey_up_to(context, max_approvals), read_tasks(), read_pauses)?;
+    let read_backlog = async { Ok(ReadyBacklog::read(&store).await?) };
+    let (survey, tasks, pauses, backlog) =
+        tokio::try_join!(biased; survey_up_to(context, max_approvals), read_tasks(), read_pauses, read_backlog)?;
     let (mut state, (progress, mut waiting)) = if survey.has_evicted { read_tasks().await? } else { tasks };
     let Survey {
         inbox,
@@ -412,7 +422,8 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
         landing,
         branches,
         pauses: pauses.into_iter().map(PauseView::from).collect(),
-        waits: describe_waits(&waiting),
+        waits: describe_waits(&store, &waiting).await?,
+        backlog: backlog.map(BacklogView::from),
         progress,
         machine: BuildQueue::new(context.settings()).usage().await,
         needs: inbox.needs.clone(),
@@ -435,26 +446,6 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
         has_redis: serving.redis.is_some(),
         is_for_agent: is_agent(context.settings()),
     })
-}
-
-fn describe_waits(tasks: &[Task]) -> Vec<String> {
-    let describe = |task: &Task| {
-        let wait = WaitView::from_task(task)?;
-        Some(format!(
-            "{} for {}",
-            task_label(&task.key, &task.title),
-            wait.describe()
-        ))
-    };
-
-    let mut lines: Vec<String> = tasks.iter().filter_map(describe).take(MAX_LISTED_WAITS).collect();
-    if tasks.len() > lines.len() {
-        lines.push(format!(
-            "{} more   agentcoord tasks --status waiting",
-            tasks.len() - lines.len()
-        ));
-    }
-    lines
 }
 
 fn describe_branches(context: &Context, landings: &[Landing]) -> Vec<String> {

@@ -4,6 +4,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "other modules go through this one")]
 
+pub(crate) mod backlog;
 mod fact;
 mod fitting;
 pub(crate) mod grid;

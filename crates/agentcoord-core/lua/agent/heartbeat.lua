@@ -1,5 +1,5 @@
 -- agent/heartbeat: records a heartbeat, and progress if the caller made any.
--- request {progress, handlers, is_complete, tags}
+-- request {progress, handlers, is_complete, tags, is_service, worker}
 -- returns {ttl}
 
 local function record_handlers(session, request)
@@ -14,6 +14,8 @@ local function record_handlers(session, request)
             busy_until = report.busy_for and now + report.busy_for,
             is_waiting = report.is_waiting,
             step = report.step,
+            limiter = report.limiter,
+            limited_since = report.limiter and math.max(0, now - report.limited_for),
         }
         -- A worker doesn't know what its commands have reported themselves.
         for position, known in ipairs(earlier) do
@@ -38,6 +40,9 @@ local function record_handlers(session, request)
         handlers = earlier
     end
 
+    if request.worker then
+        pulse.worker = {at = now, report = request.worker}
+    end
     pulse.handlers = #handlers > 0 and {unpack(handlers, 1, math.min(#handlers, limits.WORK_PER_STEP))} or nil
     put('pulse', session, pulse)
 end
@@ -57,7 +62,10 @@ return run_transaction(function(request)
     local actor = require_actor_without_heartbeat()
     record_actor_heartbeat(actor, request.progress)
     record_handlers(actor.id, request)
-    workers.enlist(actor.id, actor.session, request.tags or {})
+    workers.enlist(actor.id, actor.session, request)
+    if request.worker then
+        workers.sample_backlog()
+    end
     postpone_check(actor.id, actor.session)
     return {ttl = actor.session.ttl}
 end)

@@ -168,10 +168,7 @@ return run_transaction(function(request)
         capabilities = #capabilities > 0 and capabilities or nil, role = record.role,
     })
 
-    if request.kind == 'process' then
-        -- This tells it apart from the processes of earlier releases.
-        key_table.put(key_kinds.Worker, request.session, {}, limits.NEVER)
-    end
+    workers.register(request.session, request.kind)
 
     record_heartbeat(request.session, true)
     announce_session()

@@ -97,7 +97,8 @@ local function load_pass(kind, request)
     return pass
 end
 
--- Moves a pass past a failed task that it has spared. Returns whether it has skipped ahead, to where an earlier pass got.
+-- Moves a pass past a failed task that it has spared. Returns whether it has skipped ahead, to where an earlier pass
+-- got.
 local function pass_over(pass, position)
     local earlier = not pass.spared and key_table.get(key_kinds.Spared, pass.cutoff)
     if earlier and not sorts_before(earlier.last, position) then

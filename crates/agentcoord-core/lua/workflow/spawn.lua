@@ -27,7 +27,7 @@ return run_transaction(function(request)
         end
     end
 
-    local kept = key_table.get(key_kinds.Options, record.id) or {}
+    local kept = key_table.get(key_kinds.Extras, record.id) or {}
     local items = {}
     local targets = {step.targets}
     for i, new in ipairs(request.tasks) do

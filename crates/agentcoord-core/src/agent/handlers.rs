@@ -11,7 +11,8 @@ use crate::table::{Entry, Record, Table, record};
 use crate::time::{LeaseMs, WallMs};
 use crate::{check, limits};
 
-/// Keeps a session alive, and reports on its handlers. It only adds an event when it moves a deadline or adds a tag.
+/// Keeps a session alive, and reports on its handlers. It only adds an event when it moves a deadline, adds a tag or
+/// samples a backlog.
 ///
 /// Without any handlers, this is equivalent to a plain [`Heartbeat`].
 ///
@@ -19,6 +20,8 @@ use crate::{check, limits};
 /// - `session_ends_without_heartbeat`; `heartbeat_is_not_progress`.
 /// - `each_handler_has_its_own_progress`; `handler_is_only_excused_by_its_own_wait_or_job`.
 /// - `only_a_lost_worker_leaves_its_tasks_unserved`; `a_successor_closes_a_vacancy`.
+/// - `a_clean_exit_says_whether_the_worker_was_a_service`; `workers_sample_the_backlog_when_it_changes`.
+/// - `worker_says_what_holds_it_back`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -31,6 +34,11 @@ pub struct SendHeartbeat {
     pub is_complete: bool,
     /// Tags of the tasks that the session claims, such as [`ANY_TAG`]. The first 64 are kept.
     pub tags: Vec<String>,
+    /// Whether it waits for tasks with those tags until it's told to stop.
+    pub is_service: bool,
+    /// How its workers are doing, if it has ever had any.
+    #[doc(hidden)]
+    pub worker: Option<WorkerReport>,
 }
 
 impl SendHeartbeat {
@@ -44,10 +52,9 @@ impl SendHeartbeat {
         handlers.truncate(limits::WORK_PER_STEP);
 
         Self {
-            progress: false,
             handlers,
             is_complete: true,
-            tags: Vec::new(),
+            ..Self::default()
         }
     }
 
@@ -60,8 +67,7 @@ impl SendHeartbeat {
                 busy_for,
                 ..HandlerReport::new(token, 0)
             }],
-            is_complete: false,
-            tags: Vec::new(),
+            ..Self::default()
         }
     }
 }
@@ -78,6 +84,8 @@ impl Verb for SendHeartbeat {
             check::name("tag", tag)?;
         }
         check::range("tags", self.tags.len() as u64, 0, limits::CLAIM_TAGS as u64)?;
+        let backoffs = self.worker.as_ref().map_or(0, |worker| worker.backoffs.len());
+        check::range("backoffs", backoffs as u64, 0, limits::CLAIM_TAGS as u64)?;
         check::range("handlers", self.handlers.len() as u64, 0, limits::WORK_PER_STEP as u64)
     }
 }
@@ -96,6 +104,11 @@ pub struct HandlerReport {
     pub is_waiting: bool,
     /// The step that it has been in for longest.
     pub step: Option<String>,
+    /// The limiter that it has been waiting in for longest.
+    pub limiter: Option<String>,
+    /// For how many milliseconds.
+    #[serde(default)]
+    pub limited_for: u64,
 }
 
 impl HandlerReport {
@@ -108,8 +121,64 @@ impl HandlerReport {
             busy_for: None,
             is_waiting: false,
             step: None,
+            limiter: None,
+            limited_for: 0,
         }
     }
+}
+
+/// What a heartbeat says about a session's workers as a whole.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct WorkerReport {
+    /// Milliseconds since any handler started, ended or made progress.
+    pub quiet_for: u64,
+    pub backoffs: Vec<BackoffReport>,
+}
+
+/// A worker is backing off, because its tasks keep failing.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct BackoffReport {
+    /// [`ANY_TAG`] stands for all its tags.
+    pub tag: String,
+    /// Milliseconds since its first pause began.
+    pub lasted: u64,
+}
+
+impl BackoffReport {
+    #[must_use]
+    pub fn new(tag: String, lasted: u64) -> Self {
+        Self { tag, lasted }
+    }
+
+    /// Returns whether it holds back a task with these tags.
+    #[must_use]
+    pub fn applies_to(&self, tags: &[String]) -> bool {
+        self.tag == ANY_TAG || tags.contains(&self.tag)
+    }
+}
+
+/// The latest [`WorkerReport`], and when it arrived.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorkerPulse {
+    pub(crate) at: LeaseMs,
+    pub(crate) report: WorkerReport,
+}
+
+/// How a live worker was doing when it last said so.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct WorkerActivity {
+    pub reported_at: WallMs,
+    /// When any of its handlers last made progress, or when the last long job that one has announced ends.
+    pub active_until: WallMs,
+    pub has_handlers: bool,
+    pub backoffs: Vec<BackoffReport>,
 }
 
 /// What's stored about one handler.
@@ -123,14 +192,18 @@ pub struct HandlerPulse {
     pub(crate) is_waiting: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) step: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) limiter: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) limited_since: Option<LeaseMs>,
 }
 
 record! {
     /// A [`PulseRecord`](super::PulseRecord) with all its fields. That type has been released, so it can't have more.
     ///
-    /// It does no harm if an older release or a failover drops `handlers`, because the next heartbeat restores them.
+    /// It does no harm if an older release or a failover drops the others, because the next heartbeat restores them.
     #[doc(hidden)]
-    FullPulseRecord { beat: LeaseMs, progress: LeaseMs;; handlers: Vec<HandlerPulse> }
+    FullPulseRecord { beat: LeaseMs, progress: LeaseMs;; handlers: Vec<HandlerPulse>, worker: WorkerPulse }
 }
 
 impl Record for FullPulseRecord {

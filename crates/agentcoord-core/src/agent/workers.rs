@@ -12,6 +12,30 @@ use crate::time::WallMs;
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct WorkerRecord {
     pub(crate) tags: Vec<String>,
+    pub(crate) is_service: bool,
+}
+
+/// The last worker with some tag that has closed its session.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LastWorker {
+    pub name: String,
+    pub host: String,
+    pub exited_at: WallMs,
+    /// See [`LiveWorker::is_service`].
+    pub is_service: bool,
+}
+
+/// The kinds of agents that a workspace has ever had, which say who's expected to take a task.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Workforce {
+    /// See [`LiveWorker::is_service`].
+    pub has_had_service: bool,
+    /// Such as a coding agent.
+    pub has_had_shell_agent: bool,
 }
 
 /// A live process that claims tasks.
@@ -26,6 +50,8 @@ pub struct LiveWorker {
     pub tags: Vec<String>,
     /// Its capabilities.
     pub capabilities: Vec<String>,
+    /// Whether it waits for tasks until it's told to stop, as opposed to stopping by itself like a nightly batch.
+    pub is_service: bool,
 }
 
 impl LiveWorker {

@@ -2,7 +2,7 @@
 
 use crate::agent::{
     Beat, Deregister, Deregistered, EvictAgent, Evicted, FullPulseRecord, HandlerPulse, LeaveAgent, Register,
-    RegisterAgent, Registered, SendHeartbeat, SessionKind, Tick, Ticked, UpdateAgent,
+    RegisterAgent, Registered, SendHeartbeat, SessionKind, Tick, Ticked, UpdateAgent, WorkerPulse,
 };
 use crate::engine::{LEADER, NEW_SESSION};
 use crate::error::{Noun, Policy, Refusal};
@@ -78,7 +78,7 @@ pub(super) fn register(txn: &mut Transaction<'_>, request: RegisterAgent) -> Tra
     };
 
     txn.put(request.session.as_str(), &session)?;
-    workers::mark_process(txn, request.session.as_str(), &session)?;
+    workers::register(txn, request.session.as_str(), &session)?;
     txn.record_heartbeat(&request.session, true)?;
     announce_session(txn);
 
@@ -305,7 +305,10 @@ pub(super) fn heartbeat(txn: &mut Transaction<'_>, request: SendHeartbeat) -> Tr
     // A heartbeat alone isn't progress, because the thread that sends it keeps running while the agent is hung.
     txn.record_actor_heartbeat(&actor, request.progress)?;
     record_handlers(txn, actor.id.as_str(), &request)?;
-    workers::enlist(txn, actor.id.as_str(), &actor.session, &request.tags)?;
+    workers::enlist(txn, actor.id.as_str(), &actor.session, &request)?;
+    if request.worker.is_some() {
+        workers::sample_backlog(txn)?;
+    }
     postpone_check(txn, actor.id.as_str(), &actor.session)?;
     Ok(Beat { ttl: actor.session.ttl })
 }
@@ -338,6 +341,11 @@ fn record_handlers(txn: &mut Transaction<'_>, session: &str, request: &SendHeart
             busy_until: report.busy_for.map(|left| txn.now + left),
             is_waiting: report.is_waiting,
             step: report.step.clone(),
+            limiter: report.limiter.clone(),
+            limited_since: report
+                .limiter
+                .as_ref()
+                .map(|_| txn.now.saturating_sub(report.limited_for)),
         };
         // A worker doesn't know what its commands have reported themselves.
         if let Some(position) = earlier.iter().position(|known| known.token == report.token) {
@@ -358,6 +366,9 @@ fn record_handlers(txn: &mut Transaction<'_>, session: &str, request: &SendHeart
     }
     handlers.truncate(limits::WORK_PER_STEP);
 
+    if let Some(report) = request.worker.clone() {
+        pulse.worker = Some(WorkerPulse { at: txn.now, report });
+    }
     pulse.handlers = (!handlers.is_empty()).then_some(handlers);
     txn.put(session, &pulse)
 }

@@ -1,18 +1,28 @@
-//! Records the tags of workers, and the vacancies that lost ones leave.
+//! Records the tags of workers, and what they leave behind.
 
-use crate::agent::{ANY_TAG, SessionKind, Vacancy, WorkerRecord};
+use crate::agent::{ANY_TAG, LastWorker, SendHeartbeat, SessionKind, Vacancy, WorkerRecord, Workforce};
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::SessionRecord;
 use crate::request::KeyRecord;
+use crate::task::BacklogSamples;
 use crate::time::NEVER;
 
-/// Gives a new process its record, which an earlier release's processes don't have. A shell session doesn't belong
-/// to any one release.
-pub(super) fn mark_process(txn: &mut Transaction<'_>, key: &str, session: &SessionRecord) -> TransactionResult<()> {
+/// Records a new session. A process's record tells it apart from the processes of earlier releases. A shell session
+/// doesn't belong to any one release.
+pub(super) fn register(txn: &mut Transaction<'_>, key: &str, session: &SessionRecord) -> TransactionResult<()> {
     if session.kind == SessionKind::Process {
-        txn.put_typed(key, &WorkerRecord::default(), NEVER)?;
+        txn.put_typed(key, &WorkerRecord::default(), NEVER)
+    } else {
+        add_to_workforce(txn, |workforce| &mut workforce.has_had_shell_agent)
+    }
+}
+
+fn add_to_workforce(txn: &mut Transaction<'_>, member: fn(&mut Workforce) -> &mut bool) -> TransactionResult<()> {
+    let mut workforce = txn.get_typed::<Workforce>("")?.unwrap_or_default();
+    if !std::mem::replace(member(&mut workforce), true) {
+        txn.put_typed("", &workforce, NEVER)?;
     }
     Ok(())
 }
@@ -22,8 +32,9 @@ pub(super) fn enlist(
     txn: &mut Transaction<'_>,
     key: &str,
     session: &SessionRecord,
-    tags: &[String],
+    request: &SendHeartbeat,
 ) -> TransactionResult<()> {
+    let tags = &request.tags;
     if tags.is_empty() {
         return Ok(());
     }
@@ -34,19 +45,49 @@ pub(super) fn enlist(
             worker.tags.push(tag.clone());
         }
     }
+    if request.is_service {
+        worker.is_service = true;
+        add_to_workforce(txn, |workforce| &mut workforce.has_had_service)?;
+    }
     txn.put_typed(key, &worker, NEVER)?;
     close_vacancies(txn, session, tags)
 }
 
-/// Forgets a worker that's closing its session. Whoever has stopped it knows that its tasks will wait.
+/// Records a worker that's closing its session as the last one for each of its tags.
 pub(super) fn retire(txn: &mut Transaction<'_>, key: &str, session: &SessionRecord) -> TransactionResult<()> {
-    let tags = take_tags(txn, key)?;
-    close_vacancies(txn, session, &tags)
+    let worker = take_record(txn, key)?;
+    let last = LastWorker {
+        name: session.name.clone(),
+        host: session.host.clone(),
+        exited_at: txn.wall,
+        is_service: worker.is_service,
+    };
+    for tag in &worker.tags {
+        txn.put_typed(tag, &last, txn.now + limits::LAST_WORKER_TTL)?;
+    }
+    close_vacancies(txn, session, &worker.tags)
+}
+
+/// Counts the ready tasks, unless that was done recently or their number hasn't changed.
+pub(super) fn sample_backlog(txn: &mut Transaction<'_>) -> TransactionResult<()> {
+    let last = txn.get_typed::<BacklogSamples>("")?.unwrap_or_default();
+    let ready = u64::try_from(txn.state.counts.pending).unwrap_or(0);
+    if ready == last.ready || last.is_recent(txn.wall) {
+        return Ok(());
+    }
+
+    let samples = BacklogSamples {
+        ready,
+        at: Some(txn.wall),
+        earlier_ready: last.ready,
+        earlier_at: last.at,
+    };
+    txn.put_typed("", &samples, NEVER)
 }
 
 /// Leaves a vacancy for each tag of a session that has ended without retiring.
 pub(super) fn open_vacancies(txn: &mut Transaction<'_>, key: &str, session: &SessionRecord) -> TransactionResult<()> {
-    for tag in take_tags(txn, key)? {
+    for tag in take_record(txn, key)?.tags {
         let silence = txn.now.saturating_sub(txn.last_heartbeat(key)?);
         let name = format!("{}/{tag}", folder(session));
         let vacancy = Vacancy {
@@ -62,10 +103,10 @@ pub(super) fn open_vacancies(txn: &mut Transaction<'_>, key: &str, session: &Ses
     Ok(())
 }
 
-fn take_tags(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<Vec<String>> {
+fn take_record(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<WorkerRecord> {
     let worker = txn.get_typed::<WorkerRecord>(key)?;
     txn.delete_if_stored::<KeyRecord>(&KeyKind::Worker.key(key))?;
-    Ok(worker.unwrap_or_default().tags)
+    Ok(worker.unwrap_or_default())
 }
 
 fn close_vacancies(txn: &mut Transaction<'_>, session: &SessionRecord, tags: &[String]) -> TransactionResult<()> {

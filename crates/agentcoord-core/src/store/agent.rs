@@ -15,7 +15,7 @@ use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, Ticket};
 use crate::key_table::KeyKind;
 use crate::lock::LockPath;
-use crate::record::{AgentRecord, KeyRecord, PulseRecord, SessionRecord, State, TaskRecord};
+use crate::record::{AgentRecord, KeyRecord, SessionRecord, State, TaskRecord};
 use crate::table::{Keyed, Range, Table, index};
 use crate::task::TaskStatus;
 use crate::time::{LeaseClock, LeaseMs};
@@ -26,7 +26,7 @@ pub(super) struct AgentRows {
     pub(super) key: String,
     pub(super) agent: AgentRecord,
     pub(super) session: SessionRecord,
-    pub(super) heartbeat: Option<PulseRecord>,
+    pub(super) heartbeat: Option<FullPulseRecord>,
 }
 
 impl AgentRows {
@@ -53,7 +53,7 @@ impl AgentRows {
     }
 }
 
-fn is_session_live(session: &SessionRecord, heartbeat: Option<&PulseRecord>, state: &State) -> bool {
+fn is_session_live(session: &SessionRecord, heartbeat: Option<&FullPulseRecord>, state: &State) -> bool {
     session.is_live(heartbeat.map_or(0, |heartbeat| heartbeat.beat), &state.clock)
 }
 
@@ -82,8 +82,13 @@ impl Store {
     }
 
     /// Reads sessions and their heartbeats, in the same order as `ids`.
-    async fn read_sessions(&self, ids: &[String]) -> Result<(Vec<Option<SessionRecord>>, Vec<Option<PulseRecord>>)> {
-        try_join(self.get_all(ids), self.get_all(ids)).await
+    async fn read_sessions(
+        &self,
+        ids: &[String],
+    ) -> Result<(Vec<Option<SessionRecord>>, Vec<Option<FullPulseRecord>>)> {
+        // Ending a session deletes its heartbeat. In the other order, one that's closing could seem to have expired.
+        let (heartbeats, sessions) = try_join(self.get_all(ids), self.get_all(ids)).await?;
+        Ok((sessions, heartbeats))
     }
 
     /// Reads the agents with these keys, skipping any that don't exist.
@@ -136,7 +141,7 @@ impl Store {
         let (agent, session_record, heartbeat, state) = try_join4(
             self.get::<AgentRecord>(key),
             self.get::<SessionRecord>(session.as_str()),
-            self.get::<PulseRecord>(session.as_str()),
+            self.get::<FullPulseRecord>(session.as_str()),
             self.state(),
         )
         .await?;
@@ -210,12 +215,7 @@ impl Store {
 
     /// Returns the step that a claimed task's handler is in, as of its worker's last heartbeat.
     pub async fn running_step(&self, task: &TaskRecord) -> Result<Option<String>> {
-        let Some(session) = &task.session else { return Ok(None) };
-        let pulse = self.get::<FullPulseRecord>(session.as_str()).await?;
-        let mut handlers = pulse.and_then(|pulse| pulse.handlers).into_iter().flatten();
-        Ok(handlers
-            .find(|handler| Some(handler.token) == task.token)
-            .and_then(|handler| handler.step))
+        Ok(self.read_handler(task).await?.and_then(|handler| handler.step))
     }
 
     /// Reads a session, whether live or ended. Returns `None` once it has been pruned from the history.
@@ -329,8 +329,8 @@ fn describe_agents(
 }
 
 /// Stands in for the heartbeat of an ended session, which has been deleted.
-fn latest_possible_pulse(session: &SessionRecord, clock: &LeaseClock) -> PulseRecord {
-    let beat = match &session.doubt {
+fn latest_possible_beat(session: &SessionRecord, clock: &LeaseClock) -> LeaseMs {
+    match &session.doubt {
         // It was at least half a TTL old when the process was found silent.
         Some(doubt) if session.reason.as_deref() == Some(EXPIRY_REASON) => doubt.at.saturating_sub(session.ttl / 2),
         _ => {
@@ -338,8 +338,7 @@ fn latest_possible_pulse(session: &SessionRecord, clock: &LeaseClock) -> PulseRe
             // A crash may have been noticed long after the session's next check was due.
             clock.now.saturating_sub(since_end).min(session.due)
         }
-    };
-    PulseRecord { beat, progress: beat }
+    }
 }
 
 pub(super) fn describe_agent(
@@ -359,7 +358,13 @@ pub(super) fn describe_agent(
 
     let clock = &state.clock;
     let now = clock.now;
-    let PulseRecord { beat, progress } = heartbeat.unwrap_or_else(|| latest_possible_pulse(&session, clock));
+    let (beat, progress, worker) = match heartbeat {
+        Some(pulse) => (pulse.beat, pulse.progress, pulse.worker),
+        None => {
+            let beat = latest_possible_beat(&session, clock);
+            (beat, beat, None)
+        }
+    };
     // The lease clock stops while the backend is down, which makes older times seem more recent.
     let to_wall = |at| clock.wall_at(at).min(session.ended_at.unwrap_or(u64::MAX));
 
@@ -382,7 +387,7 @@ pub(super) fn describe_agent(
 
     // A process sends a heartbeat every third of its TTL, so this means that it has missed one.
     let is_silent = session.kind == SessionKind::Process && heartbeat_age > session.ttl / 3 * 2;
-    let waits = held.describe_waits();
+    let waits = held.describe_waits(worker.as_ref(), now);
     let is_waiting = !waits.is_empty() || held.handlers.iter().any(|handler| handler.pulse.is_waiting);
     let state = if !is_live {
         AgentState::Gone

@@ -7,7 +7,7 @@ use crate::ids::{Id, Token};
 use crate::key_table::KeyKind;
 use crate::op::Blob;
 use crate::record::TaskRecord;
-use crate::task::{KeptOptions, Roster, TaskEnding, TaskStatus};
+use crate::task::{Roster, TaskEnding, TaskExtras, TaskStatus};
 
 #[doc(hidden)]
 impl Store {
@@ -24,8 +24,15 @@ impl Store {
     /// Returns the short ID of the cleanup that was delayed for the run with this token.
     #[boxed]
     pub async fn delayed_cleanup(&self, task: &Id, token: Token) -> Result<Option<String>> {
-        let kept = self.read_kept_options(task).await?;
+        let kept = self.read_extras(task).await?;
         Ok(kept.last_cleanup.filter(|_| kept.stopping == Some(token.0)))
+    }
+
+    /// Returns whether a task has saved steps, and has had a cleanup that may have undone some of them.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn may_have_undone_steps(&self, task: &Id) -> Result<bool> {
+        Ok(self.read_extras(task).await?.last_cleanup.is_some() && !self.saved_steps(task).await?.is_empty())
     }
 
     /// Lists the first of the cleanups that a group is waiting for.
@@ -38,13 +45,13 @@ impl Store {
     /// Reads the trace context that a task was created with, as JSON.
     #[boxed]
     pub async fn trace_context(&self, task: &Id) -> Result<Option<String>> {
-        Ok(self.read_kept_options(task).await?.trace_context)
+        Ok(self.read_extras(task).await?.trace_context)
     }
 }
 
 impl Store {
-    async fn read_kept_options(&self, task: &Id) -> Result<KeptOptions> {
-        let stored = self.get_typed(vec![KeyKind::Options.key(task)]).await?;
+    async fn read_extras(&self, task: &Id) -> Result<TaskExtras> {
+        let stored = self.get_typed(vec![KeyKind::Extras.key(task)]).await?;
         Ok(stored.into_iter().flatten().next().unwrap_or_default())
     }
 

@@ -47,7 +47,8 @@ impl Store {
         Ok(requests)
     }
 
-    /// Lists all subtasks and cleanups by the tasks that they belong to. A task's own records only name the latest ones.
+    /// Lists all subtasks and cleanups by the tasks that they belong to. A task's own records only name the latest
+    /// ones.
     async fn group_subtasks(&self) -> Result<HashMap<String, Vec<String>>> {
         let mut entries = self.scan_all(Range::under(&["ready", ""])).await?;
         entries.extend(self.scan_all(Range::under(&["status"])).await?);

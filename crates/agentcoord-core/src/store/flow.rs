@@ -4,7 +4,7 @@ use super::{Store, record_keys};
 use crate::key_table::{KeyKind, typed};
 use crate::op::decode;
 use crate::record::{Event, TaskRecord};
-use crate::task::{Group, Membership, Pause, TaskScope};
+use crate::task::{Group, Hold, Membership, Pause, TaskScope};
 use crate::{Result, boxed};
 
 impl Store {
@@ -23,6 +23,13 @@ impl Store {
     #[boxed]
     pub async fn group(&self, name: &str) -> Result<Option<Group>> {
         Ok(self.get_typed(vec![KeyKind::Group.key(name)]).await?.pop().flatten())
+    }
+
+    /// Returns whether any task is waiting for its turn in a group.
+    #[doc(hidden)]
+    pub async fn has_line(&self, group: &str) -> Result<bool> {
+        let line = KeyKind::Position.entries_under(Hold::Group.folder(group));
+        Ok(!self.engine.scan(&line, 1).await?.is_empty())
     }
 
     /// Reads the group and the limit that a task was created with.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::{try_join, try_join_all, try_join5};
 
 use super::{Store, record_keys};
-use crate::agent::{FullPulseRecord, HandlerPulse};
+use crate::agent::{ANY_TAG, FullPulseRecord, HandlerPulse, WorkerPulse};
 use crate::boxed;
 use crate::error::Result;
 use crate::lock::LockPath;
@@ -64,7 +64,7 @@ impl Holdings {
 
     /// Lists what the agent is waiting for. An approval doesn't count if the agent has taken a lock or a task since
     /// requesting it.
-    pub(super) fn describe_waits(&self) -> Vec<String> {
+    pub(super) fn describe_waits(&self, worker: Option<&WorkerPulse>, now: LeaseMs) -> Vec<String> {
         let locked_at = self.locks.iter().map(|lock| lock.since);
         let claimed_at = self.tasks.iter().filter_map(|task| task.claimed_at);
         let last_acquired_at = locked_at.chain(claimed_at).max();
@@ -75,12 +75,34 @@ impl Holdings {
         if self.wants_task && self.tasks.is_empty() {
             waits.insert(0, "a task".to_owned());
         }
+        for (name, since) in self.list_limiters() {
+            waits.push(with_duration(format!("limiter {name}"), now.saturating_sub(since)));
+        }
+        for backoff in worker.iter().flat_map(|worker| &worker.report.backoffs) {
+            let wait = match backoff.tag.as_str() {
+                ANY_TAG => "a backoff after failures".to_owned(),
+                tag => format!("a backoff after failures in {tag}"),
+            };
+            waits.push(with_duration(wait, backoff.lasted));
+        }
         for (key, requested_at) in &self.approvals {
             if last_acquired_at.is_none_or(|at| at <= *requested_at) {
                 waits.push(format!("approval {key}"));
             }
         }
         waits
+    }
+
+    /// Lists the limiters that its handlers are waiting in, each with the start of the longest wait.
+    fn list_limiters(&self) -> BTreeMap<&str, LeaseMs> {
+        let mut limiters = BTreeMap::new();
+        for Handler { pulse, .. } in &self.handlers {
+            if let Some((name, since)) = pulse.limiter.as_deref().zip(pulse.limited_since) {
+                let earliest = limiters.entry(name).or_insert(since);
+                *earliest = since.min(*earliest);
+            }
+        }
+        limiters
     }
 
     /// Describes what the agent is doing: its newest task's title, or else its own description, or else the reason for
@@ -96,7 +118,32 @@ impl Holdings {
     }
 }
 
+fn with_duration(wait: String, millis: u64) -> String {
+    match millis / 60_000 {
+        0 => wait,
+        minutes => format!("{wait} ({minutes}m so far)"),
+    }
+}
+
 impl Store {
+    /// Returns the limiter that a claimed task's handler is waiting in, and since when, as of its last heartbeat.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn awaited_limiter(&self, task: &TaskRecord) -> Result<Option<(String, WallMs)>> {
+        let handler = self.read_handler(task).await?;
+        let Some((name, since)) = handler.and_then(|handler| handler.limiter.zip(handler.limited_since)) else {
+            return Ok(None);
+        };
+        Ok(Some((name, self.state().await?.clock.wall_at(since))))
+    }
+
+    pub(super) async fn read_handler(&self, task: &TaskRecord) -> Result<Option<HandlerPulse>> {
+        let Some(session) = &task.session else { return Ok(None) };
+        let pulse = self.get::<FullPulseRecord>(session.as_str()).await?;
+        let mut handlers = pulse.and_then(|pulse| pulse.handlers).into_iter().flatten();
+        Ok(handlers.find(|handler| Some(handler.token) == task.token))
+    }
+
     /// Reads an index that's keyed by session, either for the given sessions or for all of them.
     #[boxed]
     async fn scan_by_session(&self, index: &str, sessions: Option<&[String]>) -> Result<Vec<Entry>> {

@@ -1,7 +1,7 @@
 //! Lists tasks by state, and then in claim order.
 //!
-//! Each state has its own list, and they're read one after another. A task that moves meanwhile can be met twice, or not
-//! at all. So a page remembers what it has, and then looks in the event log for what it has missed.
+//! Each state has its own list, and they're read one after another. A task that moves meanwhile can be met twice, or
+//! not at all. So a page remembers what it has, and then looks in the event log for what it has missed.
 
 use std::collections::{HashMap, HashSet};
 

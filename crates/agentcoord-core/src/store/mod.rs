@@ -21,6 +21,7 @@ mod limiter;
 mod listing;
 mod lock;
 mod pending;
+mod ready;
 mod repeats;
 mod schedule;
 mod search;

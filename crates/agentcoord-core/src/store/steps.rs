@@ -11,7 +11,8 @@ use crate::ids::Id;
 use crate::op::Blob;
 use crate::record::KeyRecord;
 use crate::table::Keyed;
-use crate::time::Deadline;
+use crate::task::{TaskRecord, WaitCause};
+use crate::time::{Deadline, WallMs};
 use crate::workflow::{KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, step_key, steps_of};
 
 impl Store {
@@ -35,6 +36,25 @@ impl Store {
             Err(Error::Corrupt { .. }) => self.read_steps(task, KnownSteps::default()).await,
             steps => steps,
         }
+    }
+
+    /// Reads when the [wait](crate::task::TaskFacts::wait) that a task has stopped at began.
+    #[doc(hidden)]
+    pub async fn wait_start(&self, task: &TaskRecord) -> Result<Option<WallMs>> {
+        let Some(wait) = task.facts().wait() else {
+            return Ok(None);
+        };
+        let kind = match wait.cause {
+            WaitCause::Approval(_) => StepKind::Approval,
+            WaitCause::Subtasks(_) => StepKind::Subtasks,
+            WaitCause::Sleep | WaitCause::Message => StepKind::Sleep,
+        };
+
+        let key = step_key(&task.id, kind.word(), wait.step);
+        let stored = self.get::<KeyRecord>(&key).await?;
+        stored
+            .map(|record| Ok(StepRecord::decode(&key, record)?.at))
+            .transpose()
     }
 
     /// Reads when one of a task's waits times out.

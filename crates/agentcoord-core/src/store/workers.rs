@@ -4,15 +4,19 @@ use std::cmp::Reverse;
 use std::collections::HashSet;
 use std::slice;
 
-use futures_util::future::try_join3;
+use futures_util::future::{try_join, try_join3};
 
 use super::{FETCH_PAGE_SIZE, Store, record_keys};
-use crate::agent::{ANY_TAG, LiveWorker, SessionKind, UnservedTasks, Vacancy, WorkerRecord};
+use crate::agent::{
+    ANY_TAG, FullPulseRecord, LastWorker, LiveWorker, SessionKind, UnservedTasks, Vacancy, WorkerActivity, WorkerPulse,
+    WorkerRecord, Workforce,
+};
 use crate::ids::Id;
 use crate::key_table::KeyKind;
 use crate::record::SessionRecord;
 use crate::table::{Keyed, Range};
 use crate::task::{Task, TaskFilter, TaskStatus};
+use crate::time::LeaseClock;
 use crate::{Result, boxed};
 
 impl Store {
@@ -27,10 +31,35 @@ impl Store {
                     name: session.name,
                     tags: record.tags,
                     capabilities: session.capabilities.unwrap_or_default(),
+                    is_service: record.is_service,
                 });
             }
         }
         Ok(workers)
+    }
+
+    /// Reads how each of these workers is doing, in the same order. There's nothing for one that has just left.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn worker_activity(&self, workers: &[LiveWorker]) -> Result<Vec<Option<WorkerActivity>>> {
+        let keys = Vec::from_iter(workers.iter().map(|worker| worker.session.to_string()));
+        let (pulses, state) = try_join(self.get_all::<FullPulseRecord>(&keys), self.state()).await?;
+        let describe = |pulse: Option<_>| Some(describe_activity(pulse?, &state.clock));
+        Ok(pulses.into_iter().map(describe).collect())
+    }
+
+    /// Reads which worker with each of these tags was the last to exit cleanly, in the same order.
+    #[doc(hidden)]
+    pub async fn last_workers(&self, tags: &[String]) -> Result<Vec<Option<LastWorker>>> {
+        self.get_typed(tags.iter().map(|tag| KeyKind::LastWorker.key(tag)).collect())
+            .await
+    }
+
+    /// Reads what kinds of agents the workspace has had.
+    #[doc(hidden)]
+    pub async fn workforce(&self) -> Result<Workforce> {
+        let mut stored = self.get_typed(vec![KeyKind::Workforce.key("")]).await?;
+        Ok(stored.pop().flatten().unwrap_or_default())
     }
 
     /// Lists the sessions of the live processes that run release 6c188831 or an earlier one.
@@ -108,12 +137,8 @@ impl Store {
                     && counted.insert(task.key.clone())
             });
 
-            let oldest = ready
-                .items
-                .iter()
-                .map(|task| task.created_at.max(task.not_before.unwrap_or(0)))
-                .min();
-            if let Some(oldest) = oldest {
+            let records = Vec::from_iter(ready.items.iter().map(|task| &task.record));
+            if let Some(oldest) = self.ready_times(&records).await?.into_iter().min() {
                 unserved.push(UnservedTasks {
                     count: ready.items.len(),
                     is_partial: ready.cursor.is_some(),
@@ -135,6 +160,26 @@ impl Store {
                 .any(|worker| task.session.as_ref() == Some(&worker.session))
         });
         Ok(claimed)
+    }
+}
+
+fn describe_activity(pulse: FullPulseRecord, clock: &LeaseClock) -> WorkerActivity {
+    // A session's own progress includes whatever else its program does. But it's all there is for a plain claim.
+    let (reported_at, progress, backoffs) = match pulse.worker {
+        Some(WorkerPulse { at, report }) => (at, at.saturating_sub(report.quiet_for), report.backoffs),
+        None => (pulse.beat, pulse.progress, Vec::new()),
+    };
+
+    // A handler's commands report their progress themselves.
+    let handlers = pulse.handlers.unwrap_or_default();
+    let times = handlers
+        .iter()
+        .flat_map(|handler| [handler.progress, handler.busy_until.unwrap_or(0)]);
+    WorkerActivity {
+        reported_at: clock.wall_at(reported_at),
+        active_until: clock.wall_at(times.fold(progress, u64::max)),
+        has_handlers: !handlers.is_empty(),
+        backoffs,
     }
 }
 

@@ -31,8 +31,8 @@ impl Group {
 #[derive(Clone, Copy)]
 pub(crate) enum Roster {
     /// Its unfinished tasks that have had to wait for something else, such as a start time. They may have neither a
-    /// place nor a position in line, so `replace` couldn't find them otherwise. The same goes for a replacement that has
-    /// failed.
+    /// place nor a position in line, so `replace` couldn't find them otherwise. The same goes for a replacement that
+    /// has failed.
     Outside,
     /// The cleanups that have to finish before it admits another task.
     Cleanups,

@@ -87,6 +87,22 @@ impl CallLogRecord {
             .collect()
     }
 
+    /// Like [`CallLogRecord::warnings_and_advice`], with one more if the task has completed with unread messages.
+    ///
+    /// No handler could store that one, because a message can arrive just after it has returned.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn list_warnings(&self, task: &TaskRecord, unread_messages: usize) -> Vec<String> {
+        let mut warnings = self.warnings_and_advice();
+        if task.status == TaskStatus::Completed && unread_messages > 0 {
+            warnings.push(format!(
+                "it completed without receiving {unread_messages} of its messages; send them to a new task if they \
+                 still matter"
+            ));
+        }
+        warnings
+    }
+
     /// Returns how many attempts count towards the task's limit and its backoff, including this one.
     #[must_use]
     pub fn counted_attempts(&self, attempt: u32) -> u32 {

@@ -1,7 +1,6 @@
 //! Running figures for the task queue: how tasks have ended, and how long the ready ones have been waiting.
 //!
-//! They come from events, because the records can't provide them. Finished tasks get pruned, and a task doesn't store
-//! when it became ready.
+//! They come from events, because finished tasks get pruned, and reading every ready one again would cost too much.
 
 mod load;
 
@@ -9,12 +8,10 @@ use std::collections::HashMap;
 
 use agentcoord::Result;
 use agentcoord::core::Store;
-use agentcoord::core::op::decode;
 use agentcoord::core::record::{Event, FailedAttemptRecord, TaskRecord};
-use agentcoord::core::table::{Keyed, Table};
-use agentcoord::core::task::{Task, TaskFilter, TaskQueue, TaskStatus};
+use agentcoord::core::table::Keyed;
+use agentcoord::core::task::{TaskFilter, TaskQueue, TaskStatus};
 use agentcoord::core::time::WallMs;
-use futures_util::future::try_join_all;
 
 pub use self::load::{Minute, QueueLoad, TagLoad};
 use crate::records::{deleted_keys, written_records};
@@ -135,7 +132,7 @@ impl QueueStats {
     }
 }
 
-/// Reads the keys of the ready tasks, each with the earliest time at which it can have become ready.
+/// Reads the keys of the ready tasks, each with the time at which it last became ready.
 ///
 /// # Errors
 /// `Unavailable` if the backend is unreachable.
@@ -149,7 +146,9 @@ pub async fn read_ready_tasks(store: &Store) -> Result<HashMap<String, WallMs>> 
 
     loop {
         let page = TaskQueue::list(store, &filter).await?;
-        let times = try_join_all(page.items.iter().map(|task| read_earliest_ready_time(store, task))).await?;
+        let times = store
+            .ready_times(&Vec::from_iter(page.items.iter().map(|task| &task.record)))
+            .await?;
         ready.extend(page.items.into_iter().map(|task| task.key).zip(times));
 
         if page.cursor.is_none() {
@@ -157,25 +156,4 @@ pub async fn read_ready_tasks(store: &Store) -> Result<HashMap<String, WallMs>> 
         }
         filter.cursor = page.cursor;
     }
-}
-
-/// Returns the latest of a task's creation, its start time, its dependencies' completions and its last failure.
-async fn read_earliest_ready_time(store: &Store, task: &Task) -> Result<WallMs> {
-    let mut since = task.created_at.max(task.not_before.unwrap_or(0));
-
-    if task.has_dependencies == Some(true) {
-        let dependencies = store.dependencies(&task.key).await?;
-        let keys: Vec<String> = dependencies.into_iter().map(|dependency| dependency.key).collect();
-        for dependency in store.task_records(&keys).await?.into_iter().flatten() {
-            since = since.max(dependency.completed_at.unwrap_or(0));
-        }
-    }
-
-    if let Some(number) = task.failed_attempts {
-        let keys = [FailedAttemptRecord::key(&task.key, number)];
-        if let Some(bytes) = store.engine().fetch(Table::FailedAttempt, &keys).await?.pop().flatten() {
-            since = since.max(decode::<FailedAttemptRecord>(&bytes, &keys[0])?.at);
-        }
-    }
-    Ok(since)
 }

@@ -115,7 +115,8 @@ pub(super) fn classify_lists(lists: &[TaskList]) -> ObjectKind {
 pub(super) fn classify_object(object: &Map<String, Value>) -> ObjectKind {
     let has_any = |fields: &[&str]| fields.iter().any(|field| object.contains_key(*field));
 
-    // No tracker has these. Reading such a line as a tracker's would drop them, so its other fields are refused instead.
+    // No tracker has these. Reading such a line as a tracker's would drop them, so its other fields are refused
+    // instead.
     if has_any(&["group_limit", "rerun", "replace", "cleanup"]) {
         ObjectKind::Task
     } else if has_any(&["number"]) || (has_any(&["body", "labels"]) && !has_any(&["id", "status"])) {

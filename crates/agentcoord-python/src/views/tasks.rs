@@ -230,7 +230,7 @@ fn detail_record(
         description = detail.description,
         payload = detail.payload,
         result = detail.result,
-        warnings = log.warnings_and_advice(),
+        warnings = log.list_warnings(&detail.task, unread.len()),
         error_step = site.step,
         error_location = site.location,
         running_step = running_step,

@@ -1,7 +1,7 @@
 //! Hung handlers, and processes that have lost their sessions.
 
 use agentcoord_core::agent::{
-    AgentState, HandlerReport, ProcessIdentity, Register, SendHeartbeat, SessionKind, UpdateAgent,
+    AgentState, HandlerReport, ProcessIdentity, Register, SendHeartbeat, SessionKind, Suspect, UpdateAgent,
 };
 use agentcoord_core::limits;
 use agentcoord_core::task::ClaimRef;
@@ -130,6 +130,9 @@ pub async fn expired_process_is_listed_for_an_hour_unless_it_returns(scene: Scen
     scene.agent_as(process("returns", 2)).await;
     scene.agent_as(process("replaced", 3)).await;
     scene.agent_as(process("exits", 4)).await.deregister().await;
+    // This is how a listing sees a session that closes while it's being read.
+    let closed = scene.store().agents().find("exits").await.expect("known");
+    assert_eq!(Suspect::detect(&closed, 1), None);
     scene
         .agent_as(Register {
             kind: SessionKind::Shell,

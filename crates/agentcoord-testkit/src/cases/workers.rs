@@ -1,6 +1,7 @@
-//! Workers' tags, and the tasks that a lost worker leaves behind.
+//! Workers' tags, and what holds them back, and the tasks that they leave behind.
 
-use agentcoord_core::agent::{ANY_TAG, SendHeartbeat};
+use agentcoord_core::agent::{ANY_TAG, BackoffReport, HandlerReport, SendHeartbeat, WorkerReport};
+use agentcoord_core::limits;
 use agentcoord_core::task::NewTask;
 
 use super::history::{PRUNE_ALL, prune};
@@ -74,4 +75,126 @@ pub async fn ended_agent_was_not_seen_after_its_end(scene: Scene) {
         assert!(agent.heartbeat_age >= 600_000, "{agent:?}");
         assert!(agent.last_heartbeat.max(agent.last_progress) <= agent.ended.expect("ended").0);
     }
+}
+
+/// Checks that each tag remembers its last worker, and the workspace what kinds of agents it has had.
+pub async fn a_clean_exit_says_whether_the_worker_was_a_service(scene: Scene) {
+    let store = scene.store();
+    let read_last = async || {
+        let all = store
+            .last_workers(&strings(&["mail", "never-served"]))
+            .await
+            .expect("readable");
+        Vec::from_iter(
+            all.into_iter()
+                .map(|last| last.map(|last| (last.name, last.is_service))),
+        )
+    };
+
+    start_worker(&scene, "batch", "mail", &[]).await.deregister().await;
+    assert_eq!(read_last().await, [Some(("batch".to_owned(), false)), None]);
+    assert!(!store.workforce().await.expect("readable").has_had_service);
+
+    let service = start_worker(&scene, "service", "mail", &[]).await;
+    let mut request = SendHeartbeat::default();
+    request.tags = strings(&["mail"]);
+    request.is_service = true;
+    service.run(request).await.expect("live");
+    assert!(store.workers().await.expect("readable")[0].is_service);
+
+    service.deregister().await;
+    prune(&scene.system().await, PRUNE_ALL).await;
+    assert_eq!(read_last().await, [Some(("service".to_owned(), true)), None]);
+    let workforce = store.workforce().await.expect("readable");
+    assert!(workforce.has_had_service && !workforce.has_had_shell_agent);
+}
+
+/// Checks that a task's wait starts over when it returns to the queue, and that a long queue hides no other.
+pub async fn ready_tasks_say_when_they_last_became_ready(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let mail = ada.create(NewTask::titled("send").tag("mail")).await;
+    let created_at = scene.task(&mail).await.created_at;
+    let claim = ada.claim().await;
+    ada.create_copies(NewTask::titled("index").tag("index"), 250).await;
+
+    scene.advance(5_000).await;
+    ada.release_task(&claim).await.expect("claimed");
+    scene.advance(1_000).await;
+
+    let queues = scene.store().ready_queues().await.expect("readable");
+    let found = queues.iter().map(|queue| {
+        let latest = queue.first.iter().map(|task| task.since - created_at).max();
+        (queue.tag.as_str(), queue.count, queue.is_partial, latest)
+    });
+    let expected = [
+        (ANY_TAG, 200, true, Some(5_000)),
+        ("index", 200, true, Some(0)),
+        ("mail", 1, false, Some(5_000)),
+    ];
+    assert_eq!(Vec::from_iter(found), expected);
+}
+
+/// Checks that a count is only compared with one that's old enough, and that an unchanged one adds no event.
+pub async fn workers_sample_the_backlog_when_it_changes(scene: Scene) {
+    let worker = start_worker(&scene, "worker", "mail", &[]).await;
+    let mut report = SendHeartbeat::default();
+    report.worker = Some(WorkerReport::default());
+
+    let mut baselines = Vec::new();
+    for added in [3, 1, 1, 0, 0, 0] {
+        for _ in 0..added {
+            worker.create_titled("send").await;
+        }
+        let before = scene.csn().await;
+        worker.run(report.clone()).await.expect("live");
+
+        let now = scene.store().state().await.expect("readable").clock.wall;
+        let earlier = scene.store().earlier_backlog(now).await.expect("readable");
+        let events = scene.events(before).await;
+        let mut images = events.iter().flat_map(|event| &event.images);
+        baselines.push((
+            earlier.map(|(ready, _)| ready),
+            images.any(|image| image.key == "backlog/"),
+        ));
+        scene.advance(limits::BACKLOG_SAMPLING / 2).await;
+    }
+
+    let expected = [
+        (None, true),
+        (None, false),
+        (Some(3), true),
+        (Some(3), false),
+        (Some(5), false),
+        (Some(5), false),
+    ];
+    assert_eq!(baselines, expected);
+}
+
+/// Checks that a limiter and a backoff are named as waits, until a heartbeat no longer has them.
+pub async fn worker_says_what_holds_it_back(scene: Scene) {
+    let worker = start_worker(&scene, "worker", "mail", &[]).await;
+    let task = worker.create_titled("send").await;
+    let claim = worker.claim().await;
+    let read_waits = async || scene.store().agents().find("worker").await.expect("live").waiting_for;
+
+    let mut handler = HandlerReport::new(claim.token, 0);
+    handler.is_waiting = true;
+    handler.limiter = Some("sonnet".to_owned());
+    let mut report = WorkerReport::default();
+    report.backoffs.push(BackoffReport::new("mail".to_owned(), 120_000));
+    let mut request = SendHeartbeat::for_all(vec![handler]);
+    request.worker = Some(report);
+    worker.run(request).await.expect("live");
+
+    // Other calls leave the report alone.
+    worker.create_titled("another").await;
+    let waits = "limiter sonnet; a backoff after failures in mail (2m so far)";
+    assert_eq!(read_waits().await.as_deref(), Some(waits));
+    let limiter = scene.store().awaited_limiter(&scene.task(&task).await.record).await;
+    assert_eq!(limiter.expect("readable").expect("waiting").0, "sonnet");
+
+    let mut request = SendHeartbeat::for_all(Vec::new());
+    request.worker = Some(WorkerReport::default());
+    worker.run(request).await.expect("live");
+    assert_eq!(read_waits().await, None);
 }

@@ -2,6 +2,7 @@
 
 pub mod activity;
 pub mod attention;
+pub mod backlog;
 pub mod location;
 pub mod outcome;
 pub mod task_state;

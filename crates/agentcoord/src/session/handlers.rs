@@ -2,11 +2,12 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use agentcoord_core::agent::{HandlerReport, SendHeartbeat};
+use agentcoord_core::agent::{BackoffReport, HandlerReport, SendHeartbeat, WorkerReport};
 use agentcoord_core::ids::Token;
+use agentcoord_core::limits;
 use agentcoord_core::lock::LockPath;
 use agentcoord_core::time::millis;
 use parking_lot::Mutex;
@@ -29,6 +30,19 @@ pub(crate) struct Handlers {
     // Never held across an await.
     running: Mutex<HashMap<Token, Activity>>,
     changed: Notify,
+    /// `None` unless the session has had a worker.
+    workers: Mutex<Option<Workers>>,
+}
+
+/// A worker, as far as the heartbeats report on it.
+pub(crate) trait ReportsBackoffs: Send + Sync {
+    fn list_backoffs(&self, now: Instant) -> Vec<BackoffReport>;
+}
+
+struct Workers {
+    all: Vec<Weak<dyn ReportsBackoffs>>,
+    /// When a worker last started, or a handler last ended.
+    last_change: Instant,
 }
 
 struct Activity {
@@ -48,6 +62,8 @@ pub(crate) enum Mark {
     Step(String),
     /// A write or a wait, with any paths or the semaphore that it's waiting for.
     Call(Vec<LockPath>),
+    /// A wait in the limiter with this name, and when it began.
+    Limiter(String, Instant),
     /// The handler has locked these paths, or has one of this semaphore's permits.
     Hold(Vec<LockPath>),
 }
@@ -68,7 +84,14 @@ impl Activity {
     fn oldest_step(&self) -> Option<String> {
         self.marks.iter().find_map(|mark| match mark {
             Mark::Step(name) => Some(name.clone()),
-            Mark::Call(_) | Mark::Hold(_) => None,
+            Mark::Call(_) | Mark::Limiter(..) | Mark::Hold(_) => None,
+        })
+    }
+
+    fn oldest_limiter(&self) -> Option<(&String, Instant)> {
+        self.marks.iter().find_map(|mark| match mark {
+            Mark::Limiter(name, since) => Some((name, *since)),
+            Mark::Step(_) | Mark::Call(_) | Mark::Hold(_) => None,
         })
     }
 }
@@ -91,6 +114,17 @@ impl Handlers {
             all: Arc::clone(self),
             token,
         })
+    }
+
+    /// Has the heartbeats report on a worker. They go on after it has ended, to show that nothing is being claimed.
+    pub(crate) fn add_worker(&self, worker: Weak<dyn ReportsBackoffs>) {
+        let mut workers = self.workers.lock();
+        let mut all = workers.take().map(|workers| workers.all).unwrap_or_default();
+        all.retain(|worker| worker.strong_count() > 0);
+        all.push(worker);
+
+        let last_change = Instant::now();
+        *workers = Some(Workers { all, last_change });
     }
 
     /// Finds the calling handler: the one working on `claim`, or else the one that the current Tokio task is running.
@@ -140,9 +174,34 @@ impl Handlers {
             report.busy_for = activity.busy_until.map(|until| millis(until - now));
             report.is_waiting = activity.is_waiting();
             report.step = activity.oldest_step();
+            if let Some((name, since)) = activity.oldest_limiter() {
+                report.limiter = Some(name.clone());
+                report.limited_for = millis(now - since);
+            }
             reports.push(report);
         }
-        SendHeartbeat::for_all(reports)
+
+        let worker = self.report_workers(&reports, now);
+        let mut heartbeat = SendHeartbeat::for_all(reports);
+        heartbeat.worker = worker;
+        heartbeat
+    }
+
+    fn report_workers(&self, handlers: &[HandlerReport], now: Instant) -> Option<WorkerReport> {
+        let (all, last_change) = {
+            let workers = self.workers.lock();
+            let workers = workers.as_ref()?;
+            (workers.all.clone(), workers.last_change)
+        };
+
+        let mut report = WorkerReport::default();
+        let quiet_times = handlers.iter().map(|handler| handler.quiet_for);
+        report.quiet_for = quiet_times.fold(millis(now - last_change), u64::min);
+
+        let running = all.iter().filter_map(Weak::upgrade);
+        let backoffs = running.flat_map(|worker| worker.list_backoffs(now));
+        report.backoffs = backoffs.take(limits::CLAIM_TAGS).collect();
+        Some(report)
     }
 }
 
@@ -216,6 +275,9 @@ impl RunningHandler {
 
 impl Drop for RunningHandler {
     fn drop(&mut self) {
+        if let Some(workers) = self.0.all.workers.lock().as_mut() {
+            workers.last_change = Instant::now();
+        }
         self.0.all.running.lock().remove(&self.0.token);
     }
 }

@@ -22,7 +22,7 @@ mod reopening_client;
 mod running_schedules;
 mod standing;
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::fmt;
 use std::path::Path;
 use std::pin::Pin;
@@ -118,7 +118,8 @@ struct Session {
     /// Whether the workers have to release their tasks. Each one holds a receiver until it has.
     stop_workers: watch::Sender<bool>,
     held_locks: HeldLocks,
-    enlisted_tags: Mutex<HashSet<String>>,
+    /// The tags that it claims tasks by, each with whether it does so as a service.
+    enlisted_tags: Mutex<HashMap<String, bool>>,
     /// A session that has been [reopened](CoordinationClient::reopen) shares these with its successor.
     schedules: OnceLock<Arc<RunningSchedules>>,
     has_successor: AtomicBool,
@@ -417,9 +418,11 @@ impl CoordinationClient {
         }
     }
 
-    /// Records that this session claims tasks by these tags, so that people hear about it if it's lost.
-    pub(crate) async fn enlist(&self, tags: &[String], wait: Option<u64>) -> Result<()> {
+    /// Records that this session claims tasks by these tags, so that people hear about it if it's lost. They also do
+    /// if it's a [service](agentcoord_core::agent::LiveWorker::is_service) that exits cleanly.
+    pub(crate) async fn enlist(&self, tags: &[String], wait: Option<u64>, is_service: bool) -> Result<()> {
         let mut request = SendHeartbeat::default();
+        request.is_service = is_service;
         request.tags = if tags.is_empty() {
             vec![ANY_TAG.to_owned()]
         } else {
@@ -427,7 +430,9 @@ impl CoordinationClient {
         };
         {
             let enlisted = self.session.enlisted_tags.lock();
-            request.tags.retain(|tag| !enlisted.contains(tag));
+            request
+                .tags
+                .retain(|tag| enlisted.get(tag).is_none_or(|was_service| is_service && !was_service));
             request.tags.truncate(limits::CLAIM_TAGS.saturating_sub(enlisted.len()));
         }
 
@@ -438,7 +443,8 @@ impl CoordinationClient {
                 .waiting_until(deadline)
                 .run(self.actor(), request.clone())
                 .await?;
-            self.session.enlisted_tags.lock().extend(request.tags);
+            let tags = request.tags.into_iter().map(|tag| (tag, is_service));
+            self.session.enlisted_tags.lock().extend(tags);
         }
         Ok(())
     }

@@ -44,8 +44,8 @@ impl Task {
         self.running.subscribe()
     }
 
-    /// Starts the cleanup that was delayed when this run was cancelled, if there is one, as soon as the run has stopped.
-    /// Returns early if that's still to come when `give_up` resolves.
+    /// Starts the cleanup that was delayed when this run was cancelled, if there is one, as soon as the run has
+    /// stopped. Returns early if that's still to come when `give_up` resolves.
     pub(crate) async fn start_cleanup_once_stopped(&self, give_up: impl Future<Output = ()>) -> Result<()> {
         let store = self.client.store().await?;
         let Some(key) = store.delayed_cleanup(&self.detail.task.id, self.token()).await? else {

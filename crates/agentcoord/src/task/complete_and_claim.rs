@@ -138,7 +138,8 @@ impl CompleteAndClaimBuilder<'_> {
         }
 
         // Either a put-back couldn't claim in the same request, or no task was ready and the caller wants to wait.
-        super::claim(client, claim).await
+        let is_service = claim.wait.is_none();
+        super::claim(client, claim, is_service).await
     }
 }
 

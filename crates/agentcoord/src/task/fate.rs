@@ -28,7 +28,8 @@ const HOLDER_VERBS: [&str; 5] = [
     SnoozeTask::NAME,
 ];
 
-/// A heartbeat this close to the end of a lease tells the backend that the task has timed out, rather than lost its worker.
+/// A heartbeat this close to the end of a lease tells the backend that the task has timed out, rather than lost its
+/// worker.
 const TIMEOUT_WINDOW: Duration = Duration::from_millis(limits::TIMEOUT_WINDOW);
 
 /// How many events are read at once while looking for the end of a claim.
@@ -89,7 +90,8 @@ struct ClaimEnd {
     record: TaskRecord,
 }
 
-/// Returns when to check on a claim whose lease has this much time left: early in the [`TIMEOUT_WINDOW`], or at its end.
+/// Returns when to check on a claim whose lease has this much time left: early in the [`TIMEOUT_WINDOW`], or at its
+/// end.
 fn time_to_next_check(left: Duration) -> Duration {
     if left <= TIMEOUT_WINDOW {
         return left;

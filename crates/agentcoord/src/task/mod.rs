@@ -1,8 +1,8 @@
 //! The task queue: create tasks, claim them, and collect their results.
 //!
-//! Build a task from a [`Definition`] or a [`NewTask`], and pass it to [`CoordinationClient::create_task`]. Whoever claims
-//! it gets a [`Task`], and completes it with a result or a [`Failure`]. That's usually a [worker](crate::worker), but you
-//! can also call [`CoordinationClient::claim_task`] yourself.
+//! Build a task from a [`Definition`] or a [`NewTask`], and pass it to [`CoordinationClient::create_task`]. Whoever
+//! claims it gets a [`Task`], and completes it with a result or a [`Failure`]. That's usually a
+//! [worker](crate::worker), but you can also call [`CoordinationClient::claim_task`] yourself.
 //!
 //! [`CoordinationClient::wait_tasks`] returns each task's [`TaskOutcome`]. To list tasks, use the [`TaskQueue`].
 

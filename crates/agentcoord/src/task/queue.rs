@@ -277,7 +277,7 @@ impl CoordinationClient {
             ..ClaimTask::new(Vec::new())
         };
 
-        claim(self, request).await?.ok_or_else(no_task_returned)
+        claim(self, request, false).await?.ok_or_else(no_task_returned)
     }
 }
 
@@ -317,17 +317,24 @@ impl<'a> IntoFuture for ClaimBuilder<'a> {
     type IntoFuture = BuilderFuture<'a, Option<Task>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move { claim(self.client, self.request).await })
+        // With a time limit, the program can find the queue empty, and stop.
+        let is_service = self.request.wait.is_none();
+        Box::pin(async move { claim(self.client, self.request, is_service).await })
     }
 }
 
+/// Claims a task. `is_service` says that the program will keep doing so until it's told to stop.
 #[boxed]
-pub(crate) async fn claim(client: &CoordinationClient, mut request: ClaimTask) -> Result<Option<Task>> {
+pub(crate) async fn claim(
+    client: &CoordinationClient,
+    mut request: ClaimTask,
+    is_service: bool,
+) -> Result<Option<Task>> {
     let _call = client.begin_call();
     if request.id.is_none() {
         request.validate()?;
         let started = Instant::now();
-        client.enlist(&request.tags, request.wait).await?;
+        client.enlist(&request.tags, request.wait, is_service).await?;
         request.wait = request.wait.map(|wait| wait.saturating_sub(millis(started.elapsed())));
     }
 

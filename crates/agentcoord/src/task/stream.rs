@@ -24,7 +24,8 @@ impl CoordinationClient {
     /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
     /// let created = coord.create_task("Say hello").await?;
     /// let mut stream = coord.stream(created.id(), None).await?;
-    /// # coord.worker([]).until_empty().run(async |task| Ok(task.step("reply", async || task.emit("Hi")).await?)).await?;
+    /// # let worker = coord.worker([]).until_empty();
+    /// # worker.run(async |task| Ok(task.step("reply", async || task.emit("Hi")).await?)).await?;
     ///
     /// let mut text = String::new();
     /// while let Some(chunk) = stream.next().await? {

@@ -98,7 +98,8 @@ impl TestDriver {
         }
     }
 
-    /// Lists the ready tasks that the worker asks for. Any others are left for the test to look at, unless they're subtasks.
+    /// Lists the ready tasks that the worker asks for. Any others are left for the test to look at, unless they're
+    /// subtasks.
     async fn list_served(&self) -> Result<Vec<Task>> {
         let mut served = Vec::new();
         for task in self.list(TaskStatus::Pending).await? {

@@ -79,7 +79,8 @@ impl TempWorkspace {
         self.start_test(task.into(), Vec::new(), serve).await
     }
 
-    /// Like [`TempWorkspace::test`], with the handlers of some [definitions](crate::task::Definition). Cleanups run too.
+    /// Like [`TempWorkspace::test`], with the handlers of some [definitions](crate::task::Definition). Cleanups run
+    /// too.
     pub async fn run_routes<S>(self, task: impl Into<TaskSpec>, routes: Routes<S>) -> Result<WorkflowTest> {
         let table = routes.into_table();
         let tags = table.tags();

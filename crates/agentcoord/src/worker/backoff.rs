@@ -6,6 +6,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
+use agentcoord_core::agent::{ANY_TAG, BackoffReport};
 use agentcoord_core::time::millis;
 use agentcoord_util::duration::format_short;
 use tokio::time::Instant;
@@ -49,6 +50,8 @@ pub(super) struct Backoff {
     /// The sum of all pauses.
     total_paused: Duration,
     pause: Duration,
+    /// When the first pause began.
+    began_at: Option<Instant>,
     /// When the latest pause began.
     paused_at: Option<Instant>,
     resume_at: Option<Instant>,
@@ -63,6 +66,7 @@ impl Backoff {
             failed_steps: VecDeque::new(),
             total_paused: Duration::ZERO,
             pause: Duration::ZERO,
+            began_at: None,
             paused_at: None,
             resume_at: None,
         }
@@ -71,6 +75,13 @@ impl Backoff {
     /// Returns when the next task may start, or `None` if the worker isn't backing off.
     pub(super) fn resume_at(&self) -> Option<Instant> {
         self.resume_at
+    }
+
+    /// Describes it for a heartbeat, if the worker is backing off.
+    pub(super) fn report(&self, now: Instant) -> Option<BackoffReport> {
+        let began_at = self.resume_at.and(self.began_at)?;
+        let tag = self.tag.as_deref().unwrap_or(ANY_TAG);
+        Some(BackoffReport::new(tag.to_owned(), millis(now - began_at)))
     }
 
     /// Returns whether enough different tasks have failed in a row.
@@ -161,10 +172,12 @@ impl Backoff {
         // Each pause is a second longer than all the earlier ones together, so they double: 1, 2, 4, 8 and so on.
         self.pause = (self.total_paused + FIRST_PAUSE).min(self.limits.max_pause);
         self.total_paused += self.pause;
+        self.began_at.get_or_insert(now);
         self.paused_at = Some(now);
         self.resume_at = Some(now + self.pause);
         tracing::warn!(
-            "at least {MIN_FAILED_TASKS} different tasks have failed in a row; backing off for {} in case it's an outage{}",
+            "at least {MIN_FAILED_TASKS} different tasks have failed in a row; backing off for {} in case it's an \
+             outage{}",
             format_short(millis(self.pause)),
             self.scope()
         );

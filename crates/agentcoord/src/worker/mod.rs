@@ -1,7 +1,7 @@
 //! Workers claim tasks, pass each one to your handler, and record the results.
 //!
-//! Start with [`CoordinationClient::worker`], and give it typed handlers with [`Routes`]. To shut a worker down gracefully, see [`Worker::until`] and
-//! [`Worker::grace`].
+//! Start with [`CoordinationClient::worker`], and give it typed handlers with [`Routes`]. To shut a worker down
+//! gracefully, see [`Worker::until`] and [`Worker::grace`].
 
 mod backoff;
 mod batch;
@@ -355,8 +355,8 @@ impl Worker {
         self.run(run).await
     }
 
-    /// Like [`Worker::run`], for the tasks of some [definitions](crate::task::Definition). They supply the tags, so create
-    /// the worker with `worker([])`.
+    /// Like [`Worker::run`], for the tasks of some [definitions](crate::task::Definition). They supply the tags, so
+    /// create the worker with `worker([])`.
     ///
     /// # Errors
     /// `Invalid` if the worker has tags of its own, a name has two handlers, or a definition's cleanups have none.

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use agentcoord_core::agent::BackoffReport;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -14,6 +15,7 @@ use tokio::time::Instant;
 use super::backoff::PauseLimits;
 use super::isolation::{Admission, DRAIN_TIME, Isolation, LostClaims, OtherSlots};
 use super::tag_backoffs::{Selection, TagBackoffs};
+use crate::session::handlers::ReportsBackoffs;
 use crate::task::{Fate, Task};
 
 /// What all the slots of a worker are doing.
@@ -239,6 +241,12 @@ impl Pace {
         if was_throttled {
             self.changes.send_replace(());
         }
+    }
+}
+
+impl ReportsBackoffs for Pace {
+    fn list_backoffs(&self, now: Instant) -> Vec<BackoffReport> {
+        self.state.lock().backoffs.report(now)
     }
 }
 

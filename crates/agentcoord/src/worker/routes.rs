@@ -83,8 +83,8 @@ impl Routes {
         self
     }
 
-    /// Adds the handler of a definition's [cleanups](Definition::with_cleanup). It also gets the outcome of the task that
-    /// has failed or was cancelled.
+    /// Adds the handler of a definition's [cleanups](Definition::with_cleanup). It also gets the outcome of the task
+    /// that has failed or was cancelled.
     pub fn cleanup<P, R, H, F, E>(mut self, definition: Definition<P, R>, handler: H) -> Self
     where
         P: DeserializeOwned + 'static,
@@ -121,8 +121,8 @@ impl<S: Send + Sync + 'static> Routes<Arc<S>> {
         self
     }
 
-    /// Adds the handler of a definition's [cleanups](Definition::with_cleanup). It also gets the outcome of the task that
-    /// has failed or was cancelled, and the state.
+    /// Adds the handler of a definition's [cleanups](Definition::with_cleanup). It also gets the outcome of the task
+    /// that has failed or was cancelled, and the state.
     pub fn cleanup<P, R, H, F, E>(mut self, definition: Definition<P, R>, handler: H) -> Self
     where
         P: DeserializeOwned + 'static,

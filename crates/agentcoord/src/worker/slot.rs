@@ -52,7 +52,14 @@ pub(super) struct SlotConfig {
 }
 
 impl SlotConfig {
+    /// Returns whether the worker runs until it's told to stop.
+    fn is_service(&self) -> bool {
+        self.until == Until::Stopped && self.limit == u64::MAX
+    }
+
+    /// Puts the worker into a session.
     fn new_recorder(&self, client: CoordinationClient, pace: &Arc<Pace>, phases: &Phases) -> Recorder {
+        client.handlers().add_worker(Arc::<Pace>::downgrade(pace));
         Recorder::new(
             client,
             Arc::clone(pace),
@@ -90,9 +97,10 @@ pub(super) struct Slots {
 
 impl Slots {
     pub(super) fn new(client: CoordinationClient, config: SlotConfig, phases: Phases, handler: Handler) -> Self {
-        let pause_limits = match (config.until, config.limit) {
-            (Until::Stopped, u64::MAX) => PauseLimits::SERVICE,
-            _ => PauseLimits::BATCH,
+        let pause_limits = if config.is_service() {
+            PauseLimits::SERVICE
+        } else {
+            PauseLimits::BATCH
         };
         let pace = Arc::new(Pace::new(config.claim.tags.clone(), config.limit, pause_limits));
         let recorder = config.new_recorder(client, &pace, &phases);
@@ -252,7 +260,7 @@ impl Slots {
             // this fails, the claim deals with the outage, and the slot still checks on its task periodically.
             drop(client.connection().subscribe_to_tickets().await);
 
-            match task::claim(&client, request.clone()).await {
+            match task::claim(&client, request.clone(), self.config.is_service()).await {
                 // The worker either switches to another session, or stops its slots.
                 Err(error) if client.notice_end(&error) => drop(switches.changed().await),
                 // Redis lost the task before it could be read.

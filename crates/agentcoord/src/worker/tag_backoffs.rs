@@ -3,6 +3,7 @@
 //! An outage may also fail a few tasks of many tags. So failures count towards a backoff of the whole worker too, until
 //! their own tag has enough of them to explain them.
 
+use agentcoord_core::agent::BackoffReport;
 use tokio::time::Instant;
 
 use super::backoff::{Backoff, PauseLimits};
@@ -68,6 +69,11 @@ impl TagBackoffs {
 
     pub(super) fn is_backing_off(&self) -> bool {
         self.overall.resume_at().is_some() || !self.kinds.iter().all(Kind::is_healthy)
+    }
+
+    pub(super) fn report(&self, now: Instant) -> Vec<BackoffReport> {
+        let all = self.kinds.iter().map(|kind| &kind.backoff).chain([&self.overall]);
+        all.filter_map(|backoff| backoff.report(now)).collect()
     }
 
     /// Returns whether there's any tag that a new claim may ask for.

@@ -53,7 +53,8 @@ async fn save_steps(task: Arc<Task>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the bytes that Redis sends while one task reports its progress, with many tasks watched and with only that one.
+/// Returns the bytes that Redis sends while one task reports its progress, with many tasks watched and with only that
+/// one.
 pub(crate) async fn bytes_for_watchers(place: &Place) -> Outcome<Rounds> {
     let server = start_redis();
     let client = place.on_redis(&server, "web").await?;

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use agentcoord::Error;
+use agentcoord::core::ids::{Id, SHORT_ID};
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{RedriveTask, Task};
 use agentcoord::core::workflow::RestartTask;
@@ -112,6 +113,7 @@ async fn retry_one(context: &Context, actor: &Actor, id: &str, args: &Args) -> R
     };
     let retried = retried.map_err(|error| suggest_alternatives(error, &known))?;
 
+    warn_about_cleanups(context, args, [&known.id]).await?;
     if retried.task.facts().is_part_of_run() {
         note_how_to_continue(context, &retried.task).await;
     }
@@ -126,7 +128,7 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
     } else {
         args.ids.is_empty()
     };
-    let mut selection = bulk::select(context, args.tags, args.error.as_deref(), args.like.as_deref()).await?;
+    let mut selection = bulk::select(context, args.tags.clone(), args.error.as_deref(), args.like.as_deref()).await?;
     if args.dead {
         selection = selection.dead();
     }
@@ -150,6 +152,7 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
     }
 
     let mut items = Vec::new();
+    let mut ids = Vec::new();
     let mut errors = Vec::new();
     for (key, retry) in keys.iter().zip(retries) {
         let retried = if args.ids.is_empty() {
@@ -159,13 +162,18 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
         };
 
         match retried {
-            Ok(true) => items.push(find_task(context, key).await?.task.into()),
+            Ok(true) => {
+                let task = find_task(context, key).await?.task;
+                ids.push(task.id.clone());
+                items.push(task.into());
+            }
             Ok(false) => {}
             Err(error @ (Error::WrongState { .. } | Error::NotFound { .. })) => errors.push(error),
             Err(error) => return Err(report_partial_retry(&error, &errors, &items)),
         }
     }
 
+    warn_about_cleanups(context, &args, &ids).await?;
     let Some((first, others)) = errors.split_first() else {
         return Ok(View { items, is_bulk });
     };
@@ -174,6 +182,29 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
         Error::WrongState { id, .. } => Err(suggest_alternatives(error, &find_task(context, id).await?.task)),
         _ => Err(error),
     }
+}
+
+/// Warns once if any of these tasks resumes after steps that its cleanup may have undone.
+async fn warn_about_cleanups(
+    context: &Context,
+    args: &Args,
+    retried: impl IntoIterator<Item = &Id>,
+) -> Result<(), CliError> {
+    if args.from_start || args.from_step.is_some() {
+        return Ok(());
+    }
+
+    let store = context.store().await?;
+    for id in Vec::from_iter(retried) {
+        if store.may_have_undone_steps(id).await? {
+            context.note(&format!(
+                "task {} has had a cleanup, and keeps its saved steps. If that has undone any, retry with --from-start",
+                &id.as_str()[..SHORT_ID]
+            ));
+            break;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the tasks to retry, once the person has agreed.

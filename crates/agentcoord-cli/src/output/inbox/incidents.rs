@@ -3,10 +3,10 @@
 use std::collections::{HashMap, HashSet};
 
 use agentcoord::attention::{FailureGroup, Incident, NeedKind};
-use agentcoord::core::agent::{ANY_TAG, UnservedTasks};
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
+use super::overdue::{describe_schedule, describe_tasks, describe_unserved};
 use crate::clock::Stamp;
 use crate::output::needs::{NeedView, show_command};
 use crate::output::text::{brief_list, count};
@@ -106,6 +106,8 @@ pub(super) fn describe(incident: &Incident) -> Option<(IncidentRow, IncidentView
             Some(tasks.vacancy.worker.clone()),
             describe_unserved(tasks),
         ),
+        Incident::OverdueTasks(tasks) => describe_tasks(tasks),
+        Incident::OverdueSchedule(schedule) => ("overdue_schedule", None, describe_schedule(schedule)),
         _ => return None,
     };
     let view = IncidentView {
@@ -128,28 +130,6 @@ fn describe_full_redis() -> IncidentRow {
         since: None,
         // Pruning would also delete the failed tasks that other rows say to retry.
         advice: "raise its `maxmemory`; `agentcoord doctor` has other options".to_owned(),
-        topic: Topic::Workspace,
-    }
-}
-
-fn describe_unserved(tasks: &UnservedTasks) -> IncidentRow {
-    let lost = &tasks.vacancy;
-    let ready = if lost.tag == ANY_TAG {
-        "ready".to_owned()
-    } else {
-        format!("ready in `{}`", lost.tag)
-    };
-    IncidentRow {
-        id: format!("no-worker:{}:{}", lost.tag, lost.capabilities.join(",")),
-        label: "no worker",
-        subject: if tasks.is_partial {
-            format!("{}+ tasks", tasks.count)
-        } else {
-            count(tasks.count as u64, "task")
-        },
-        what: format!("{ready}, but {} was lost: {}", lost.worker, lost.reason),
-        since: Some(Stamp(tasks.since)),
-        advice: format!("restart {}, which ran on {}", lost.worker, lost.host),
         topic: Topic::Workspace,
     }
 }

@@ -1,6 +1,7 @@
 //! Everything that needs a person, arranged for reading. `inbox`, `status`, `top`, the dashboard and `notify` share it.
 
 mod incidents;
+mod overdue;
 mod table;
 
 use agentcoord::attention::{FailureGroup, Incident, NeedKind, Omitted};

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use agentcoord::attention::{Incident, list_incidents};
 use agentcoord::core::record::State;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::expired::list_expired;
@@ -40,6 +41,7 @@ pub(super) async fn read_metrics(
         [Sample::unlabelled(is_full.into())],
     );
 
+    let overdue_metrics = read_overdue_metrics(runner.context(), &state).await?;
     catch_up(observed, state.csn, CATCH_UP_TIMEOUT).await;
 
     let status_metrics = build_status_metrics(&status, state.csn.0, &meta);
@@ -48,6 +50,7 @@ pub(super) async fn read_metrics(
         .iter()
         .chain(&queue_metrics)
         .chain([&redis_full])
+        .chain(&overdue_metrics)
         .map(Metric::to_string)
         .collect())
 }
@@ -74,6 +77,39 @@ async fn read_status(context: &Context) -> Result<(Value, State), CliError> {
         "approvals": state.counts.approvals,
     });
     Ok((status, state))
+}
+
+/// Reads whether work is starting on time.
+async fn read_overdue_metrics(context: &Context, state: &State) -> Result<[Metric; 3], CliError> {
+    let stuck_after = context.settings().duration(STUCK_AFTER);
+    let incidents = list_incidents(context.connection().await?, stuck_after).await?;
+    let is_queue = |incident: &&Incident| matches!(incident, Incident::NoWorker(_) | Incident::OverdueTasks(_));
+    let queues = incidents.iter().filter(is_queue).count();
+
+    let (mut lateness, mut last_runs) = (Vec::new(), Vec::new());
+    for schedule in context.store().await?.schedules().await? {
+        let sample = |millis: u64| Sample::labelled("schedule", &schedule.name, millis / 1_000);
+        lateness.push(sample(state.clock.wall.saturating_sub(schedule.next_run)));
+        last_runs.extend(schedule.last_run.map(sample));
+    }
+
+    Ok([
+        Metric::gauge(
+            "overdue_queues",
+            "Number of tags whose ready tasks have no worker, or only stalled ones.",
+            [Sample::unlabelled(queues as u64)],
+        ),
+        Metric::gauge(
+            "schedule_overdue_seconds",
+            "How long ago a schedule's next run was due, or 0 if it isn't due yet.",
+            lateness,
+        ),
+        Metric::gauge(
+            "schedule_last_run_timestamp_seconds",
+            "When a schedule last created a task.",
+            last_runs,
+        ),
+    ])
 }
 
 fn build_queue_metrics(observed: &Observed, state: &State) -> [Metric; 5] {
@@ -229,6 +265,7 @@ impl Sample {
     }
 
     fn labelled(label: &str, label_value: &str, value: u64) -> Self {
+        let label_value = label_value.replace('\\', "\\\\").replace('"', "\\\"");
         Self {
             labels: format!("{{{label}=\"{label_value}\"}}"),
             value: value as f64,

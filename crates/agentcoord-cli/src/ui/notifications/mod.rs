@@ -4,11 +4,11 @@
 mod approvals;
 mod channels;
 mod message;
+mod outage;
 mod watcher;
 
 use std::iter;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use agentcoord::settings::Settings;
 use agentcoord_caller::require_person;
@@ -27,9 +27,6 @@ use crate::exit::Exit;
 use crate::flags::Global;
 use crate::output::print;
 use crate::process::Signals;
-
-/// The longest time between two checks. An agent can hang without causing an event.
-const MAX_POLL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Where to send messages, and what the buttons may approve.
 #[derive(Debug, clap::Args)]
@@ -140,12 +137,7 @@ fn context_for_repository(context: &Context, dir: &Path) -> Result<Context, CliE
 
 async fn announce_new_needs(watchers: &mut [RepositoryWatcher<'_>], channel: &Channel) -> Result<(), CliError> {
     for watcher in watchers {
-        match watcher.announce_new_needs(channel).await {
-            Ok(()) => {}
-            // Nothing is missed during an outage, because agents can't ask for anything either.
-            Err(error) if error.exit == Exit::Unavailable => {}
-            Err(error) => return Err(error),
-        }
+        watcher.check(channel).await?;
     }
     Ok(())
 }
@@ -154,8 +146,11 @@ async fn announce_new_needs(watchers: &mut [RepositoryWatcher<'_>], channel: &Ch
 async fn wait_for_any_change(watchers: &mut [RepositoryWatcher<'_>]) -> Result<(), CliError> {
     tokio::time::sleep(MIN_REFRESH_INTERVAL).await;
 
+    let intervals = watchers.iter().map(RepositoryWatcher::poll_interval);
+    let interval = intervals.min().unwrap_or_default();
+
     let changes = watchers.iter_mut().map(|watcher| Box::pin(watcher.wait_for_change()));
-    match tokio::time::timeout(MAX_POLL_INTERVAL, select_all(changes)).await {
+    match tokio::time::timeout(interval, select_all(changes)).await {
         Ok((result, ..)) => result,
         Err(_elapsed) => Ok(()),
     }

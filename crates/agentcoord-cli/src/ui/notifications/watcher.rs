@@ -11,12 +11,14 @@ use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Table;
 use agentcoord::core::task::ConfirmTask;
 use agentcoord::core::time::WallMs;
+use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord::{Disposition, EventStream, StreamItem};
 use agentcoord_history::records::written_records;
 
 use super::approvals::ApprovalButtons;
 use super::channels::Channel;
 use super::message::{Disclosure, Message, details_hint, title_with_repository};
+use super::outage::Outage;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -28,6 +30,8 @@ use crate::ui::runner::CommandRunner;
 /// A failure is news again if no task has failed with its cause for this long.
 const QUIET_CAUSE_MS: u64 = 3_600_000;
 const MAX_HOURLY_CAUSES: usize = 10;
+/// The longest time between two checks. Work can stop without causing an event.
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(60);
 const RECHECK_PAUSE: Duration = Duration::from_secs(2);
 
 pub(super) struct RepositoryWatcher<'a> {
@@ -39,6 +43,7 @@ pub(super) struct RepositoryWatcher<'a> {
     announced: HashSet<(&'static str, String)>,
     /// When a task last failed with each cause that a message has been sent for.
     causes: HashMap<String, WallMs>,
+    outage: Outage,
 }
 
 impl<'a> RepositoryWatcher<'a> {
@@ -48,7 +53,11 @@ impl<'a> RepositoryWatcher<'a> {
         disclosure: Disclosure,
     ) -> Result<Self, CliError> {
         let mut events = runner.context().long_lived_connection().await?.events(None);
-        events.begin().await?;
+        match events.begin().await {
+            // The first check will run into the outage too, and announce it.
+            Err(error) if error.disposition() == Disposition::Unavailable => {}
+            begun => drop(begun?),
+        }
 
         Ok(Self {
             runner,
@@ -57,7 +66,37 @@ impl<'a> RepositoryWatcher<'a> {
             disclosure,
             announced: HashSet::new(),
             causes: HashMap::new(),
+            outage: Outage::default(),
         })
+    }
+
+    /// Returns how long the next check may wait for an event.
+    pub(super) fn poll_interval(&self) -> Duration {
+        if self.outage.is_ongoing() {
+            return RECHECK_PAUSE;
+        }
+        let stuck_after = self.runner.context().settings().duration(STUCK_AFTER);
+        stuck_after.clamp(RECHECK_PAUSE, MAX_POLL_INTERVAL)
+    }
+
+    /// Announces whatever is new, including that the backend has gone or come back.
+    pub(super) async fn check(&mut self, channel: &Channel) -> Result<(), CliError> {
+        let context = self.runner.context();
+        let result = match survey(context).await {
+            Ok(survey) => {
+                self.outage.end(context, channel);
+                self.announce_new_needs(survey, channel).await
+            }
+            Err(error) => Err(error),
+        };
+
+        match result {
+            Err(error) if error.exit == Exit::Unavailable => {
+                self.outage.record(&error, context, channel);
+                Ok(())
+            }
+            result => result,
+        }
     }
 
     pub(super) async fn wait_for_change(&mut self) -> Result<(), CliError> {
@@ -77,11 +116,11 @@ impl<'a> RepositoryWatcher<'a> {
     }
 
     /// Sends a message for each incident and request that hasn't been announced yet.
-    pub(super) async fn announce_new_needs(&mut self, channel: &Channel) -> Result<(), CliError> {
+    async fn announce_new_needs(&mut self, survey: Survey, channel: &Channel) -> Result<(), CliError> {
         let context = self.runner.context();
         let Survey {
             inbox, needs, failures, ..
-        } = survey(context).await?;
+        } = survey;
         let find_need = |view: &NeedView| needs.iter().find(|need| need.id == view.id && need.kind() == view.kind);
         self.buttons.expire_decided(&needs);
 

@@ -16,17 +16,17 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{DependencyRecord, KeyRecord, TaskRecord};
 use crate::table::index;
 use crate::task::facts::cleanup::{CLEANUP_CAPABILITY, cleanup_key};
-use crate::task::{DependencyState, KeptOptions, Membership, TaskEnding, TaskOptions};
+use crate::task::{DependencyState, Membership, TaskEnding, TaskExtras, TaskOptions};
 use crate::time::NEVER;
 
 /// Stores the options that a new task will need later, if it has any.
 pub(super) fn keep_options(txn: &mut Transaction<'_>, id: &Id, options: &TaskOptions) -> TransactionResult<()> {
-    let kept = KeptOptions {
+    let kept = TaskExtras {
         cleanup: options.cleanup.clone(),
         trace_context: options.trace_context.clone(),
-        ..KeptOptions::default()
+        ..TaskExtras::default()
     };
-    if kept == KeptOptions::default() {
+    if kept == TaskExtras::default() {
         return Ok(());
     }
     txn.put_typed(id.as_str(), &kept, NEVER)
@@ -41,7 +41,7 @@ pub(super) fn follow_ending(
     member: Option<&Membership>,
     stopping: Option<Token>,
 ) -> TransactionResult<()> {
-    let mut kept = txn.get_typed::<KeptOptions>(task.id.as_str())?.unwrap_or_default();
+    let mut kept = txn.get_typed::<TaskExtras>(task.id.as_str())?.unwrap_or_default();
     let Some(tag) = kept.cleanup.clone() else {
         return Ok(());
     };
@@ -117,7 +117,7 @@ pub(super) fn release_group(txn: &mut Transaction<'_>, key: &str, cleanup: &Task
 
 /// Returns the short ID of a task's latest cleanup.
 fn find_last(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<Option<String>> {
-    let kept = txn.get_typed::<KeptOptions>(task.id.as_str())?;
+    let kept = txn.get_typed::<TaskExtras>(task.id.as_str())?;
     Ok(kept.and_then(|kept| kept.last_cleanup))
 }
 
@@ -217,6 +217,6 @@ pub(in crate::machine) fn delete_options(txn: &mut Transaction<'_>, task: &TaskR
     if task.facts().cleanup_of().is_some() {
         txn.delete::<KeyRecord>(&KeyKind::Ending.key(&task.id))?;
     }
-    txn.delete_if_stored::<KeyRecord>(&KeyKind::Options.key(&task.id))
+    txn.delete_if_stored::<KeyRecord>(&KeyKind::Extras.key(&task.id))
         .map(drop)
 }

@@ -63,7 +63,8 @@ pub(in crate::machine) fn update_dependents(txn: &mut Transaction<'_>, key: &str
         return Ok(());
     }
 
-    // A cleanup frees what's waiting however it ends. It then stops being a dependency, since it has no result to offer.
+    // A cleanup frees what's waiting however it ends. It then stops being a dependency, since it has no result to
+    // offer.
     let is_finished_cleanup = task.facts().cleanup_of().is_some() && task.status.is_final();
     let to = if is_finished_cleanup {
         DependencyState::Done

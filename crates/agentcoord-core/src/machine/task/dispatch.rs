@@ -20,7 +20,9 @@ use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
 use crate::op::{Answer, decode};
 use crate::record::{TaskRecord, TaskTicketRecord};
 use crate::table::{Range, split_words};
-use crate::task::{Claim, ClaimRef, ClaimTask, ConfirmTask, Hold, NextTasks, TaskStatus, WithdrawTask, Withdrawn};
+use crate::task::{
+    Claim, ClaimRef, ClaimTask, ConfirmTask, Hold, NextTasks, TaskExtras, TaskStatus, WithdrawTask, Withdrawn,
+};
 use crate::time::NEVER;
 
 /// Waiting claims take turns checking for due items, this many milliseconds apart. The more claims are waiting, the
@@ -265,6 +267,11 @@ pub(super) fn hand_over_task(
     let from = task.search.take().unwrap_or_default();
     if txn.state.counts.task_waiters > 0 {
         task.search = offer_to_oldest_waiter(txn, key, &mut task, from)?;
+    }
+    if task.status == TaskStatus::Pending && txn.wall > task.created_at {
+        let mut extras = txn.get_typed::<TaskExtras>(task.id.as_str())?.unwrap_or_default();
+        extras.ready_since = Some(txn.wall);
+        txn.put_typed(task.id.as_str(), &extras, NEVER)?;
     }
     txn.put(key, &task)?;
     Ok(TaskStatus::Pending)

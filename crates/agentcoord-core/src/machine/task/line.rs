@@ -19,12 +19,7 @@ pub(super) struct Line {
 impl Line {
     /// `name` is a group's name or a paused tag.
     pub(super) fn new(hold: Hold, name: &str) -> Self {
-        let kind = match hold {
-            Hold::Group => "group",
-            Hold::Pause => "pause",
-        };
-        // Without the length, the folder for `chat` would contain the one for `chat/42`.
-        let folder = format!("{kind}/{}:{name}", name.len());
+        let folder = hold.folder(name);
         Self { hold, folder }
     }
 

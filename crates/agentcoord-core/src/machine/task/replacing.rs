@@ -36,8 +36,8 @@ pub(super) fn replace_tasks(txn: &mut Transaction<'_>, name: &str, new_key: &str
     Ok(())
 }
 
-/// Lists a group's unfinished tasks, or at least more than can be replaced. Those in line come first, so that they don't
-/// get the places of the others. A replacement that has failed is listed too, or a bulk retry could revive it.
+/// Lists a group's unfinished tasks, or at least more than can be replaced. Those in line come first, so that they
+/// don't get the places of the others. A replacement that has failed is listed too, or a bulk retry could revive it.
 fn list_superseded(txn: &mut Transaction<'_>, name: &str) -> TransactionResult<Vec<String>> {
     let limit = limits::REPLACED_TASKS + 1;
     let in_line = Line::new(Hold::Group, name).front(txn, limit)?;

@@ -65,6 +65,7 @@ impl Transaction<'_> {
                 beat: self.now,
                 progress: self.now,
                 handlers: None,
+                worker: None,
             });
 
         heartbeat.beat = self.now;

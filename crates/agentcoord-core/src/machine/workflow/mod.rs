@@ -22,7 +22,7 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::machine::{approval, task};
 use crate::record::TaskRecord;
-use crate::task::{Created, CreatedTask, KeptOptions, TaskChanged};
+use crate::task::{Created, CreatedTask, TaskChanged, TaskExtras};
 use crate::time::NEVER;
 use crate::workflow::{
     AskApproval, CallLogRecord, Origin, RETRY_KIND, RedoStep, RestartTask, SpawnBatch, StepKind, StepRecord, step_key,
@@ -89,7 +89,7 @@ pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnBatch) -> Transacti
         }
     }
 
-    let kept = txn.get_typed::<KeptOptions>(task.id.as_str())?.unwrap_or_default();
+    let kept = txn.get_typed::<TaskExtras>(task.id.as_str())?.unwrap_or_default();
     let mut items = Vec::with_capacity(request.tasks.len());
     for (index, mut new) in request.tasks.into_iter().enumerate() {
         new.key.clone_from(&origin);

@@ -42,6 +42,16 @@ impl Hold {
             Self::Pause => "paused",
         }
     }
+
+    /// Returns the folder with the positions in a line. `name` is a group's name or a paused tag.
+    pub(crate) fn folder(self, name: &str) -> String {
+        let kind = match self {
+            Self::Group => "group",
+            Self::Pause => "pause",
+        };
+        // Without the length, the folder for `chat` would contain the one for `chat/42`.
+        format!("{kind}/{}:{name}", name.len())
+    }
 }
 
 impl<'a> TaskFacts<'a> {

@@ -1,7 +1,8 @@
 //! Random registrations and evictions.
 
 use agentcoord_core::agent::{
-    EvictAgent, HandlerReport, ProcessIdentity, Register, RegisterAgent, SendHeartbeat, SessionKind,
+    BackoffReport, EvictAgent, HandlerReport, ProcessIdentity, Register, RegisterAgent, SendHeartbeat, SessionKind,
+    WorkerReport,
 };
 use agentcoord_core::ids::Token;
 use agentcoord_core::op::Actor;
@@ -24,10 +25,19 @@ impl Generator {
             report.busy_for = self.random.one_in(3).then(|| self.random.number() % 60_000);
             report.is_waiting = self.random.one_in(3);
             report.step = self.random.one_in(2).then(|| "fetch".to_owned());
+            report.limiter = self.random.one_in(3).then(|| "sonnet".to_owned());
+            report.limited_for = report.quiet_for;
             body.handlers.push(report);
         }
         let tags = ["", "mail", "a/b"].into_iter().filter(|_| self.random.one_in(3));
         body.tags = tags.map(str::to_owned).collect();
+        body.is_service = self.random.one_in(2);
+
+        let mut worker = WorkerReport::default();
+        worker.quiet_for = self.random.number() % 60_000;
+        let backoff = BackoffReport::new("mail".to_owned(), worker.quiet_for);
+        worker.backoffs.extend(self.random.one_in(2).then_some(backoff));
+        body.worker = self.random.one_in(2).then_some(worker);
         self.encode(actor, body)
     }
 

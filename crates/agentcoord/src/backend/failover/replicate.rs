@@ -18,7 +18,8 @@ use crate::backend::host::Host;
 const PAGE_SIZE: usize = 500;
 /// After a page with fewer events than this, the follower waits for more to accumulate.
 const MIN_BATCH_SIZE: usize = 100;
-/// How long to wait for more events. Each page takes up to four round trips, and until then the journals have its events.
+/// How long to wait for more events. Each page takes up to four round trips, and until then the journals have its
+/// events.
 const BATCH_DELAY: Duration = Duration::from_millis(200);
 /// How many changes the replica may lag behind before a command advances it.
 const TOLERATED_LAG: u64 = 32;

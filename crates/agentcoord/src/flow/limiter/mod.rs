@@ -13,7 +13,9 @@ use agentcoord_core::limiter::{AdjustQuota, CorrectCharge, MAX_PRICE, WaitingCal
 use agentcoord_core::op::Verb;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result};
+use tokio::time::Instant;
 
+use crate::session::handlers::Mark;
 use crate::session::{BuilderFuture, CoordinationClient};
 
 const MAX_PERIOD: Duration = Duration::from_secs(31 * 86_400);
@@ -200,6 +202,7 @@ impl TakeBuilder {
         let client = &self.limiter.client;
 
         let _call = client.begin_call();
+        let _wait = client.mark(Mark::Limiter(self.limiter.name.clone(), Instant::now()));
         asking::wait_for_turn(client, &self.limiter.name, price, self.wait).await
     }
 }

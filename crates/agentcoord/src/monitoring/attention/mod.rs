@@ -9,6 +9,7 @@ mod failures;
 mod incident;
 mod landings;
 mod need;
+mod overdue;
 mod tasks;
 
 use std::collections::BTreeSet;
@@ -25,6 +26,7 @@ use self::failures::RecentFailures;
 pub use self::incident::{Incident, list_incidents};
 pub use self::landings::{FAILED_LANDING_TAG, report_failed_landing};
 pub use self::need::{BlockedTask, HungAgent, Need, NeedKind, Reason, UnfinishedTask};
+pub use self::overdue::{Holdup, OverdueTasks, Stall};
 use crate::session::expired::{ExpiredProcess, list_expired};
 
 /// The tag of a thread in which a team's agent asks a question.

@@ -87,6 +87,12 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         Some(wait) => (Label::Plain("waits for"), Some(wait.describe())),
         None => (Label::Plain("waits for"), describe_wait(task)),
     };
+    // A pause has its own time.
+    let waited = waits_for
+        .1
+        .as_ref()
+        .and(task.held_by.waiting_since)
+        .and_then(Stamp::so_far);
 
     let requires = match task.cleanup_of {
         Some(_) => Some("a worker that names its tag".to_owned()),
@@ -108,6 +114,7 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         (Label::Task("subtask of"), task.parent.as_ref().map(OriginView::label)),
         (Label::Task("cleanup of"), task.cleanup_of.clone()),
         waits_for,
+        (Label::Plain("waited"), waited),
         (Label::Plain("paused"), (!pauses.is_empty()).then(|| pauses.join("; "))),
         (Label::Plain("not before"), not_before),
         (Label::Plain("next try"), retry_at.map(Stamp::ahead)),
@@ -146,14 +153,15 @@ fn describe_group(task: &TaskView) -> Option<String> {
 
 fn describe_wait(task: &TaskView) -> Option<String> {
     if let Some(turn) = task.describe_turn() {
-        return Some(match &task.held_by.behind[..] {
-            [] => turn,
-            ahead => format!("{turn}, behind {}", brief_list(ahead, MAX_LISTED_AHEAD)),
+        return Some(match (&task.held_by.behind[..], &task.held_by.wait_ahead) {
+            ([], _) => turn,
+            ([first], Some(wait)) => format!("{turn}, behind {first}, which is {wait}"),
+            (ahead, _) => format!("{turn}, behind {}", brief_list(ahead, MAX_LISTED_AHEAD)),
         });
     }
 
     match (task.waits_for, task.lost) {
-        (0, _) => None,
+        (0, _) => task.held_by.describe(task.status),
         (1, 0) => Some("1 task".to_owned()),
         (1, _) => Some("1 task, which finished without completing".to_owned()),
         (n, 0) => Some(format!("{n} tasks")),

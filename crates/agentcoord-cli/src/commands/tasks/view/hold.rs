@@ -1,10 +1,13 @@
-//! What a task is waiting behind, if a group or a pause is holding it back.
+//! What a task is waiting behind, such as a group, a pause or a limiter, and since when.
 
-use agentcoord::core::task::Task;
+use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::{Hold, Store};
 use serde::Serialize;
 
+use super::wait::with_duration;
+use crate::output::Stamp;
 use crate::output::pause::PauseView;
+use crate::output::text::brief;
 
 /// How many of the cleanups are named.
 const MAX_CLEANUPS: usize = 10;
@@ -20,6 +23,18 @@ pub(crate) struct HoldView {
     /// The pauses that apply to the task.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) pauses: Vec<PauseView>,
+    /// The limiter that its handler is waiting in.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    limiter: Option<String>,
+    /// The workers that would take it, if they weren't backing off.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    backing_off: Vec<String>,
+    /// When it began to wait for a worker, in a limiter or at a step. A task in a line has its creation instead.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) waiting_since: Option<Stamp>,
+    /// What the task at the front of its group is waiting for.
+    #[serde(skip)]
+    pub(super) wait_ahead: Option<String>,
 }
 
 impl HoldView {
@@ -34,6 +49,7 @@ impl HoldView {
             if hold == Some(Hold::Group) {
                 view.behind = group.admitted;
                 view.behind.extend(store.group_cleanups(name, MAX_CLEANUPS).await?);
+                view.wait_ahead = describe_wait_ahead(store, &view.behind).await?;
             }
         }
 
@@ -42,6 +58,55 @@ impl HoldView {
             pauses.retain(|pause| pause.applies_to(&task.tags));
             view.pauses = pauses.into_iter().map(PauseView::from).collect();
         }
+
+        let since = if task.status == TaskStatus::Pending {
+            view.backing_off = list_backing_off(store, task).await?;
+            store.ready_times(&[&task.record]).await?.pop()
+        } else if let Some((limiter, since)) = store.awaited_limiter(task).await? {
+            view.limiter = Some(limiter);
+            Some(since)
+        } else {
+            store.wait_start(task).await?.or(hold.map(|_| task.created_at))
+        };
+        view.waiting_since = since.map(Stamp);
         Ok(view)
     }
+
+    /// Says what a ready or a running task is waiting for, unless that goes without saying.
+    pub(super) fn describe(&self, status: TaskStatus) -> Option<String> {
+        if let Some(limiter) = &self.limiter {
+            return Some(format!("limiter {limiter}"));
+        }
+        if !self.backing_off.is_empty() {
+            return Some(format!(
+                "a worker (backing off after failures: {})",
+                brief(&self.backing_off)
+            ));
+        }
+        let is_slow = self.waiting_since.and_then(Stamp::so_far).is_some();
+        (status == TaskStatus::Pending && is_slow).then(|| "a worker".to_owned())
+    }
+}
+
+async fn describe_wait_ahead(store: &Store, ahead: &[String]) -> agentcoord::Result<Option<String>> {
+    let [_] = ahead else { return Ok(None) };
+    let Some(task) = store.task_records(ahead).await?.pop().flatten() else {
+        return Ok(None);
+    };
+    let since = store.wait_start(&task).await?.map(Stamp);
+    Ok(task.facts().wait().map(|wait| with_duration(wait.to_string(), since)))
+}
+
+async fn list_backing_off(store: &Store, task: &Task) -> agentcoord::Result<Vec<String>> {
+    let mut workers = store.workers().await?;
+    workers.retain(|worker| worker.takes(&task.tags, &task.requires));
+
+    let mut names = Vec::new();
+    for (activity, worker) in store.worker_activity(&workers).await?.into_iter().zip(workers) {
+        let mut backoffs = activity.iter().flat_map(|activity| &activity.backoffs);
+        if backoffs.any(|backoff| backoff.applies_to(&task.tags)) {
+            names.push(worker.name);
+        }
+    }
+    Ok(names)
 }

@@ -19,7 +19,7 @@ use serde::Serialize;
 
 pub(crate) use self::hold::HoldView;
 pub(crate) use self::one::OneTask;
-pub(crate) use self::wait::WaitView;
+pub(crate) use self::wait::{WaitView, describe_waits};
 pub(crate) use self::workflow::WorkflowView;
 use super::outcome_view::OutcomeView;
 use crate::operations::tags::join_tags;

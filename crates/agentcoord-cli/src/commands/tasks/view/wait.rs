@@ -1,11 +1,15 @@
 //! Says what a task's handler is waiting for.
 
-use agentcoord::WaitCause;
-use agentcoord::core::task::Task;
+use agentcoord::core::task::{Task, TaskRecord};
+use agentcoord::{Result, Store, WaitCause};
+use futures_util::future::try_join_all;
 use serde::Serialize;
 
 use crate::output::Stamp;
-use crate::output::text::count;
+use crate::output::text::{count, task_label};
+
+/// How many waiting tasks `status` names.
+const MAX_LISTED_WAITS: usize = 3;
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct WaitView {
@@ -51,5 +55,49 @@ impl WaitView {
             return format!("a message ({})", self.step);
         }
         format!("a timer ({})", self.until.unwrap_or_else(Stamp::now).ahead())
+    }
+}
+
+/// Adds how long a wait has lasted, once that's worth saying.
+pub(super) fn with_duration(wait: String, since: Option<Stamp>) -> String {
+    match since.and_then(Stamp::so_far) {
+        Some(duration) => format!("{wait}, {duration} so far"),
+        None => wait,
+    }
+}
+
+/// Says what the first few of these tasks are waiting for, with a line for each.
+pub(crate) async fn describe_waits(store: &Store, tasks: &[Task]) -> Result<Vec<String>> {
+    let describe = async |task: &Task| -> Result<String> {
+        let wait = WaitView::from_task(task)
+            .map(|wait| wait.describe())
+            .unwrap_or_default();
+        let (since, held_up) = tokio::try_join!(biased; store.wait_start(task), find_held_up_group(store, task))?;
+
+        let line = with_duration(
+            format!("{} for {wait}", task_label(&task.key, &task.title)),
+            since.map(Stamp),
+        );
+        Ok(match held_up {
+            Some(group) => format!("{line}; the rest of {group} is behind it"),
+            None => line,
+        })
+    };
+
+    let mut lines = try_join_all(tasks.iter().take(MAX_LISTED_WAITS).map(|task| describe(task))).await?;
+    if tasks.len() > lines.len() {
+        lines.push(format!(
+            "{} more   agentcoord tasks --status waiting",
+            tasks.len() - lines.len()
+        ));
+    }
+    Ok(lines)
+}
+
+/// Returns a waiting task's group, if the task keeps its place there while others are in line.
+async fn find_held_up_group(store: &Store, task: &TaskRecord) -> Result<Option<String>> {
+    match store.membership(task).await? {
+        Some(member) if member.is_ordered() && store.has_line(&member.group).await? => Ok(Some(member.group)),
+        _ => Ok(None),
     }
 }

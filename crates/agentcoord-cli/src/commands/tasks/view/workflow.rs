@@ -105,19 +105,15 @@ impl WorkflowView {
         let max_rows = if lists_all { usize::MAX } else { MAX_LISTED_ROWS };
         let log = store.call_log(&task.id).await?;
         let site = log.failure_site(task);
+        let unread = store.unread_messages(&task.id).await?;
         Ok(Self {
             error_step: site.step,
             error_location: site.location,
             running_step: store.running_step(task).await?,
             hung_since: read_hung_since(store, task, millis(stuck_after)).await?,
             saved_steps,
-            unread_messages: store
-                .unread_messages(&task.id)
-                .await?
-                .into_iter()
-                .map(MessageView::from)
-                .collect(),
-            warnings: log.warnings_and_advice(),
+            warnings: log.list_warnings(task, unread.len()),
+            unread_messages: unread.into_iter().map(MessageView::from).collect(),
             failed_steps: log.failed_steps,
             refunded_attempts: Some(log.refunded_attempts).filter(|count| *count > 0),
             max_rows,

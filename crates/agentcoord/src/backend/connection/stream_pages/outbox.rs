@@ -30,7 +30,8 @@ impl Outgoing {
 pub(crate) struct Outbox(Mutex<Option<Vec<Weak<Outgoing>>>>);
 
 impl Outbox {
-    /// Adds a stream, if it has anything to send. Calls `start_job` if there's no job, which says whether it has started.
+    /// Adds a stream, if it has anything to send. Calls `start_job` if there's no job, which says whether it has
+    /// started.
     pub(crate) fn add(&self, stream: &Arc<Outgoing>, start_job: impl FnOnce() -> bool) {
         if stream.buffer.lock().is_stored() || stream.is_in_outbox.swap(true, Ordering::AcqRel) {
             return;

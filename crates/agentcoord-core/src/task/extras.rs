@@ -1,0 +1,20 @@
+//! The record that continues a task's own, which can't gain a field.
+
+use serde::{Deserialize, Serialize};
+
+use crate::time::WallMs;
+
+/// What a task's own record has no room for: the options that it needs later, what has come of them, and when it was
+/// requeued. Most tasks have none of these.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TaskExtras {
+    /// The tag of its cleanup tasks.
+    pub(crate) cleanup: Option<String>,
+    /// The short ID of the latest one.
+    pub(crate) last_cleanup: Option<String>,
+    /// The token of the claim that was cancelled, if that cleanup was delayed so that its run could stop.
+    pub(crate) stopping: Option<u64>,
+    pub(crate) trace_context: Option<String>,
+    /// When it last began to wait for a worker, unless that was when it was created.
+    pub(crate) ready_since: Option<WallMs>,
+}

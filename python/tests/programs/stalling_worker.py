@@ -1,0 +1,41 @@
+"""A worker for one tag, with one slot. It has the fault that it's given for as long as the file `broken` exists."""
+
+import sys
+import time
+from pathlib import Path
+
+from agentcoord import CoordinationClient, NewTask
+
+TAG, FAULT = sys.argv[1:]
+
+
+def has(fault):
+    return fault == FAULT and Path("broken").exists()
+
+
+class EndsWhenBroken:
+    def is_set(self):
+        return has("worker ends")
+
+
+def handle(task):
+    if task.title == "nap":
+        task.sleep("nap", 3)
+    while has("hang"):
+        time.sleep(0.1)
+    if has("outage"):
+        raise ConnectionError("the provider is down")
+    coord.limiter(f"api-{TAG}", per=1, requests=1000).take()
+    # It's full, but making progress.
+    if FAULT == "slow":
+        time.sleep(0.5)
+
+
+with CoordinationClient.session(TAG, use_settings=True) as coord:
+    if FAULT == "schedule":
+        coord.schedule(TAG, "* * * * * *", NewTask("tick", tags=TAG))
+    coord.work(handle, TAG, until=EndsWhenBroken(), until_empty=FAULT == "batch")
+    # The rest of the program carries on, with nothing to claim its tasks.
+    while has("worker ends"):
+        coord.working_on("serving requests")
+        time.sleep(0.5)
