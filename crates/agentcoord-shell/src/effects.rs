@@ -14,7 +14,7 @@ pub struct Effects {
     /// The files and directories that it removes from the index and from the disk alike.
     pub removed_by_git: Vec<PathBuf>,
     /// Commands that switch a checkout's branch or change files all over it, such as `git reset --hard`.
-    pub tree_wide: Vec<RepoCommand>,
+    pub tree_wide: Vec<TreeWideCommand>,
     /// Git commands that throw away uncommitted changes.
     pub discards: Vec<Discard>,
     /// What its git commands stage, unstage and stash, which affects what later ones discard.
@@ -49,6 +49,30 @@ pub struct RepoCommand {
     pub dir: PathBuf,
     /// The command's name for messages, such as `git clean`.
     pub command: String,
+}
+
+/// A command that acts on a checkout without naming any files.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TreeWideCommand {
+    /// The directory that it runs in.
+    pub dir: PathBuf,
+    /// The command's name for messages, such as `git clean`.
+    pub command: String,
+    /// What it can change.
+    pub extent: Extent,
+}
+
+/// How much of a checkout a [`TreeWideCommand`] can change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Extent {
+    /// Any file.
+    Checkout,
+    /// The files below its directory.
+    Directory,
+    /// The ignored files below its directory.
+    IgnoredFiles,
+    /// No file. It only starts a branch at the commit that's checked out.
+    NewBranch,
 }
 
 /// A git command that throws away uncommitted changes.

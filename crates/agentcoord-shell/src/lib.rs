@@ -25,7 +25,8 @@ mod summary;
 mod syntax;
 
 pub use self::effects::{
-    Discard, Doubt, Effects, HistoryRewrite, Loss, MovedChanges, RepoCommand, StashEntries, StashUse,
+    Discard, Doubt, Effects, Extent, HistoryRewrite, Loss, MovedChanges, RepoCommand, StashEntries, StashUse,
+    TreeWideCommand,
 };
 pub use self::expansion::ShellEnv;
 pub use self::heavy::find_heavy_command;

@@ -59,13 +59,13 @@ impl EventHandler {
         let losses = Losses::find(&agent, self.checkouts(), &self.changes.discards, &mut warnings).await?;
         let objections = [
             match (
-                check_tree_wide(&agent, self.checkouts()).await?,
+                check_tree_wide(&agent, self.checkouts(), &mut warnings).await?,
                 losses.to_objection(&agent),
             ) {
                 (Some(locked), Some(_)) => Some(locked.with_advice(agent.audience.advise_on_discarding())),
                 (locked, erased) => locked.or(erased),
             },
-            check_git_ownership(&agent, &self.changes, &settings.state_dir),
+            check_git_ownership(&agent, &self.changes, &settings.state_dir).await?,
         ];
         for objection in objections.into_iter().flatten() {
             if !is_warn_mode {

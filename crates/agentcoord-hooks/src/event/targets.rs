@@ -10,7 +10,9 @@ use agentcoord::Workspace;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::redact;
 use agentcoord_git::checkout_roots;
-use agentcoord_shell::{Discard, Doubt, Effects, HistoryRewrite, RepoCommand, ShellEnv, StashUse};
+use agentcoord_shell::{
+    Discard, Doubt, Effects, Extent, HistoryRewrite, RepoCommand, ShellEnv, StashUse, TreeWideCommand,
+};
 use agentcoord_system::files::real;
 use agentcoord_util::environment::Environment;
 use indexmap::IndexMap;
@@ -58,7 +60,7 @@ pub(crate) enum Effort {
 pub(crate) struct CheckoutChanges {
     pub(crate) paths: BTreeSet<LockPath>,
     /// Commands that change files all over the checkout, or switch its branch.
-    pub(crate) tree_wide_commands: Vec<String>,
+    pub(crate) tree_wide_commands: Vec<TreeWideCommand>,
 }
 
 /// Splits an event's changes by repository. There's always at least one entry. `home` is the conversation's workspace.
@@ -154,7 +156,7 @@ impl Grouper {
 
         for tree_wide in effects.tree_wide {
             if let Some(workspace) = self.find_workspace(&tree_wide.dir) {
-                self.add_tree_wide_command(&workspace, tree_wide.command);
+                self.checkout_changes(&workspace).tree_wide_commands.push(tree_wide);
             }
         }
 
@@ -236,7 +238,12 @@ impl Grouper {
     }
 
     fn add_tree_wide_command(&mut self, workspace: &Workspace, command: String) {
-        self.checkout_changes(workspace).tree_wide_commands.push(command);
+        let tree_wide = TreeWideCommand {
+            dir: workspace.root.clone(),
+            command,
+            extent: Extent::Checkout,
+        };
+        self.checkout_changes(workspace).tree_wide_commands.push(tree_wide);
     }
 
     fn checkout_changes(&mut self, workspace: &Workspace) -> &mut CheckoutChanges {

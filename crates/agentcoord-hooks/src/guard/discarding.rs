@@ -7,8 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use agentcoord::outcome::Refusal;
-use agentcoord::process::{self, Liveness};
-use agentcoord::{Error, Store};
 use agentcoord_commit::{Author, Journal};
 use agentcoord_git::{Git, GitError, RepoPath, find_root};
 use agentcoord_shell::{Discard, Loss};
@@ -20,7 +18,7 @@ use super::objection::{Objection, Rejection};
 use crate::context::Checkouts;
 use crate::context::agent::Agent;
 use crate::context::error::Result;
-use crate::state::presence::Presence;
+use crate::state::presence::{Presence, is_registered_and_alive};
 
 const MAX_LISTED_FILES: usize = 10;
 
@@ -233,21 +231,5 @@ async fn find_other_owner(agent: &Agent, state_dir: &Path, author: &Author) -> R
     if presence.conversation == agent.conversation && !agent.is_subagent {
         return Ok(None);
     }
-    let is_running = match presence.process.as_ref().map(process::is_alive) {
-        _ if presence.has_ended => false,
-        Some(Liveness::Dead) => false,
-        // Its session expires if it's idle for long enough, but its person still expects to find the work there.
-        Some(Liveness::Alive) if presence.is_alone => true,
-        _ => store
-            .session(&presence.session)
-            .await?
-            .is_some_and(|session| session.ended_at.is_none()),
-    };
-    Ok(other(&presence.name, is_running))
-}
-
-async fn is_registered_and_alive(store: &Store, name: &str) -> Result<bool, Error> {
-    let agents = store.agents().list(false).await?;
-    let mut named = agents.iter().filter(|agent| agent.name == name);
-    Ok(named.any(|agent| agent.process.as_ref().map(process::is_alive) != Some(Liveness::Dead)))
+    Ok(other(&presence.name, presence.is_running(&store).await?))
 }

@@ -1,9 +1,10 @@
 //! Protects what agents share in a repository apart from files: the stash, recent commits, and operations in progress
 //! such as a rebase.
 //!
-//! Git doesn't know which agent made them, so hooks record that after each git command.
+//! Git doesn't know which agent made them, so hooks record that after each git command. Once that agent has exited, they
+//! are anyone's to use.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use agentcoord::outcome::Refusal;
@@ -16,8 +17,9 @@ use serde::{Deserialize, Serialize};
 
 use super::objection::Objection;
 use crate::context::agent::Agent;
+use crate::context::error::Result;
 use crate::event::targets::RepoChanges;
-use crate::state::presence::Presence;
+use crate::state::presence::{Presence, is_registered_and_alive};
 
 /// How far back from `HEAD` we look for new or dropped commits.
 const MAX_EXAMINED_COMMITS: usize = 20;
@@ -44,36 +46,72 @@ struct Author {
     conversation: String,
 }
 
+/// An objection that only counts while its author is running.
+type Conflict<'a> = (&'a Author, Objection);
+
 impl Author {
-    fn to_refusal(&self) -> Refusal {
-        Refusal {
+    fn object(&self, problem: String, advice: String) -> Conflict<'_> {
+        let cause = Refusal {
             paths: Vec::new(),
             holder: self.name.clone(),
             lock: None,
             command: None,
-        }
+        };
+        (self, Objection { problem, advice, cause })
+    }
+
+    async fn is_running(&self, agent: &Agent, state_dir: &Path) -> Result<bool> {
+        let store = agent.store().await?;
+
+        Ok(match Presence::find_latest(state_dir, &self.conversation) {
+            Some(presence) => presence.is_running(&store).await?,
+            None => is_registered_and_alive(&store, &self.name).await?,
+        })
     }
 }
 
-/// Returns an objection if the event's command would take over another agent's commit, stash entry or operation.
-pub(crate) fn check_git_ownership(agent: &Agent, changes: &RepoChanges, state_dir: &Path) -> Option<Objection> {
+/// Returns an objection if the event's command would take over the commit, stash entry or operation of another agent
+/// that's still running.
+pub(crate) async fn check_git_ownership(
+    agent: &Agent,
+    changes: &RepoChanges,
+    state_dir: &Path,
+) -> Result<Option<Objection>> {
     if changes.rewrites.is_empty() && changes.stash_uses.is_empty() && changes.commits.is_empty() {
-        return None;
+        return Ok(None);
     }
 
-    let mut ownership = ownership_file(state_dir).read();
+    let file = ownership_file(state_dir);
+    let mut ownership = file.read();
     ownership.pass_to_successors(state_dir);
-    let conversation = &agent.conversation;
-    let check_rewrite = |rewrite| ownership.check_rewrite(rewrite, conversation);
-    let check_stash_use = |stash_use| ownership.check_stash_use(stash_use, conversation);
-    let check_commit = |commit| ownership.check_commit(commit, agent);
 
-    changes
-        .rewrites
-        .iter()
-        .find_map(check_rewrite)
-        .or_else(|| changes.stash_uses.iter().find_map(check_stash_use))
-        .or_else(|| changes.commits.iter().find_map(check_commit))
+    let conversation = &agent.conversation;
+    let mut conflicts = Vec::new();
+    for rewrite in &changes.rewrites {
+        conflicts.extend(ownership.check_rewrite(rewrite, conversation));
+    }
+    for stash_use in &changes.stash_uses {
+        conflicts.extend(ownership.check_stash_use(stash_use, conversation));
+    }
+    for commit in &changes.commits {
+        conflicts.extend(ownership.check_commit(commit, agent));
+    }
+
+    let mut exited = BTreeSet::new();
+    for (author, objection) in conflicts {
+        if !exited.contains(&author.conversation) && author.is_running(agent, state_dir).await? {
+            return Ok(Some(objection));
+        }
+        exited.insert(&author.conversation);
+    }
+
+    // An abandoned operation passes to whoever continues it, since a command is credited with one that has no author.
+    for (root, author) in &ownership.operations {
+        if exited.contains(&author.conversation) {
+            file.update(|stored| stored.operations.remove(root));
+        }
+    }
+    Ok(None)
 }
 
 /// Records the commits, stash entries and operations that a command in `directory` has left behind since `started_at`.
@@ -140,75 +178,73 @@ impl Ownership {
         }
     }
 
-    fn check_rewrite(&self, rewrite: &HistoryRewrite, conversation: &str) -> Option<Objection> {
+    fn check_rewrite(&self, rewrite: &HistoryRewrite, conversation: &str) -> Vec<Conflict<'_>> {
         // If git can't resolve the revision, the command will fail anyway.
-        let git = Git::at(&rewrite.dir);
-        let replaced = git.commits_after(&rewrite.base, MAX_EXAMINED_COMMITS).ok()?;
+        let replaced = Git::at(&rewrite.dir).commits_after(&rewrite.base, MAX_EXAMINED_COMMITS);
+        let replaced = replaced.unwrap_or_default();
 
-        let (commit, author) = self
-            .commits
-            .iter()
-            .find(|(commit, author)| replaced.contains(commit) && author.conversation != conversation)?;
-
-        let short_id = &commit.as_str()[..SHORT_ID_DIGITS];
-        Some(Objection {
-            problem: format!(
+        let mut conflicts = Vec::new();
+        for (commit, author) in &self.commits {
+            if !replaced.contains(commit) || author.conversation == conversation {
+                continue;
+            }
+            let short_id = &commit.as_str()[..SHORT_ID_DIGITS];
+            let problem = format!(
                 "`{}` would replace commit {short_id}, which {} made.",
                 rewrite.command,
                 mention(&author.name)
-            ),
-            advice: format!("To undo it with a new commit: git revert {short_id}"),
-            cause: author.to_refusal(),
-        })
+            );
+            conflicts.push(author.object(problem, format!("To undo it with a new commit: git revert {short_id}")));
+        }
+        conflicts
     }
 
-    fn check_stash_use(&self, stash_use: &StashUse, conversation: &str) -> Option<Objection> {
+    fn check_stash_use(&self, stash_use: &StashUse, conversation: &str) -> Vec<Conflict<'_>> {
         let authors: Vec<Option<&Author>> = list_stash(&stash_use.dir)
             .iter()
             .map(|entry| self.stashes.get(&entry.id))
             .collect();
 
-        let other = authors
-            .iter()
-            .enumerate()
-            .filter(|(index, _)| stash_use.entries.contains(*index))
-            .find_map(|(_, author)| author.filter(|author| author.conversation != conversation))?;
-
         // Entries move down as others stash, so the agent may not know where its own is now.
         let own_index = authors
             .iter()
             .position(|author| author.is_some_and(|author| author.conversation == conversation));
+        let advice = match own_index {
+            Some(index) => format!("Yours is stash@{{{index}}}."),
+            None => "To see the entries: git stash list".to_owned(),
+        };
 
-        Some(Objection {
-            problem: format!(
+        let others = authors
+            .into_iter()
+            .enumerate()
+            .filter(|(index, _)| stash_use.entries.contains(*index))
+            .filter_map(|(_, author)| author.filter(|author| author.conversation != conversation));
+
+        let mut conflicts = Vec::new();
+        for other in others {
+            let problem = format!(
                 "`{}` would take changes that {} stashed, because all worktrees share one stash.",
                 stash_use.command,
                 mention(&other.name)
-            ),
-            advice: match own_index {
-                Some(index) => format!("Yours is stash@{{{index}}}."),
-                None => "To see the entries: git stash list".to_owned(),
-            },
-            cause: other.to_refusal(),
-        })
+            );
+            conflicts.push(other.object(problem, advice.clone()));
+        }
+        conflicts
     }
 
-    fn check_commit(&self, commit: &RepoCommand, agent: &Agent) -> Option<Objection> {
+    fn check_commit(&self, commit: &RepoCommand, agent: &Agent) -> Option<Conflict<'_>> {
         let RunningOperation { root, operation } = find_operation(&commit.dir)?;
         let author = self.operations.get(&root)?;
         if author.conversation == agent.conversation {
             return None;
         }
 
-        Some(Objection {
-            problem: format!(
-                "`{}` would become part of the {operation} that {} has in progress in this checkout.",
-                commit.command,
-                mention(&author.name)
-            ),
-            advice: agent.audience.offer_own_worktree("Wait until that's done"),
-            cause: author.to_refusal(),
-        })
+        let problem = format!(
+            "`{}` would become part of the {operation} that {} has in progress in this checkout.",
+            commit.command,
+            mention(&author.name)
+        );
+        Some(author.object(problem, agent.audience.offer_own_worktree("Wait until that's done")))
     }
 
     fn record_commits(&mut self, commits: &[DatedCommit], started_at: u64, author: &Author) {

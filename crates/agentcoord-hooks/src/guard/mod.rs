@@ -7,7 +7,7 @@
 //! - [`tree_wide`] refuses commands such as `git reset --hard` while others are editing the checkout, and warns about
 //!   commands whose effects are in doubt;
 //! - [`discarding`] refuses git commands that would erase a running agent's uncommitted changes, even without a lock;
-//! - [`git_ownership`] refuses commands that would take over another agent's stash entry, commit or rebase;
+//! - [`git_ownership`] refuses commands that would take over a running agent's stash entry, commit or rebase;
 //! - [`locking`] locks the files that the tool will change, or refuses it if another agent holds one;
 //! - [`overlaps`] notices when a file is also being changed in another checkout.
 //!

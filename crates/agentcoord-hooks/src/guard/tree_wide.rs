@@ -4,9 +4,13 @@
 
 use std::path::Path;
 
+use agentcoord::core::lock::LockPath;
 use agentcoord::outcome::Refusal;
 use agentcoord_commit::EndangeredFile;
-use agentcoord_shell::Doubt;
+use agentcoord_git::{Git, split_nul};
+use agentcoord_shell::{Doubt, Extent, TreeWideCommand};
+use agentcoord_system::files::real;
+use agentcoord_util::escape::mention;
 use agentcoord_util::text::summarize;
 
 use super::inheritance::is_inherited;
@@ -17,38 +21,104 @@ use crate::context::error::Result;
 
 const MAX_LISTED_FILES: usize = 5;
 
-/// Returns an objection if the event's command affects a whole checkout in which others hold files.
-pub(crate) async fn check_tree_wide(agent: &Agent, checkouts: Checkouts<'_>) -> Result<Option<Objection>> {
+/// Returns an objection if the event's command affects a whole checkout or directory in which others hold files. If it
+/// only starts a branch there, that's added to `warnings`.
+pub(crate) async fn check_tree_wide(
+    agent: &Agent,
+    checkouts: Checkouts<'_>,
+    warnings: &mut Vec<String>,
+) -> Result<Option<Objection>> {
     for (root, changes) in checkouts.changed {
-        let Some(command) = changes.tree_wide_commands.first() else {
+        if changes.tree_wide_commands.is_empty() {
             continue;
-        };
+        }
+        let held = list_endangered_files(agent, checkouts, root).await?;
+        if held.is_empty() {
+            continue;
+        }
 
-        let files = list_endangered_files(agent, checkouts, root).await?;
-        let Some(first) = files.first() else { continue };
-        let same_holder = files.iter().filter(|file| file.lock.name == first.lock.name);
-        tracing::debug!(root = %root.display(), "a tree-wide command would affect other agents' files");
-
-        let place = if root == checkouts.own_root {
-            String::new()
-        } else {
-            format!(" ({})", root.display())
-        };
-        return Ok(Some(Objection {
-            problem: format!(
-                "`{command}` affects the whole checkout{place}, where other agents are editing files: {}.",
-                summarize(&files, MAX_LISTED_FILES)
-            ),
-            advice: agent.audience.offer_own_worktree("Name individual files"),
-            cause: Refusal {
-                paths: same_holder.map(|file| file.path.to_string()).collect(),
-                holder: first.lock.name.clone(),
-                lock: Some(first.lock.number),
-                command: None,
-            },
-        }));
+        for tree_wide in &changes.tree_wide_commands {
+            if tree_wide.extent == Extent::NewBranch {
+                warnings.push(format!(
+                    "Other agents are editing files in this checkout: {}. Their commits will go on your new branch \
+                     too, and you can't leave it until they've finished.",
+                    summarize(&held, MAX_LISTED_FILES)
+                ));
+            } else if let Some(objection) = check_command(agent, checkouts, root, tree_wide, &held) {
+                return Ok(Some(objection));
+            }
+        }
     }
     Ok(None)
+}
+
+fn check_command(
+    agent: &Agent,
+    checkouts: Checkouts<'_>,
+    root: &Path,
+    tree_wide: &TreeWideCommand,
+    held: &[EndangeredFile],
+) -> Option<Objection> {
+    let directory = find_subdirectory(root, tree_wide);
+    let mut files: Vec<&EndangeredFile> = held.iter().collect();
+    if let Some(directory) = &directory {
+        files.retain(|file| file.path.overlaps(directory));
+    }
+    if tree_wide.extent == Extent::IgnoredFiles {
+        keep_ignored_files(root, &mut files);
+    }
+
+    let first = files.first()?;
+    let same_holder = files.iter().filter(|file| file.lock.name == first.lock.name);
+    tracing::debug!(root = %root.display(), "a tree-wide command would affect other agents' files");
+
+    let part = match &directory {
+        Some(directory) => format!("all of {}", mention(directory)),
+        None => "the whole checkout".to_owned(),
+    };
+    let place = if root == checkouts.own_root {
+        String::new()
+    } else {
+        format!(" ({})", root.display())
+    };
+    Some(Objection {
+        problem: format!(
+            "`{}` affects {part}{place}, where other agents are editing files: {}.",
+            tree_wide.command,
+            summarize(&files, MAX_LISTED_FILES)
+        ),
+        advice: agent.audience.offer_own_worktree("Name individual files"),
+        cause: Refusal {
+            paths: same_holder.map(|file| file.path.to_string()).collect(),
+            holder: first.lock.name.clone(),
+            lock: Some(first.lock.number),
+            command: None,
+        },
+    })
+}
+
+/// Returns the directory that a command is limited to, unless that's the whole checkout.
+fn find_subdirectory(root: &Path, tree_wide: &TreeWideCommand) -> Option<LockPath> {
+    if !matches!(tree_wide.extent, Extent::Directory | Extent::IgnoredFiles) {
+        return None;
+    }
+    // If the directory can't be resolved, assume the worst.
+    let dir = real(&tree_wide.dir).ok().filter(|dir| dir != root)?;
+    agentcoord::lock_path(root, root, dir.to_str()?).ok()
+}
+
+/// Drops the files that git doesn't ignore. If it can't tell, as for a path in a submodule, they all stay.
+fn keep_ignored_files(root: &Path, files: &mut Vec<&EndangeredFile>) {
+    // The prefix keeps a name that starts with a colon from being read as a pathspec.
+    let to_name = |file: &EndangeredFile| format!("./{}", file.path.as_str());
+    let names: String = files.iter().map(|file| to_name(file) + "\0").collect();
+
+    let check = Git::at(root).command(["check-ignore", "-z", "--stdin"]).stdin(names);
+    if let Ok(output) = check.run_optional() {
+        let output = output.unwrap_or_default();
+        let ignored: Vec<&[u8]> = split_nul(&output).collect();
+        files.retain(|file| ignored.contains(&to_name(file).as_bytes()));
+    }
 }
 
 /// Returns a warning for a command that may change more than we could check.

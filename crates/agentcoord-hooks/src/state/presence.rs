@@ -7,7 +7,9 @@ use std::path::Path;
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
+use agentcoord::process::{self, Liveness};
 use agentcoord::state_file::CacheFile;
+use agentcoord::{Error, Store};
 use agentcoord_caller::{CodingAgent, nearest_coding_agent};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -114,4 +116,25 @@ impl Presence {
         let chain = std::iter::successors(read(conversation), |earlier| read(earlier.successor.as_ref()?));
         chain.take(MAX_SUCCESSORS).last()
     }
+
+    /// Whether the agent is still there to care about its work.
+    pub(crate) async fn is_running(&self, store: &Store) -> Result<bool, Error> {
+        Ok(match self.process.as_ref().map(process::is_alive) {
+            _ if self.has_ended => false,
+            Some(Liveness::Dead) => false,
+            // Its session expires if it's idle for long enough, but its person still expects to find the work there.
+            Some(Liveness::Alive) if self.is_alone => true,
+            _ => store
+                .session(&self.session)
+                .await?
+                .is_some_and(|session| session.ended_at.is_none()),
+        })
+    }
+}
+
+/// Whether an agent without a [`Presence`] is running, such as a subagent or one whose hooks are an earlier release's.
+pub(crate) async fn is_registered_and_alive(store: &Store, name: &str) -> Result<bool, Error> {
+    let agents = store.agents().list(false).await?;
+    let mut named = agents.iter().filter(|agent| agent.name == name);
+    Ok(named.any(|agent| agent.process.as_ref().map(process::is_alive) != Some(Liveness::Dead)))
 }

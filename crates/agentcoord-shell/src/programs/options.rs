@@ -117,6 +117,11 @@ impl<'a> Arguments<'a> {
         self.find(names).next().is_some()
     }
 
+    /// Returns whether there are no options other than these.
+    pub(crate) fn has_only(&self, names: &str) -> bool {
+        self.count(names) == self.options.len()
+    }
+
     /// Counts how often these options are given.
     pub(crate) fn count(&self, names: &str) -> usize {
         self.find(names).count()

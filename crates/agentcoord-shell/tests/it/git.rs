@@ -146,4 +146,9 @@ fn pathspecs_and_stashed_files_are_looked_up_in_the_repository() {
 
     let popped = project.effects("cd src/deep && git stash pop").files;
     assert_eq!(popped, [Git::at(root).toplevel().expect("a checkout").join("src/a.rs")]);
+
+    let entry = Git::at(root).resolve("stash@{0}").expect("an entry");
+    git(root, &["stash", "drop"]);
+    let applied = project.effects(&format!("git stash apply {}", entry.as_str()));
+    assert_eq!((applied.files, applied.stash_uses), (popped, Vec::new()));
 }

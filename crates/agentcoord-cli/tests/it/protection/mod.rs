@@ -9,6 +9,7 @@ mod events;
 mod finished_work;
 mod fixture;
 mod git_state;
+mod harmless_commands;
 mod held_files;
 mod hook_state;
 mod hotspots;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::queries::Repository;
-use crate::effects::{Doubt, RepoCommand};
+use crate::effects::{Doubt, Extent, RepoCommand};
 use crate::expansion::Scope;
 use crate::programs::options::{Arguments, Syntax};
 use crate::syntax::word::UNKNOWN;
@@ -33,6 +33,9 @@ const SUBCOMMANDS: &[(&[&str], Syntax)] = &[
 
 /// Pathspecs that match every file.
 const MATCH_ALL_PATHSPECS: &[&str] = &[".", "./", ":/", ":/.", "*"];
+
+/// The ones among them that only reach below the directory that git runs in.
+const CURRENT_DIR_PATHSPECS: &[&str] = &[".", "./", "*"];
 
 /// One call to git.
 pub(super) struct GitCall<'a> {
@@ -98,6 +101,20 @@ impl<'a> GitCall<'a> {
         }
     }
 
+    /// Returns the revision of the stash entry that `git stash pop` and the like use. The default is the newest one.
+    pub(super) fn find_stash_entry(&self) -> String {
+        let operand = match self.split_stash_action() {
+            ("branch", operands) => operands.get(1),
+            (_, operands) => operands.first(),
+        };
+
+        match operand.filter(|operand| !operand.contains(UNKNOWN) && !operand.starts_with('-')) {
+            Some(index) if index.parse::<usize>().is_ok() => format!("stash@{{{index}}}"),
+            Some(revision) => (*revision).to_owned(),
+            None => "stash@{0}".to_owned(),
+        }
+    }
+
     /// Returns how many operands of `git checkout` come before its pathspecs.
     pub(super) fn count_revisions(&self) -> usize {
         match (self.arguments.operands_before_dashes, self.first_operand()) {
@@ -148,6 +165,18 @@ impl<'a> GitCall<'a> {
             dir: self.repository.dir.clone(),
             command,
         }
+    }
+}
+
+/// Returns how far pathspecs reach, if their files aren't listed.
+pub(super) fn find_extent(pathspecs: &[&str]) -> Extent {
+    if pathspecs
+        .iter()
+        .all(|pathspec| CURRENT_DIR_PATHSPECS.contains(pathspec))
+    {
+        Extent::Directory
+    } else {
+        Extent::Checkout
     }
 }
 

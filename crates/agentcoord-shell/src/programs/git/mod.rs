@@ -6,11 +6,11 @@ mod queries;
 
 use std::path::{Path, PathBuf};
 
-use self::call::GitCall;
+use self::call::{GitCall, find_extent};
 use super::copying::Transfer;
 use super::patching::resolve_patched_files;
 use super::writers::add_removed;
-use crate::effects::{Effects, HistoryRewrite, RepoCommand, StashEntries, StashUse};
+use crate::effects::{Effects, Extent, HistoryRewrite, RepoCommand, StashEntries, StashUse, TreeWideCommand};
 use crate::expansion::Scope;
 use crate::input::{read_file, read_stdin};
 use crate::syntax::Command;
@@ -26,6 +26,8 @@ enum CheckoutChange {
     Nothing,
     Files(Vec<PathBuf>),
     TreeWide(RepoCommand),
+    /// Files that can't be listed, but that may be limited to a part of the checkout.
+    Within(Extent, RepoCommand),
 }
 
 /// Adds the effects of calling git with `words`.
@@ -43,14 +45,21 @@ pub(super) fn add_effects(words: &[String], command: &Command, scope: &Scope<'_>
     add_removals(&call, effects);
     discards::add_discards(&call, effects);
 
-    match predict_change(&call, || read_stdin(command, scope)) {
+    let change =
+        predict_switch_in_place(&call, effects).unwrap_or_else(|| predict_change(&call, || read_stdin(command, scope)));
+    match change {
         CheckoutChange::Nothing => {}
         CheckoutChange::Files(files) => {
             add_index_changes(&call, &files, effects);
             effects.files.extend(files);
         }
-        CheckoutChange::TreeWide(command) => effects.tree_wide.push(command),
+        CheckoutChange::TreeWide(command) => add_tree_wide(command, Extent::Checkout, effects),
+        CheckoutChange::Within(extent, command) => add_tree_wide(command, extent, effects),
     }
+}
+
+fn add_tree_wide(RepoCommand { dir, command }: RepoCommand, extent: Extent, effects: &mut Effects) {
+    effects.tree_wide.push(TreeWideCommand { dir, command, extent });
 }
 
 /// Adds what a call that changes `files` does to the index, where that can't be seen from the files afterward.
@@ -82,7 +91,7 @@ pub(super) fn add_gh_effects(words: &[String], scope: &Scope<'_>, effects: &mut 
         && let Some(dir) = scope.resolve_target(".")
     {
         let command = "gh pr checkout".to_owned();
-        effects.tree_wide.push(RepoCommand { dir, command });
+        add_tree_wide(RepoCommand { dir, command }, Extent::Checkout, effects);
     }
 }
 
@@ -113,9 +122,9 @@ fn find_stash_use(call: &GitCall<'_>) -> Option<StashUse> {
         return None;
     }
 
-    let (action, operands) = call.split_stash_action();
+    let (action, _) = call.split_stash_action();
     let entries = match action {
-        "pop" | "apply" | "branch" | "drop" => StashEntries::One(find_stash_index(operands)),
+        "pop" | "apply" | "branch" | "drop" => StashEntries::One(find_stash_index(call)?),
         "clear" => StashEntries::All,
         _ => return None,
     };
@@ -124,13 +133,12 @@ fn find_stash_use(call: &GitCall<'_>) -> Option<StashUse> {
     Some(StashUse { dir, command, entries })
 }
 
-/// Returns the index of the stash entry that's named as `2` or `stash@{2}`. The default is the newest one.
-fn find_stash_index(operands: &[&str]) -> usize {
-    let parse_index = |operand: &&str| {
-        let in_braces = operand.strip_prefix("stash@{").and_then(|rest| rest.strip_suffix('}'));
-        in_braces.unwrap_or(operand).parse().ok()
-    };
-    operands.iter().find_map(parse_index).unwrap_or(0)
+fn find_stash_index(call: &GitCall<'_>) -> Option<usize> {
+    let entry = call.find_stash_entry();
+    let in_braces = entry.strip_prefix("stash@{").and_then(|rest| rest.strip_suffix('}'));
+
+    let index = in_braces.and_then(|index| index.parse().ok());
+    index.or_else(|| call.repository.find_stash_index(&entry))
 }
 
 /// Adds what a call removes or moves as a whole, which may include other checkouts.
@@ -162,6 +170,34 @@ fn add_removals(call: &GitCall<'_>, effects: &mut Effects) {
         }
         _ => {}
     }
+}
+
+/// Recognizes a `git checkout` or `git switch` that stays on the same commit, and so leaves every file as it is.
+fn predict_switch_in_place(call: &GitCall<'_>, earlier: &Effects) -> Option<CheckoutChange> {
+    let arguments = &call.arguments;
+    if !matches!(call.subcommand, "checkout" | "switch")
+        || arguments.operands_before_dashes.is_some()
+        || !arguments.has_only("-b -c --create -q --quiet --no-track")
+    {
+        return None;
+    }
+
+    let is_in_place = match arguments.operands.as_slice() {
+        [] | ["HEAD"] => true,
+        // Git can't say which branch the line's earlier commands will have switched to.
+        [name] => earlier.tree_wide.is_empty() && earlier.commits.is_empty() && call.repository.is_current_branch(name),
+        _ => false,
+    };
+    // Even then, git would forget a merge that's in progress.
+    if !is_in_place || call.repository.has_operation_in_progress() {
+        return None;
+    }
+
+    Some(if arguments.has("-b -c --create") {
+        CheckoutChange::Within(Extent::NewBranch, call.describe(None))
+    } else {
+        CheckoutChange::Nothing
+    })
 }
 
 /// Predicts what a call changes in its checkout. A call that switches branches or moves a ref counts as tree-wide.
@@ -214,7 +250,7 @@ fn change_matching_files(call: &GitCall<'_>, pathspecs: &[&str], action: Option<
                 .filter_map(|file| call.scope.resolve_target(file))
                 .collect(),
         ),
-        None => CheckoutChange::TreeWide(call.describe(action)),
+        None => CheckoutChange::Within(find_extent(pathspecs), call.describe(action)),
     }
 }
 
@@ -232,20 +268,25 @@ fn predict_checkout(call: &GitCall<'_>) -> CheckoutChange {
     }
 }
 
-/// Limits `git clean` to the paths that it names. With a pattern or without any path, it may remove files anywhere.
+/// Limits `git clean` to the paths that it names, or else to its directory. With a pattern, it may remove files anywhere.
 fn predict_clean(call: &GitCall<'_>) -> CheckoutChange {
-    match call.named_paths() {
-        Some(paths) if !paths.is_empty() => {
-            CheckoutChange::Files(paths.into_iter().filter(|path| path.exists()).collect())
-        }
-        _ => CheckoutChange::TreeWide(call.describe(None)),
+    let arguments = &call.arguments;
+    if let Some(paths) = call.named_paths().filter(|paths| !paths.is_empty()) {
+        return CheckoutChange::Files(paths.into_iter().filter(|path| path.exists()).collect());
     }
+
+    let extent = match find_extent(&arguments.operands) {
+        // Here, `-e` would make more files count as ignored.
+        Extent::Directory if arguments.has("-X") && !arguments.has("-e --exclude") => Extent::IgnoredFiles,
+        extent => extent,
+    };
+    CheckoutChange::Within(extent, call.describe(None))
 }
 
 fn predict_stash(call: &GitCall<'_>) -> CheckoutChange {
     match call.split_stash_action() {
         ("push", pathspecs) if !pathspecs.is_empty() => change_matching_files(call, pathspecs, Some("push")),
-        ("pop" | "apply", operands) => CheckoutChange::Files(call.repository.stashed_files(find_stash_index(operands))),
+        ("pop" | "apply", _) => CheckoutChange::Files(call.repository.stashed_files(&call.find_stash_entry())),
         ("list" | "show" | "drop" | "clear" | "create" | "store", _) => CheckoutChange::Nothing,
         (action @ ("push" | "save" | "branch"), _) => CheckoutChange::TreeWide(call.describe(Some(action))),
         _ => CheckoutChange::TreeWide(call.describe(None)),

@@ -36,11 +36,30 @@ impl Repository<'_> {
     }
 
     /// Lists the files that applying a stash entry would write.
-    pub(super) fn stashed_files(&self, index: usize) -> Vec<PathBuf> {
+    pub(super) fn stashed_files(&self, entry: &str) -> Vec<PathBuf> {
         self.query(|git| {
             let root = git.toplevel()?;
-            Ok(git.stashed_paths(index)?.iter().map(|file| file.under(&root)).collect())
+            let show = git.command(["stash", "show", "--include-untracked", "--name-only", "-z", entry]);
+            Ok(show.list_paths()?.iter().map(|file| file.under(&root)).collect())
         })
+    }
+
+    /// Finds a revision's position in the stash. One that has been dropped has none, but can still be applied.
+    pub(super) fn find_stash_index(&self, revision: &str) -> Option<usize> {
+        self.query(|git| {
+            let Some(commit) = git.find_commit(revision)? else {
+                return Ok(None);
+            };
+            Ok(git.stash_entries()?.iter().position(|entry| entry.id == commit))
+        })
+    }
+
+    pub(super) fn has_operation_in_progress(&self) -> bool {
+        self.query(|_| Ok(Checkout::discover(&self.dir)?.operation_in_progress().is_some()))
+    }
+
+    pub(super) fn is_current_branch(&self, name: &str) -> bool {
+        self.query(Git::current_branch).is_some_and(|branch| branch == name)
     }
 
     /// Finds a worktree by the last components of its path, as `git worktree` does.
