@@ -15,6 +15,7 @@ use serde_json::Value;
 
 use super::detect::hooks_can_find_agentcoord;
 use super::git_hook::GitHook;
+use super::worktree_base::advise_on_new_worktrees;
 use crate::integrations::{HookConfig, INTEGRATIONS, Integration};
 
 /// A part of the protection that can stop working on its own.
@@ -192,13 +193,21 @@ fn check_other_worktrees(workspace: &Workspace, installed: &[&Integration]) -> O
         .map(|root| root.display().to_string())
         .collect();
 
-    (!unprotected.is_empty()).then(|| Gap {
+    if unprotected.is_empty() {
+        return None;
+    }
+
+    let mut sentences = vec![format!(
+        "the hooks are missing from {}; commit the files that `agentcoord init` wrote, then merge that commit into \
+         each worktree",
+        unprotected.join(", ")
+    )];
+    for integration in installed {
+        sentences.extend(advise_on_new_worktrees(&workspace.root, integration).map(str::to_owned));
+    }
+    Some(Gap {
         part: Protection::Worktrees,
-        reason: format!(
-            "the hooks are missing from {}; commit the files that `agentcoord init` wrote, then merge that commit \
-             into each worktree",
-            unprotected.join(", ")
-        ),
+        reason: sentences.join(". "),
         fix: None,
     })
 }

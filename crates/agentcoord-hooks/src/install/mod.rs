@@ -17,6 +17,7 @@ mod planner;
 pub mod probe;
 mod project_commands;
 mod waking;
+mod worktree_base;
 
 pub use self::detect::detect_coding_agents;
 pub use self::edit::is_our_git_hook;

@@ -12,6 +12,7 @@ use super::file_change::{ChangeKind, Consumer, Edited, FileChange, Skipped, read
 use super::git_hook::GitHook;
 use super::plan::Plan;
 use super::project_commands::{ProjectCommand, find_installed_commands};
+use super::worktree_base::advise_on_new_worktrees;
 use crate::integrations::{HookConfig, Integration, JsonHookConfig, McpConfig};
 
 /// Plans to set up these coding agents and the git hook, and to add `commands` to the repository's settings.
@@ -126,12 +127,17 @@ impl<'a> Planner<'a> {
 
     fn plan_hook_file(&mut self, file: &str, integration: &'static Integration, edit: &dyn Edit) {
         let is_install = self.action == Action::Install;
+        let root = self.root;
 
         if let Some(change) = self.plan_edit(file, Consumer::CodingAgent(integration), edit)
             && is_install
-            && let Some(advice) = integration.advice
         {
-            change.next_steps.push(format!("{}: {advice}", integration.title));
+            if let Some(advice) = integration.advice {
+                change.next_steps.push(format!("{}: {advice}", integration.title));
+            }
+            change
+                .next_steps
+                .extend(advise_on_new_worktrees(root, integration).map(str::to_owned));
         }
     }
 

@@ -51,3 +51,22 @@ fn init_recommends_waking_and_only_a_person_can_accept() {
     terminal.data(&with_wake);
     assert_eq!(fs::read_to_string(&file).unwrap(), format!("{own}wake = \"1h\"\n"));
 }
+
+#[test]
+fn init_and_doctor_say_that_claudes_worktrees_need_the_setup_on_origin() {
+    let repository = Repository::init();
+    let terminal = repository.terminal().with_binary_on_path();
+    let init = || terminal.run(&[&INIT[..], &["--yes"]].concat()).text();
+    let publish = || repository.git(&["update-ref", "refs/remotes/origin/main", "HEAD"]);
+    repository.write("a.rs", "");
+    repository.commit("start");
+    publish();
+
+    assert_says(&init(), "push the setup");
+    repository.commit("Set up AgentCoord");
+    repository.git(&["worktree", "add", "../feature", "origin/main"]);
+    assert_says(&terminal.run(&["doctor"]).text(), "worktree.baseRef");
+
+    publish();
+    assert!(!terminal.run(&["doctor"]).text().contains("worktree.baseRef"));
+}
