@@ -10,6 +10,7 @@ use agentcoord_util::escape::{escape_line, mention, quote_excerpt};
 
 use super::hotspots::frequently_changed_files;
 use super::landings::list_queued_tasks;
+use super::tasks::describe_task;
 use crate::context::agent::Agent;
 use crate::context::audience::Audience;
 use crate::context::error::Result;
@@ -56,7 +57,8 @@ pub(crate) async fn write_brief(agent: &Agent, settings: &Settings) -> Result<Ve
     let paths: BTreeSet<String> = locks.iter().flat_map(|lock| &lock.paths).map(mention).collect();
     brief.push_list("You hold", &Vec::from_iter(paths));
     let queued = list_queued_tasks(agent, settings);
-    brief.push_tasks(&agent.describe_claimed_tasks(&store, &queued).await?, agent.audience);
+    let tasks = agent.list_claimed_tasks(&store, &queued).await?;
+    brief.push_tasks(&Vec::from_iter(tasks.iter().map(describe_task)), agent.audience);
 
     let address = agent.board_address();
     let unread = store.board().unread(&address, MAX_COUNTED_MESSAGES).await?;

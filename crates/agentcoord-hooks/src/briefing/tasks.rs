@@ -130,6 +130,11 @@ pub(crate) async fn reserve_ready_task(agent: &Agent, state_dir: &Path) -> Resul
     }))
 }
 
+/// Names a task by its ID and its quoted title.
+pub(crate) fn describe_task(task: &Task) -> String {
+    format!("{} {}", task.key, quote_excerpt(&task.title))
+}
+
 /// A task that comes back after a failure is news again.
 fn offer_key(task: &Task) -> String {
     format!("{}/{}", task.key, task.failed_attempts.unwrap_or(0))
@@ -145,9 +150,8 @@ pub(crate) fn announce_ready_task(agent: &Agent, task: &Task) -> String {
         .audience
         .name_action(&format!("tasks claim{}", options.concat()), "task_claim");
     format!(
-        "Task {} {} is ready. Claim the next task with {claim}.",
-        task.key,
-        quote_excerpt(&task.title)
+        "Task {} is ready. Claim the next task with {claim}.",
+        describe_task(task)
     )
 }
 

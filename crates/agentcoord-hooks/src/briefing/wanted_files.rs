@@ -10,8 +10,8 @@ use crate::context::error::Result;
 use crate::state::conversation::FileKey;
 use crate::state::session::{WantedFile, session_file};
 
-/// Lists the requests that the agent hasn't heard. If it `is_stopping`, that includes one reminder of each whose waiter
-/// is counting on being woken.
+/// Lists the requests that the agent hasn't heard. If it `is_stopping`, that includes one reminder of each that it
+/// only heard while it was still working.
 pub(super) async fn fetch_wanted_files(agent: &Agent, state_dir: &Path, is_stopping: bool) -> Result<Vec<WantedFile>> {
     let mut requests = agent.file.read().wanted_files;
     // A team's agent can't hand anything over.
@@ -43,8 +43,7 @@ pub(super) async fn fetch_wanted_files(agent: &Agent, state_dir: &Path, is_stopp
         match (request.mentions, is_stopping) {
             // Its locks are about to pass to its main agent.
             (_, true) if agent.is_subagent => false,
-            (0, _) => true,
-            (1, true) => waiter.is_wakeable,
+            (0, _) | (1, true) => true,
             _ => false,
         }
     });

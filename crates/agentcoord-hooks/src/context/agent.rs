@@ -8,12 +8,11 @@ use agentcoord::core::lock::Lock;
 use agentcoord::core::op::{Actor, sha256};
 use agentcoord::core::owner::{Lane, Owner};
 use agentcoord::core::principal::Principal;
-use agentcoord::core::task::{TaskFilter, TaskStatus};
+use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use agentcoord::{Connection, Error, Store};
 use agentcoord_caller::variables::{OWNER, SESSION, TEAM};
 use agentcoord_caller::{CallerError, Conversation, IfUnknown, Invocation, SUBAGENT_ROLE};
 use agentcoord_util::environment::Environment;
-use agentcoord_util::escape::quote_excerpt;
 
 use super::audience::Audience;
 use super::error::Result;
@@ -116,9 +115,9 @@ impl Agent {
         Ok(locks)
     }
 
-    /// Lists the tasks that it has claimed and not yet finished, each as its ID and its quoted title.
+    /// Lists the tasks that it has claimed and not yet finished.
     #[boxed]
-    pub(crate) async fn describe_claimed_tasks(&self, store: &Store, except: &[String]) -> Result<Vec<String>> {
+    pub(crate) async fn list_claimed_tasks(&self, store: &Store, except: &[String]) -> Result<Vec<Task>> {
         let mut filter = TaskFilter {
             statuses: vec![TaskStatus::Claimed, TaskStatus::InProgress],
             claimed_by: Some(self.name.clone()),
@@ -132,12 +131,7 @@ impl Agent {
             let page = store.tasks().list(&filter).await?;
             filter.limit -= page.items.len();
             filter.cursor = page.cursor;
-            tasks.extend(
-                page.items
-                    .iter()
-                    .filter(|task| !except.contains(&task.key))
-                    .map(|task| format!("{} {}", task.key, quote_excerpt(&task.title))),
-            );
+            tasks.extend(page.items.into_iter().filter(|task| !except.contains(&task.key)));
 
             if filter.limit == 0 || filter.cursor.is_none() {
                 break;

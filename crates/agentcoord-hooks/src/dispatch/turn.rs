@@ -9,6 +9,7 @@ use crate::briefing::landings::{announce_failed_landings, announce_landings, lis
 use crate::briefing::messages::Urgency;
 use crate::briefing::news::{Waits, cancel_waits, reset_wakes};
 use crate::briefing::reinstall::announce_reinstalls;
+use crate::briefing::tasks::describe_task;
 use crate::context::agent::Agent;
 use crate::context::audience::Audience;
 use crate::context::error::Result;
@@ -71,9 +72,8 @@ impl EventHandler {
             return Ok(reply);
         }
 
-        // A reminder is no reason to extend a turn twice.
-        if !self.event.is_stop_hook_active
-            && !agent.is_in_team()
+        // Only our own record says whether we've reminded it. Claude Code sets `stop_hook_active` throughout a woken turn.
+        if !agent.is_in_team()
             && let Some(reminder) = remind_of_unfinished_work(&agent, &locks, self.settings(), &self.state).await?
         {
             if self.event.continues_with_context() {
@@ -127,7 +127,7 @@ fn dismiss_waiter(agent: &Agent) {
     agent.file.update(|session| session.waiter = None);
 }
 
-/// Reminds the agent of its explicit locks and its tasks, once per conversation.
+/// Reminds the agent of its explicit locks once per conversation, and of each task once.
 async fn remind_of_unfinished_work(
     agent: &Agent,
     locks: &[Lock],
@@ -135,16 +135,36 @@ async fn remind_of_unfinished_work(
     state: &StateFile,
 ) -> Result<Option<String>> {
     let queued = list_queued_tasks(agent, settings);
-    let tasks = agent.describe_claimed_tasks(&agent.store().await?, &queued).await?;
+    let tasks = agent.list_claimed_tasks(&agent.store().await?, &queued).await?;
 
     let explicit_locks = locks.iter().filter(|lock| lock.checkout.is_none());
-    let paths = explicit_locks.flat_map(|lock| &lock.paths).map(ToString::to_string);
-    let tasks = tasks.iter().map(|task| format!("task {task}"));
-    let held: Vec<String> = paths.chain(tasks).collect();
+    let mut held: Vec<String> = explicit_locks
+        .flat_map(|lock| &lock.paths)
+        .map(ToString::to_string)
+        .collect();
+    let mut topics = Vec::new();
+    if !held.is_empty() {
+        topics.push(Topic::UnfinishedWork);
+    }
 
-    if held.is_empty() || !state.mark_told(Topic::UnfinishedWork) {
+    for task in &tasks {
+        held.push(format!("task {}", describe_task(task)));
+        topics.push(Topic::UnfinishedTask {
+            key: &task.key,
+            failed_attempts: task.failed_attempts.unwrap_or(0),
+        });
+    }
+
+    if topics.is_empty() {
         return Ok(None);
     }
+
+    // A reminder that can't be recorded, as on a full disk, would extend the turn forever.
+    let recorded = state.update_and_hold(|state| topics.iter().filter(|topic| state.told.insert(**topic)).count());
+    if recorded.is_none_or(|(new_topics, _)| new_topics == 0) {
+        return Ok(None);
+    }
+
     let finish = match agent.audience {
         Audience::Sandboxed => "call the MCP tool `lock_release` or `task_update`",
         Audience::Shell | Audience::Team => "run `agentcoord locks release --all` or `agentcoord tasks done ID`",

@@ -246,8 +246,10 @@ pub(crate) enum Topic<'a> {
     RemovedFile { file: &'a FileKey, version: u64 },
     /// A file conflicts with another agent's version of it.
     MergeConflict { path: &'a LockPath, other_agent: &'a str },
-    /// The agent is ending its turn while it still holds locks or tasks.
+    /// The agent is ending its turn while it still holds explicit locks.
     UnfinishedWork,
+    /// The same, for one attempt at a task.
+    UnfinishedTask { key: &'a str, failed_attempts: u32 },
 }
 
 impl fmt::Display for Topic<'_> {
@@ -257,6 +259,7 @@ impl fmt::Display for Topic<'_> {
             Self::RemovedFile { file, version } => write!(f, "removed {} {version}", file.0),
             Self::MergeConflict { path, other_agent } => write!(f, "conflict {path} {other_agent}"),
             Self::UnfinishedWork => f.write_str("reminder"),
+            Self::UnfinishedTask { key, failed_attempts } => write!(f, "reminder {key} {failed_attempts}"),
         }
     }
 }

@@ -11,6 +11,7 @@ use super::fixture::{
     RELEASED_HOOKS, assert_says, post, prompt, read_a_file, request_approval, shell_of, start_claude,
 };
 use crate::conversation::{Conversation, refused};
+use crate::hooks::PLACE;
 use crate::protection::Scene;
 use crate::terminal::{Running, configure};
 
@@ -265,6 +266,41 @@ fn holder_hears_who_is_waiting_and_can_hand_over_as_advised() {
         .run_program("sh", &["-c", request.split('`').nth(1).unwrap()])
         .expect_success();
     assert_says(&finish(waiter).unwrap(), "now free: b.rs");
+}
+
+#[test]
+fn holder_is_asked_again_as_it_stops_even_if_the_waiter_cannot_be_woken() {
+    let scene = Scene::new();
+    let holder = start_claude(&scene, "one");
+    holder.run("echo new > a.rs");
+
+    refused(
+        &scene
+            .agent("codex", "two", ".")
+            .shell("PreToolUse", "echo newer > a.rs"),
+    );
+    assert_says(&read_a_file(&holder), "is waiting for a.rs");
+
+    assert_says(&holder.fire("Stop").to_string(), "is waiting for a.rs");
+    assert_eq!(holder.fire("Stop"), Value::Null);
+}
+
+#[test]
+fn woken_worker_learns_who_created_each_task_and_is_reminded_of_it_once() {
+    let scene = interactive_scene();
+    let worker = start_wakeable(&scene, "one");
+    let stop = || worker.answer(json!({"hook_event_name": "Stop", "cwd": PLACE, "stop_hook_active": true}));
+
+    for title in ["First", "Second"] {
+        wait_in_vain(&worker, &["claim"]);
+        let added = scene.terminal.agent("heron").run(&["tasks", "add", title, "-o", "id"]);
+        prompt(&worker, &check_once(&worker).unwrap());
+        assert_says(&shell_of(&worker).run(&["tasks", "claim"]).stdout, "by agent:heron");
+
+        assert_says(&stop().to_string(), title);
+        assert_eq!(stop(), Value::Null);
+        shell_of(&worker).data(&["tasks", "done", added.stdout.trim()]);
+    }
 }
 
 fn wait_in_vain(agent: &Conversation, command: &[&str]) {

@@ -80,7 +80,11 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
     let claimed_by = task.claimed_by.clone();
     let claimed_at = task.claimed_at.map(ago);
     let token = task.token.map(|token| token.to_string());
-    let created = format!("{} by {}", ago(task.created_at), task.created_by);
+    // The claimant only needs to know whom to ask.
+    let created = match audience {
+        Audience::Anyone => format!("{} by {}", ago(task.created_at), task.created_by),
+        Audience::Claimant => format!("by {}", task.created_by),
+    };
 
     let waits_for = match &task.wait {
         Some(wait) if wait.approval.is_some() => (Label::Approval("waits for"), Some(wait.describe())),
@@ -131,7 +135,7 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
             Label::Plain("raised at"),
             workflow.and_then(|workflow| workflow.error_location.clone()),
         ),
-        (Label::Plain("created"), unless_claimant(created)),
+        (Label::Plain("created"), Some(created)),
         (Label::Plain("ended"), task.completed_at.map(ago)),
     ]);
 }
