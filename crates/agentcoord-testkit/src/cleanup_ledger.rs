@@ -78,7 +78,7 @@ impl CleanupLedger {
 
     fn record_options(&mut self, event: &Event) {
         for image in event.images.iter().filter(|image| image.table == Table::Key) {
-            let Some(id) = image.key.strip_prefix("options/") else {
+            let Some(id) = image.key.strip_prefix("extras/") else {
                 continue;
             };
             // A deleted record's image is empty.
