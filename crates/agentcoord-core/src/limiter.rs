@@ -7,11 +7,14 @@
 //! [`TakeQuota`]. Both spend the same quotas.
 
 mod admission;
+mod usage;
 
 pub(crate) use admission::{ASKING_DELAY, OLDEST_CALLER_TTL, SURPLUS_TTL};
 #[doc(hidden)]
 pub use admission::{AdmitCalls, CallsAdmitted, ChargeCorrected, CorrectCharge, WaitingCall};
 use serde::{Deserialize, Serialize};
+#[doc(hidden)]
+pub use usage::LimiterUsage;
 
 use crate::error::Result;
 use crate::op::Verb;

@@ -8,7 +8,6 @@ use tabled::settings::{Padding, Style, Width};
 use super::fitting::{COLUMN_GAP, Column, ColumnKind, fit_columns};
 use super::label::Label;
 use super::tone::{Line, Tone};
-use crate::clock::Stamp;
 
 /// The number of records that match a filter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -70,15 +69,15 @@ pub(crate) struct Row {
     /// What the row represents, or `None` if it's just text.
     pub(crate) subject: Option<Subject>,
     pub(crate) group: Group,
+    /// The ID of a task and the name of its step, if the row shows the start of that step's result.
+    pub(crate) step: Option<(String, String)>,
 }
 
-/// What the dashboard sorts and groups a row by.
+/// What the dashboard sorts a row by.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Group {
     /// The word that people see for its state.
     pub(crate) state: &'static str,
-    /// When a scheduled task starts.
-    pub(crate) starts_at: Option<Stamp>,
 }
 
 /// What a row represents.
@@ -143,6 +142,7 @@ impl Grid {
             cells: cells.to_vec(),
             subject: None,
             group: Group::default(),
+            step: None,
         });
         &mut self.rows[at]
     }

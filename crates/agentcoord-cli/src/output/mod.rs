@@ -18,6 +18,7 @@ pub(crate) mod origin;
 pub(crate) mod page;
 pub(crate) mod pause;
 pub(crate) mod payload;
+pub(crate) mod reply;
 pub(crate) mod text;
 pub(crate) mod tone;
 mod wrapping;

@@ -178,6 +178,13 @@ impl Page {
         }
     }
 
+    /// Like [`Self::hint`], for a command that other interfaces have a link for, or do without.
+    pub(crate) fn command_hint(&mut self, label: &str, command: &str) {
+        if self.is_command_line() {
+            self.hint(label, command);
+        }
+    }
+
     /// Adds a statement followed by a suggested command, or by its equivalent in this interface.
     pub(super) fn suggest_command(&mut self, fact: &str, command: &str) {
         let action = self

@@ -16,9 +16,9 @@ pub(crate) struct PauseView {
     pub(crate) scope: TaskScope,
     tag: Option<String>,
     group: Option<String>,
-    by: String,
-    reason: Option<String>,
-    since: Stamp,
+    pub(crate) by: String,
+    pub(crate) reason: Option<String>,
+    pub(crate) since: Stamp,
 }
 
 impl From<Pause> for PauseView {

@@ -2,12 +2,50 @@
 
 use futures_util::future::try_join;
 
-use super::Store;
+use super::{Store, record_keys};
 use crate::key_table::{KeyKind, typed};
-use crate::limiter::LimiterRecord;
+use crate::limiter::{LimiterRecord, LimiterUsage};
+use crate::request::KeyRecord;
+use crate::table::{Range, Table, index};
+use crate::time::NEVER;
 use crate::{Result, boxed};
 
+/// How many of the records that expire next are searched for limiters.
+const MAX_SEARCHED_RECORDS: usize = 5_000;
+/// A search that gets this far into the future counts as complete, since hardly any quota is spent further ahead.
+const HORIZON_MS: u64 = 3_600_000;
+
 impl Store {
+    /// Lists the limiters that are in use, by name, and returns whether any may have been missed.
+    ///
+    /// Limiters have no index of their own, but they're among the first records to expire.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn limiters(&self) -> Result<(Vec<LimiterUsage>, bool)> {
+        let clock = self.state().await?.clock;
+        let expiring = Range {
+            from: index::idle(clock.now, Table::Key, "").0,
+            to: index::idle(NEVER, Table::Key, "").0,
+        };
+        let entries = self.engine.scan(&expiring, MAX_SEARCHED_RECORDS).await?;
+        let horizon = index::idle(clock.now + HORIZON_MS, Table::Key, "");
+        let is_partial = entries
+            .get(MAX_SEARCHED_RECORDS - 1)
+            .is_some_and(|last| *last < horizon);
+
+        let prefix = KeyKind::Limiter.prefix();
+        let mut keys = record_keys(entries.iter().filter(|entry| entry.key().starts_with(prefix)));
+        keys.sort();
+
+        let mut limiters = Vec::new();
+        for (key, stored) in keys.iter().zip(self.get_all::<KeyRecord>(&keys).await?) {
+            if let Some(record) = typed::decode::<LimiterRecord>(key, stored, clock.now)? {
+                limiters.push(LimiterUsage::new(&key[prefix.len()..], &record, &clock));
+            }
+        }
+        Ok((limiters, is_partial))
+    }
+
     /// Returns whether a limiter is paused.
     #[boxed]
     pub async fn is_limiter_paused(&self, name: &str) -> Result<bool> {

@@ -13,6 +13,7 @@ mod cleanup;
 mod erasure;
 mod expired;
 mod failures;
+mod finished;
 mod flow;
 mod history;
 mod holdings;

@@ -1,13 +1,14 @@
 //! How the open tasks are spread over tags, and how many have ended in each recent minute.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
-use agentcoord::core::agent::ANY_TAG;
-use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord::core::time::WallMs;
 use agentcoord::core::{Result, Store};
+use agentcoord::task_state::TaskState;
+
+use super::tally::{OpenTasks, StateCounts, TagTally, is_open};
 
 const PAGE_SIZE: usize = 1_000;
 const MINUTE_MS: u64 = 60_000;
@@ -29,6 +30,25 @@ pub struct TagLoad {
     pub failed: usize,
     /// When the task that has waited longest for a worker became ready.
     pub oldest_ready_since: Option<WallMs>,
+    /// The same tasks, by the state that people see.
+    pub states: StateCounts,
+}
+
+impl TagLoad {
+    fn from_tally((tag, tally): (&String, &TagTally)) -> Self {
+        use TaskState::{Active, Blocked, Dead, Failed, Landing, Paused, Ready, Scheduled, Waiting};
+
+        let states = tally.states;
+        Self {
+            tag: tag.clone(),
+            ready: states.get(Ready),
+            running: states.sum(&[Active, Landing]),
+            waiting: states.sum(&[Waiting, Scheduled, Paused, Blocked]),
+            failed: states.sum(&[Failed, Dead]),
+            oldest_ready_since: tally.oldest_ready_since(),
+            states,
+        }
+    }
 }
 
 /// The tasks that ended within one minute.
@@ -44,8 +64,7 @@ pub struct Minute {
 /// The part of [`QueueStats`](super::QueueStats) that's read once, and then follows the events.
 #[derive(Debug, Default)]
 pub struct QueueLoad {
-    /// The status and tags of each open task, by key.
-    tasks: HashMap<String, (TaskStatus, Vec<String>)>,
+    pub(super) open: OpenTasks,
     minutes: BTreeMap<u64, Minute>,
     /// Tasks that had ended by this time were counted when this was read.
     read_at: WallMs,
@@ -75,29 +94,13 @@ impl QueueLoad {
         loop {
             let page = store.tasks().list(&filter).await?;
             for task in &page.items {
-                load.track(&task.key, task);
+                load.open.track(&task.key, task, None);
             }
             if page.cursor.is_none() {
                 return Ok(load);
             }
             filter.cursor = page.cursor;
         }
-    }
-
-    pub(super) fn track(&mut self, key: &str, task: &TaskRecord) {
-        // A team's tags only link its tasks to their plan.
-        if !is_open(task.status) || task.facts().is_part_of_run() {
-            return self.forget(key);
-        }
-        let mut tags = task.facts().own_tags();
-        if tags.is_empty() {
-            tags.push(ANY_TAG.to_owned());
-        }
-        self.tasks.insert(key.to_owned(), (task.status, tags));
-    }
-
-    pub(super) fn forget(&mut self, key: &str) {
-        self.tasks.remove(key);
     }
 
     pub(super) fn count_ending(&mut self, at: WallMs, status: TaskStatus) {
@@ -119,35 +122,9 @@ impl QueueLoad {
             .collect()
     }
 
-    pub(super) fn by_tag(&self, ready_since: &HashMap<String, WallMs>) -> Vec<TagLoad> {
-        let mut by_tag: BTreeMap<&str, TagLoad> = BTreeMap::new();
-        for (key, (status, tags)) in &self.tasks {
-            for tag in tags {
-                let load = by_tag.entry(tag).or_insert_with(|| TagLoad {
-                    tag: tag.clone(),
-                    ..TagLoad::default()
-                });
-                match status {
-                    TaskStatus::Pending => load.ready += 1,
-                    TaskStatus::Claimed | TaskStatus::InProgress => load.running += 1,
-                    TaskStatus::Failed | TaskStatus::Dead => load.failed += 1,
-                    _ => load.waiting += 1,
-                }
-                load.oldest_ready_since = load
-                    .oldest_ready_since
-                    .iter()
-                    .chain(ready_since.get(key))
-                    .copied()
-                    .min();
-            }
-        }
-
-        let mut loads: Vec<TagLoad> = by_tag.into_values().collect();
+    pub(super) fn by_tag(&self) -> Vec<TagLoad> {
+        let mut loads: Vec<TagLoad> = self.open.by_tag().map(TagLoad::from_tally).collect();
         loads.sort_by_key(|load| Reverse(load.ready + load.running + load.waiting + load.failed));
         loads
     }
-}
-
-fn is_open(status: TaskStatus) -> bool {
-    !matches!(status, TaskStatus::Completed | TaskStatus::Cancelled)
 }

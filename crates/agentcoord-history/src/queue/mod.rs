@@ -4,6 +4,7 @@
 //! when it became ready.
 
 mod load;
+mod tally;
 
 use std::collections::HashMap;
 
@@ -17,6 +18,7 @@ use agentcoord::core::time::WallMs;
 use futures_util::future::try_join_all;
 
 pub use self::load::{Minute, QueueLoad, TagLoad};
+pub use self::tally::StateCounts;
 use crate::records::{deleted_keys, written_records};
 
 /// How many ready tasks are read at once.
@@ -67,17 +69,37 @@ impl QueueStats {
             }
         }
         self.ready_since = tasks;
+        self.load.open.set_ready_times(&self.ready_since);
     }
 
     /// Replaces what's known about each tag and minute, at the same times as the ready tasks.
     pub fn replace_load(&mut self, load: QueueLoad) {
         self.load = load;
+        self.load.open.set_ready_times(&self.ready_since);
     }
 
     /// Sums up the open tasks of each tag, busiest first.
     #[must_use]
     pub fn by_tag(&self) -> Vec<TagLoad> {
-        self.load.by_tag(&self.ready_since)
+        self.load.by_tag()
+    }
+
+    /// Counts the open tasks in each state, including failed and dead ones.
+    #[must_use]
+    pub fn by_state(&self) -> StateCounts {
+        self.load.open.total()
+    }
+
+    /// Returns whether any group has unfinished tasks.
+    #[must_use]
+    pub fn has_groups(&self) -> bool {
+        self.load.open.has_groups()
+    }
+
+    /// Returns the `limit` groups with the most unfinished tasks, and how many groups have any.
+    #[must_use]
+    pub fn busiest_groups(&self, limit: usize) -> (Vec<(&str, StateCounts)>, usize) {
+        self.load.open.busiest_groups(limit)
     }
 
     /// Counts the tasks that ended in each of the 60 minutes up to `now`, oldest first.
@@ -91,11 +113,11 @@ impl QueueStats {
         self.just_finished.retain(|_, at| *at == event.at);
         for Keyed { key, record } in written_records::<TaskRecord>(event) {
             self.track_readiness(&key, &record, event.at);
-            self.load.track(&key, &record);
+            self.load.open.track(&key, &record, self.ready_since.get(&key).copied());
             self.count_ending(key, &record, event.at);
         }
         for key in deleted_keys::<TaskRecord>(event) {
-            self.load.forget(key);
+            self.load.open.forget(key);
         }
 
         for attempt in written_records::<FailedAttemptRecord>(event) {

@@ -32,6 +32,9 @@ pub(crate) struct Args {
     /// Only show entries that contain all these words
     #[arg(long, value_name = "WORDS")]
     pub(crate) text: Option<String>,
+    /// Leaves out entries of this type.
+    #[arg(skip)]
+    pub(crate) except_type: Option<&'static str>,
     /// Makes a search stop after about this many entries.
     #[arg(skip)]
     pub(crate) max_searched: Option<u64>,
@@ -56,6 +59,10 @@ impl Args {
     }
 
     fn matches(&self, entry: &EntryView) -> bool {
+        if self.except_type == Some(entry.decision_type.as_str()) {
+            return false;
+        }
+
         let name = entry
             .agent
             .split_once(':')

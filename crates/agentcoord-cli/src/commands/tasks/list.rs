@@ -2,13 +2,15 @@
 
 use agentcoord::core::task::TaskFilter;
 
-use super::listing::{StateFilter, TaskList};
+use super::listing::TaskList;
+use crate::clock::{Stamp, moment};
 use crate::context::Context;
 use crate::context::agent_filter::AgentFilter;
 use crate::error::CliError;
 use crate::number;
 use crate::operations::tasks::bulk;
 use crate::operations::tasks::scope::select_tags;
+use crate::operations::tasks::search::{Criteria, StateFilter};
 
 /// Which tasks to list.
 #[derive(Debug, clap::Args)]
@@ -23,6 +25,15 @@ pub(crate) struct Args {
     /// Only list tasks in this group
     #[arg(long, value_name = "NAME", conflicts_with = "tags")]
     group: Option<String>,
+    /// Only list tasks that were added with this key. A final `*` matches anything
+    #[arg(long, value_name = "KEY", value_parser = bulk::parse_filter)]
+    key: Option<String>,
+    /// Only list tasks that were added or finished since a time (yesterday 9:00) or within a duration (2h)
+    #[arg(long, value_name = "DURATION|TIME", value_parser = moment::parse_past)]
+    since: Option<Stamp>,
+    /// Only list tasks that were added before this time, or longer ago than this
+    #[arg(long, value_name = "DURATION|TIME", value_parser = moment::parse_past)]
+    until: Option<Stamp>,
     #[command(flatten)]
     whose: AgentFilter,
     /// Only list tasks whose title contains this text
@@ -44,6 +55,23 @@ pub(crate) struct Args {
 /// # Errors
 /// `INVALID` for an invalid cursor.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<TaskList, CliError> {
+    // Scripts rely on the order of a plain listing, in which the latest tasks come last.
+    if args.key.is_some() || args.since.is_some() || args.until.is_some() {
+        let criteria = Criteria {
+            states: args.statuses,
+            tags: args.tags,
+            group: args.group,
+            claimed_by: args.whose.agent(context).await?,
+            key: args.key,
+            title: args.text.map(|text| text.to_lowercase()),
+            error: args.error,
+            since: args.since.map(|at| at.0),
+            until: args.until.map(|at| at.0),
+            ..Criteria::default()
+        };
+        return TaskList::search(context, &criteria, args.cursor.as_deref(), args.limit.into()).await;
+    }
+
     let filter = TaskFilter {
         statuses: Vec::new(),
         tags: select_tags(args.tags, args.group)?,

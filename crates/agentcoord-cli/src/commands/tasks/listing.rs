@@ -12,7 +12,8 @@ use super::view::{TaskView, build_grid};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::tasks::bulk::has_error;
-use crate::output::{Format, Page, Render, Total, items};
+use crate::operations::tasks::search::{Criteria, Search, StateFilter};
+use crate::output::{Format, Page, Render, Tone, Total, items};
 use crate::story::list_missing_work;
 
 /// The maximum number of tasks to list for one agent.
@@ -43,56 +44,15 @@ const LEADING_GROUPS: [Group<'static>; 2] = [
     },
 ];
 
-/// A value of `--status`: either a status as JSON spells it (`in_progress`), or a state as tables show it (`active`).
-#[derive(Clone, Copy, Debug)]
-pub(super) enum StateFilter {
-    Status(TaskStatus),
-    State(TaskState),
-}
-
-impl StateFilter {
-    pub(super) fn parse(word: &str) -> Result<Self, String> {
-        if let Ok(status) = TaskStatus::parse(&word.replace([' ', '-'], "_")) {
-            return Ok(Self::Status(status));
-        }
-        match TaskState::ALL.into_iter().find(|state| state.word() == word) {
-            Some(state) => Ok(Self::State(state)),
-            None => Err(format!(
-                "expected one of {}",
-                TaskState::ALL.map(TaskState::word).join(", ")
-            )),
-        }
-    }
-
-    fn statuses(self) -> Vec<TaskStatus> {
-        match self {
-            Self::Status(status) => vec![status],
-            Self::State(state) => state.statuses(),
-        }
-    }
-
-    fn matches(self, task: &Task) -> bool {
-        match self {
-            Self::Status(status) => task.status == status,
-            Self::State(state) => TaskState::of(task) == state,
-        }
-    }
-
-    /// Whether a task's status alone determines if it matches. That isn't so for states that share a status.
-    fn is_by_status(self) -> bool {
-        !matches!(
-            self,
-            Self::State(TaskState::Active | TaskState::Landing | TaskState::Waiting | TaskState::Paused)
-        )
-    }
-}
-
 #[derive(Debug, Serialize)]
 pub(crate) struct TaskList {
     items: Vec<TaskView>,
     cursor: Option<String>,
     #[serde(flatten)]
     total: Total,
+    /// Whether the search gave up before the page was full.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    stopped_early: bool,
 }
 
 impl Render for TaskList {
@@ -108,6 +68,12 @@ impl Render for TaskList {
             "agentcoord tasks",
             self.cursor.as_deref(),
         );
+        if self.stopped_early {
+            page.toned(
+                Tone::Warn,
+                "The search stopped early, so the next page may have more matches.",
+            );
+        }
     }
 
     items!(|task| task.id.clone());
@@ -149,35 +115,68 @@ impl TaskList {
             error,
         };
 
-        let (mut items, cursor) = match context.options().format {
+        let (items, cursor) = match context.options().format {
             Format::Table => reader.read_by_urgency(filter.clone()).await?,
             // Scripts rely on the backend's order.
             Format::Json | Format::Jsonl | Format::Id => reader.read_page(filter.clone()).await?,
         };
-        let mut missing = HashMap::new();
-        if context.options().format == Format::Table {
-            missing = list_missing_work(context, &items).await;
-            // People see a dropped task once, without its stand-in.
-            let listed: HashSet<String> = items.iter().map(|task| task.key.clone()).collect();
-            items.retain(|task| task.facts().stands_in_for().is_none_or(|key| !listed.contains(key)));
-        }
+        let stopped_early = cursor.is_some() && items.len() < filter.limit;
+        let items = to_views(context, items).await;
         let total = match (&filter.cursor, &cursor) {
             // This is both the first page and the last, so it has every match.
             (None, None) => Total::exactly(items.len()),
             _ => reader.count_matches(filter).await?,
         };
         Ok(Self {
-            items: items
-                .into_iter()
-                .map(|task| {
-                    let word = missing.remove(&task.key);
-                    TaskView::from(task).with_word(word)
-                })
-                .collect(),
+            items,
             cursor,
             total,
+            stopped_early,
         })
     }
+
+    /// Reads one page of a search, which has its own order.
+    pub(super) async fn search(
+        context: &Context,
+        criteria: &Criteria,
+        cursor: Option<&str>,
+        limit: usize,
+    ) -> Result<Self, CliError> {
+        let search = Search {
+            store: &context.store().await?,
+            criteria,
+            max_looks: MAX_PAGES,
+        };
+        let found = search.read_page(cursor, limit).await?;
+
+        let items = to_views(context, found.tasks).await;
+        Ok(Self {
+            total: match (cursor, &found.cursor) {
+                (None, None) => Total::exactly(items.len()),
+                _ => Total::at_least(items.len()),
+            },
+            items,
+            cursor: found.cursor,
+            stopped_early: found.stopped_early,
+        })
+    }
+}
+
+/// Prepares tasks for a list. For people, it also says which of a team's results are gone.
+pub(crate) async fn to_views(context: &Context, mut tasks: Vec<Task>) -> Vec<TaskView> {
+    let mut missing = HashMap::new();
+    if context.options().format == Format::Table {
+        missing = list_missing_work(context, &tasks).await;
+        // People see a dropped task once, without its stand-in.
+        let listed: HashSet<String> = tasks.iter().map(|task| task.key.clone()).collect();
+        tasks.retain(|task| task.facts().stands_in_for().is_none_or(|key| !listed.contains(key)));
+    }
+
+    let to_view = |task: Task| {
+        let word = missing.remove(&task.key);
+        TaskView::from(task).with_word(word)
+    };
+    tasks.into_iter().map(to_view).collect()
 }
 
 /// Some tasks, and the cursor to continue from.

@@ -13,6 +13,7 @@ mod find;
 mod follow;
 mod graph;
 mod import;
+pub(crate) mod limiters;
 mod list;
 pub(crate) mod listing;
 mod outcome_view;
@@ -22,7 +23,7 @@ mod release;
 mod resume;
 mod retry;
 mod schedule;
-mod schedules;
+pub(crate) mod schedules;
 mod send;
 mod show;
 mod start;
@@ -92,5 +93,7 @@ super::noun! {
         Schedules(schedules),
         /// Stop a schedule in every process that runs it
         Unschedule(unschedule),
+        /// List the rate limiters that are in use, and whether calls are waiting for them
+        Limiters(limiters),
     }
 }

@@ -19,20 +19,20 @@ pub(crate) struct Args {}
 /// The schedules, by name.
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
-    items: Vec<ScheduleView>,
+    pub(crate) items: Vec<ScheduleView>,
     #[serde(flatten)]
     total: Total,
 }
 
 #[derive(Debug, Serialize)]
-struct ScheduleView {
-    name: String,
-    cron: String,
-    zone: String,
-    last_run: Option<Stamp>,
-    last_task: Option<String>,
-    next_run: Stamp,
-    overdue: bool,
+pub(crate) struct ScheduleView {
+    pub(crate) name: String,
+    pub(crate) cron: String,
+    pub(crate) zone: String,
+    pub(crate) last_run: Option<Stamp>,
+    pub(crate) last_task: Option<String>,
+    pub(crate) next_run: Stamp,
+    pub(crate) overdue: bool,
 }
 
 impl ScheduleView {

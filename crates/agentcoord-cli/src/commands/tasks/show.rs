@@ -3,6 +3,7 @@
 use agentcoord::settings::keys::STUCK_AFTER;
 
 use super::follow::follow;
+use super::view::step::WholeStep;
 use super::view::{HoldView, OneTask, WorkflowView};
 use crate::context::Context;
 use crate::error::CliError;
@@ -22,6 +23,9 @@ pub(crate) struct Args {
     /// List every saved step and subtask, not just 20 of each. JSON output always does, and has the steps' whole results
     #[arg(long, conflicts_with = "follow")]
     all: bool,
+    /// Print the whole result of this saved step, with its text as text
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["follow", "all"])]
+    step: Option<String>,
 }
 
 /// Shows a task.
@@ -32,6 +36,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     let task = find_task(context, &args.id).await?;
     if args.follow {
         return Ok(follow(context, &task.task.key).await?.into_answer());
+    }
+    if let Some(name) = &args.step {
+        return Ok(WholeStep::read(&context.store().await?, &task.task, name)
+            .await?
+            .into_answer());
     }
 
     let dependency_results = context.connection().await?.dependency_results(&task).await?;

@@ -9,5 +9,6 @@ pub(crate) mod next;
 pub(crate) mod overlap;
 pub(crate) mod remaining;
 pub(crate) mod scope;
+pub(crate) mod search;
 pub(crate) mod tick;
 pub(crate) mod titles;

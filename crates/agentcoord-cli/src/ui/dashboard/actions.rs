@@ -1,10 +1,12 @@
 //! Validates and runs the action that a form submits.
 
+use agentcoord::TaskScope;
 use maud::Markup;
 use serde::Deserialize;
 
 use super::failures::{Remedy, resolve_failures};
 use super::html::feedback::{DROP, LAND, TELL};
+use super::html::flow::{PAUSE, RESUME};
 use super::html::forms::{ADD_TASK, render_failure, render_success, success_label};
 use super::html::incidents::{CANCEL_ALL, RETRY_ALL};
 use super::review::{drop_task, land_run, send_message};
@@ -36,6 +38,11 @@ pub(super) struct ActionForm {
     /// The description of a new task, whose title is `text`.
     #[serde(default)]
     description: String,
+    /// Which tasks to pause or resume: `all`, or the `tag` or `group` that has this name.
+    #[serde(default)]
+    scope: String,
+    #[serde(default)]
+    name: String,
     /// Whether to send a message even though it seems to have a secret.
     #[serde(default)]
     allow_secrets: bool,
@@ -88,6 +95,7 @@ async fn try_run_action(
             act_on_failures(runner, form).await
         }
         View::Pane(Pane::Tasks) if form.action == ADD_TASK => add_task(runner, form).await,
+        View::Flow if [PAUSE, RESUME].contains(&form.action.as_str()) => pause_or_resume(runner, form).await,
         _ => Err(CliError::invalid(format!("this page has no action `{}`", form.action))),
     }
 }
@@ -105,6 +113,26 @@ async fn add_task(runner: CommandRunner<'_>, form: &ActionForm) -> Result<Markup
         .run(&CommandLine::with_values("tasks add", &[title], flags))
         .await?;
     Ok(render_success("Added", title))
+}
+
+async fn pause_or_resume(runner: CommandRunner<'_>, form: &ActionForm) -> Result<Markup, CliError> {
+    let name = form.name.trim();
+    let (scope, mut flags) = match form.scope.as_str() {
+        "all" => (TaskScope::All, Vec::new()),
+        "tag" => (TaskScope::tag(name), vec![format!("--tag={name}")]),
+        "group" => (TaskScope::group(name), vec![format!("--group={name}")]),
+        _ => return Err(CliError::invalid("the form must say which tasks it's for")),
+    };
+    let (subcommand, label) = match form.action.as_str() {
+        PAUSE => ("tasks pause", "Paused"),
+        _ => ("tasks resume", "Resumed"),
+    };
+    if form.action == PAUSE && !form.text.trim().is_empty() {
+        flags.push(format!("--reason={}", form.text.trim()));
+    }
+
+    runner.run(&CommandLine::new(subcommand).args(flags)).await?;
+    Ok(render_success(label, &scope.to_string()))
 }
 
 async fn act_on_failures(runner: CommandRunner<'_>, form: &ActionForm) -> Result<Markup, CliError> {

@@ -2,12 +2,16 @@
 
 use std::cell::RefCell;
 
+use agentcoord::Store;
+use agentcoord::core::agent::LiveWorker;
+use agentcoord::core::task::facts::run::is_plan_tag;
+use agentcoord_land::Queue;
+
 use super::view::View;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::events::Line;
 use crate::ui::panes::Pane;
-use agentcoord_land::Queue;
 
 /// The tabs that nothing has been seen to use. Once one has appeared it stays, so that the menu doesn't keep moving.
 pub(super) struct UnusedTabs(RefCell<Vec<View>>);
@@ -15,6 +19,7 @@ pub(super) struct UnusedTabs(RefCell<Vec<View>>);
 impl UnusedTabs {
     pub(super) fn new() -> Self {
         Self(RefCell::new(vec![
+            View::Flow,
             View::Decisions,
             View::Graph,
             View::MergeQueue,
@@ -27,12 +32,15 @@ impl UnusedTabs {
         self.0.borrow().clone()
     }
 
-    pub(super) async fn update(&self, context: &Context, log: &[Line]) -> Result<(), CliError> {
-        let state = context.store().await?.state().await?;
+    pub(super) async fn update(&self, context: &Context, log: &[Line], has_groups: bool) -> Result<(), CliError> {
+        let store = context.store().await?;
+        let state = store.state().await?;
+        let is_flow_unused = self.0.borrow().contains(&View::Flow) && !has_groups && !has_flow(&store).await?;
         let counts = state.counts;
         let has_logged = |noun| log.iter().any(|line| line.noun == noun);
 
         self.0.borrow_mut().retain(|view| match view {
+            View::Flow => is_flow_unused,
             View::Decisions => state.audit == 0,
             View::Graph => counts.dependencies == 0,
             View::MergeQueue => !has_logged("landing") && !has_landed(context),
@@ -41,6 +49,13 @@ impl UnusedTabs {
         });
         Ok(())
     }
+}
+
+/// Whether there's a pause or a schedule, or a worker that someone may want to pause.
+async fn has_flow(store: &Store) -> Result<bool, CliError> {
+    let (pauses, schedules, workers) = tokio::try_join!(store.pauses(), store.schedules(), store.workers())?;
+    let is_service = |worker: &LiveWorker| !worker.tags.iter().any(|tag| is_plan_tag(tag));
+    Ok(!pauses.is_empty() || !schedules.is_empty() || workers.iter().any(is_service))
 }
 
 fn has_landed(context: &Context) -> bool {

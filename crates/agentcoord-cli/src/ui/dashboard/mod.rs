@@ -20,6 +20,7 @@ mod renderer;
 mod review;
 mod runs;
 mod server;
+mod task_filter;
 mod timeline;
 mod view;
 

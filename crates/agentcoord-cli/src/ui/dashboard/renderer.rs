@@ -5,6 +5,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::{Duration, Instant};
 
+use agentcoord::settings::keys::NAMESPACE;
 use futures_util::{StreamExt, stream};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior};
@@ -217,8 +218,9 @@ impl<'a> Renderer<'a> {
         let inbox = read_inbox(self.runner.context()).await;
         let log = self.log.borrow().clone();
         if inbox.is_ok() {
+            let has_groups = self.observed.borrow().queue.has_groups();
             // If this fails, so will the view itself.
-            drop(self.unused_tabs.update(self.runner.context(), &log).await);
+            drop(self.unused_tabs.update(self.runner.context(), &log, has_groups).await);
         }
         let loader = ContentLoader {
             observed: &self.observed,
@@ -282,16 +284,13 @@ async fn render_view(loader: &ContentLoader<'_>, cached: &CachedView, unused_tab
         Err(_) => cached.rendered.borrow().need_count,
     };
 
-    let repository = context
-        .settings()
-        .root
-        .file_name()
-        .unwrap_or_default()
-        .to_string_lossy();
+    let settings = context.settings();
+    let directory = settings.root.file_name().unwrap_or_default().to_string_lossy();
     let frame = Frame {
         view: &cached.view,
         params: &cached.params,
-        repository: &repository,
+        // A namespace that nobody has chosen has a random name.
+        repository: settings.value(NAMESPACE).unwrap_or(&directory),
         unused_tabs,
         need_count,
         warning: warning.as_deref(),

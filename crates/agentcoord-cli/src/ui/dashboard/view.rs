@@ -16,6 +16,7 @@ const ENCODED_CHARACTERS: AsciiSet = NON_ALPHANUMERIC
     .remove(b'.')
     .remove(b'~')
     .remove(b'/')
+    .remove(b',')
     .remove(b'@');
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +29,10 @@ pub(super) enum View {
     /// Tasks and their dependencies.
     Graph,
     MergeQueue,
+    /// Pauses, groups, schedules and rate limiters.
+    Flow,
+    /// The whole result of one of this task's steps.
+    Step(String),
     /// The audit log.
     Decisions,
     /// Recent events.
@@ -58,6 +63,7 @@ impl View {
         match noun {
             "commits" => return Some(Self::Commits(id.to_owned())),
             "runs" => return Some(Self::Run(id.to_owned())),
+            "steps" => return Some(Self::Step(id.to_owned())),
             _ => {}
         }
 
@@ -77,6 +83,7 @@ impl View {
             Self::Overview,
             Self::Pane(Pane::Tasks),
             Self::Pane(Pane::Agents),
+            Self::Flow,
             Self::Decisions,
             Self::Graph,
             Self::MergeQueue,
@@ -91,7 +98,7 @@ impl View {
     /// Whether it changes by the second, even without any event.
     pub(super) fn follows_the_clock(&self) -> bool {
         let has_agent_output = matches!(self, Self::Details { show_command, .. } if *show_command == "tasks show");
-        has_agent_output || matches!(self, Self::Timeline | Self::MergeQueue | Self::Run(_))
+        has_agent_output || matches!(self, Self::Timeline | Self::MergeQueue | Self::Run(_) | Self::Flow)
     }
 
     /// The menu entry that this view belongs to, such as the list that a row came from.
@@ -103,6 +110,7 @@ impl View {
                 .map_or(Self::Overview, |pane| Self::Pane(pane).menu_entry()),
             Self::Pane(Pane::Inbox) | Self::Run(_) => Self::Overview,
             Self::Commits(_) => Self::MergeQueue,
+            Self::Step(_) => Self::Pane(Pane::Tasks),
             _ => self.clone(),
         }
     }
@@ -115,6 +123,8 @@ impl View {
             Self::Graph => "/graph".to_owned(),
             Self::MergeQueue => "/merge-queue".to_owned(),
             Self::Decisions => "/decisions".to_owned(),
+            Self::Flow => "/flow".to_owned(),
+            Self::Step(id) => format!("/steps/{}", percent_encode(id)),
             Self::Log => "/log".to_owned(),
             Self::Commits(range) => format!("/commits/{}", percent_encode(range)),
             Self::Run(branch) => format!("/runs/{}", percent_encode(branch)),
@@ -135,7 +145,14 @@ impl View {
             ("task", &params.focus),
             ("kind", &params.noun),
             ("before", &params.before),
+            ("state", &params.state),
+            ("key", &params.key),
+            ("group", &params.group),
             ("tag", &params.tag),
+            ("since", &params.since),
+            ("until", &params.until),
+            ("cursor", &params.cursor),
+            ("step", &params.step),
         ];
 
         let pairs: Vec<String> = values
@@ -159,6 +176,8 @@ impl View {
             Self::Graph => "Task graph",
             Self::MergeQueue => "Merge queue",
             Self::Decisions => "Decisions",
+            Self::Flow => "Flow control",
+            Self::Step(_) => "Step",
             Self::Log => "Log",
             Self::Commits(_) => "Commits",
             Self::Run(id) | Self::Details { id, .. } => id,
@@ -188,6 +207,17 @@ pub(super) struct ViewParams {
     pub(super) before: String,
     /// The tag that the tasks are narrowed to, or empty for all.
     pub(super) tag: String,
+    /// Their states, separated by commas.
+    pub(super) state: String,
+    pub(super) key: String,
+    pub(super) group: String,
+    /// Times or durations, as `tasks list` takes them.
+    pub(super) since: String,
+    pub(super) until: String,
+    /// Where the page of tasks starts, or empty for the first.
+    pub(super) cursor: String,
+    /// The name of the step whose result is shown.
+    pub(super) step: String,
 }
 
 impl ViewParams {
@@ -221,6 +251,14 @@ impl ViewParams {
 /// The URL that shows a row in full, such as `/tasks/3f`.
 pub(super) fn details_url(show_command: &str, id: &str) -> String {
     format!("/{}/{}", command_noun(show_command), percent_encode(id))
+}
+
+/// The URL of a step's whole result. A browser would rewrite a name such as `..` if it were part of the path.
+pub(super) fn step_url(task: &str, step: &str) -> String {
+    View::Step(task.to_owned()).url_with(&ViewParams {
+        step: step.to_owned(),
+        ..ViewParams::default()
+    })
 }
 
 /// The first word of a subcommand, such as `tasks` in `tasks show`.

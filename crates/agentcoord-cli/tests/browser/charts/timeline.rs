@@ -72,7 +72,7 @@ fn lanes_fill_as_things_happen_and_a_tap_shows_the_details() {
         terminal.agent("ann").data(&["tasks", "done", &task]);
 
         browser.find("//li[.='1 Task done']");
-        assert_eq!(texts(&browser, ".totals b"), json!(["1", "1", "1", "1", "1"]));
+        assert_eq!(texts(&browser, ".totals b"), json!(["1", "0", "1", "1", "1", "1"]));
         assert_nothing_is_wider_than_the_screen(&browser);
 
         for (agent, kind, details) in [

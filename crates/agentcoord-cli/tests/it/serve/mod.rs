@@ -3,4 +3,5 @@
 mod locks;
 mod monitoring;
 mod server;
+mod tasks;
 mod timeline;

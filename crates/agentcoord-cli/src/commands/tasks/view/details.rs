@@ -100,6 +100,7 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         (Label::Plain("issue"), issue),
         (Label::Title("title"), Some(task.title.clone())),
         (Label::Status("status"), unless_claimant(task.word.to_owned())),
+        (Label::Plain("key"), task.key.clone()),
         (Label::Plain("priority"), unless_claimant(task.priority.to_string())),
         (Label::Plain("tags"), join_nonempty(&task.tags)),
         (Label::Plain("group"), describe_group(task)),
@@ -130,6 +131,10 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         (
             Label::Plain("raised at"),
             workflow.and_then(|workflow| workflow.error_location.clone()),
+        ),
+        (
+            Label::Plain("tokens"),
+            workflow.and_then(|workflow| Some(workflow.tokens?.describe())),
         ),
         (Label::Plain("created"), unless_claimant(created)),
         (Label::Plain("ended"), task.completed_at.map(ago)),

@@ -4,6 +4,9 @@ pub(crate) mod claim;
 mod details;
 mod hold;
 mod one;
+#[cfg(feature = "serve")]
+pub(crate) mod row;
+pub(crate) mod step;
 mod values;
 mod wait;
 mod workflow;
@@ -91,6 +94,9 @@ pub(crate) struct TaskView {
     /// Only for commands that show a task or hand it to an agent.
     #[serde(skip_serializing_if = "Option::is_none")]
     dependency_results: Option<Vec<OutcomeView>>,
+    /// The idempotency key that it was added with.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<String>,
 }
 
 impl TaskView {
@@ -182,6 +188,7 @@ impl From<Task> for TaskView {
             cleanup_of: task.facts().cleanup_of().map(str::to_owned),
             tags: task.facts().own_tags(),
             group: task.facts().group().map(str::to_owned),
+            key: task.facts().own_key().map(str::to_owned),
             hold: task.facts().hold(),
             held_by: HoldView::default(),
             id: key,
@@ -278,14 +285,6 @@ impl TaskView {
         let is_open = matches!(self.state, TaskState::Failed | TaskState::Dead | TaskState::Scheduled);
         self.error.as_ref().filter(|_| is_open)?.lines().next()
     }
-
-    /// Returns when a scheduled task can be claimed: at its next retry, or else at the time it was delayed until.
-    fn scheduled_start(&self) -> Option<Stamp> {
-        if self.state != TaskState::Scheduled {
-            return None;
-        }
-        self.retry_at.or(self.not_before)
-    }
 }
 
 pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
@@ -294,6 +293,8 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
         Label::Plain("STATUS"),
         Label::Priority("PRIO"),
         Label::Title("TITLE"),
+        Label::Plain("KEY"),
+        Label::Plain("GROUP"),
         Label::Plain("ERROR"),
         Label::Plain("WAITS FOR"),
         Label::Plain("TAGS"),
@@ -315,6 +316,8 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
             task.priority.to_string(),
             task.issue
                 .map_or_else(|| title.to_owned(), |number| format!("#{number} {title}")),
+            task.key.clone().unwrap_or_default(),
+            task.group.clone().unwrap_or_default(),
             task.open_error().unwrap_or_default().to_owned(),
             wait.or_else(|| task.describe_turn()).unwrap_or_default(),
             join_tags(&task.tags, task.is_part_of_run, is_for_terminal),
@@ -330,10 +333,7 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
             TaskView { stranded: true, .. } => Tone::Warn,
             _ => status_tone(task.status),
         };
-        let row = grid.row(tone, cells);
-        row.about("tasks show", &task.id, task.status.word());
-        row.group.state = task.word;
-        row.group.starts_at = task.scheduled_start();
+        grid.row(tone, cells).about("tasks show", &task.id, task.status.word());
     }
     grid
 }

@@ -48,18 +48,27 @@ struct TypedResult {
     value: JsonText,
 }
 
+/// Returns the class and the value of a result that has a type.
+pub(super) fn split_typed(result: &JsonText) -> Option<(String, JsonText)> {
+    if !result.get().starts_with('{') {
+        return None;
+    }
+    let TypedResult { class, value } = serde_json::from_str(result.get()).ok()?;
+    Some((class, value))
+}
+
+pub(super) fn shorten_text(text: &str) -> String {
+    let start = truncate(text.trim(), MAX_RESULT_CHARS);
+    start.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 /// Returns the start of a result, on one line.
 pub(super) fn shorten_result(result: &JsonText) -> String {
-    if result.get().starts_with('{')
-        && let Ok(TypedResult { class, value }) = serde_json::from_str(result.get())
-    {
+    if let Some((class, value)) = split_typed(result) {
         return truncate(&format!("{class} {}", value.get()), MAX_RESULT_CHARS);
     }
     match result.to_text() {
-        Some(text) if !text.trim().is_empty() => {
-            let start = truncate(text.trim(), MAX_RESULT_CHARS);
-            start.split_whitespace().collect::<Vec<_>>().join(" ")
-        }
+        Some(text) if !text.trim().is_empty() => shorten_text(&text),
         _ => truncate(result.get(), MAX_RESULT_CHARS),
     }
 }

@@ -12,13 +12,15 @@ use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::core::time::NEVER;
 use agentcoord::task_state::TaskState;
 use agentcoord::{Error, Result, SavedStep, StepKind, Store};
+use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration::millis;
 use agentcoord_util::text::shorten_title;
 use serde::Serialize;
 
 use super::details::print_section;
-use super::values::{MessageView, print_unread, shorten_result};
+use super::values::{MessageView, print_unread, shorten_result, shorten_text};
 use super::{TaskView, status_tone};
+use crate::output::reply::{ModelReply, Tokens, sum_tokens};
 use crate::output::text::count;
 use crate::output::{Grid, Label, Page, Stamp, Tone, ago};
 
@@ -51,6 +53,9 @@ pub(crate) struct WorkflowView {
     /// How many attempts don't count, because their steps have succeeded since.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) refunded_attempts: Option<u32>,
+    /// What the models' replies among its steps have used.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) tokens: Option<Tokens>,
     #[serde(skip)]
     max_rows: usize,
 }
@@ -70,6 +75,11 @@ struct StepView {
     subtasks: Vec<SubtaskView>,
     /// When an unfinished sleep ends, or a wait for subtasks times out.
     until: Option<Stamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tokens: Option<Tokens>,
+    /// The start of what the model said, if the result is a model's reply.
+    #[serde(skip)]
+    said: Option<String>,
 }
 
 /// `status` is `None` if the approval has been pruned.
@@ -97,9 +107,13 @@ impl WorkflowView {
         lists_all: bool,
         stuck_after: Duration,
     ) -> Result<WorkflowView> {
+        let steps = store.saved_steps(&task.id).await?;
+        let replies = Vec::from_iter(steps.iter().map(ModelReply::from_step));
+        let tokens = sum_tokens(&steps, &replies);
+
         let mut saved_steps = Vec::new();
-        for step in store.saved_steps(&task.id).await? {
-            saved_steps.push(StepView::read(store, step).await?);
+        for (step, reply) in steps.into_iter().zip(replies) {
+            saved_steps.push(StepView::read(store, step, reply).await?);
         }
 
         let max_rows = if lists_all { usize::MAX } else { MAX_LISTED_ROWS };
@@ -120,6 +134,7 @@ impl WorkflowView {
             warnings: log.warnings_and_advice(),
             failed_steps: log.failed_steps,
             refunded_attempts: Some(log.refunded_attempts).filter(|count| *count > 0),
+            tokens,
             max_rows,
         })
     }
@@ -156,6 +171,10 @@ impl WorkflowView {
         page.line("saved steps");
         page.fold(build_step_grid(earlier, task), "earlier step", &show_all);
         page.excerpt(build_step_grid(latest, task), usize::MAX);
+        if let Some(step) = latest.iter().rfind(|step| step.is_shortened()) {
+            let command = format!("agentcoord tasks show {} --step {}", task.id, shell_quote(&step.name));
+            page.command_hint("To see a whole result", &command);
+        }
         if let Some(id) = task.wait.as_ref().and_then(|wait| wait.approval.as_ref()) {
             page.hint("To see the request", &format!("agentcoord approvals show {id}"));
         }
@@ -184,7 +203,7 @@ impl WorkflowView {
 }
 
 impl StepView {
-    async fn read(store: &Store, step: SavedStep) -> Result<Self> {
+    async fn read(store: &Store, step: SavedStep, reply: ModelReply) -> Result<Self> {
         let mut view = Self {
             name: step.name.clone(),
             method: step.method(),
@@ -194,6 +213,8 @@ impl StepView {
             approval: None,
             subtasks: Vec::new(),
             until: None,
+            tokens: reply.tokens,
+            said: reply.text.as_deref().map(shorten_text),
         };
 
         match step.kind {
@@ -209,7 +230,14 @@ impl StepView {
         Ok(view)
     }
 
+    fn is_shortened(&self) -> bool {
+        self.said.is_some() || self.describe_result().ends_with('…')
+    }
+
     fn describe_result(&self) -> String {
+        if let Some(said) = &self.said {
+            return said.clone();
+        }
         if let Some(result) = &self.result {
             return shorten_result(result);
         }
@@ -284,13 +312,20 @@ fn name_state(state: Option<TaskState>) -> &'static str {
 }
 
 fn build_step_grid(steps: &[StepView], task: &TaskView) -> Grid {
-    let mut grid = Grid::new(["STEP", "SAVED", "RESULT"]).prose(["STEP", "RESULT"]);
+    let mut grid = Grid::new(["STEP", "SAVED", "TOKENS", "RESULT"]).prose(["STEP", "RESULT"]);
 
     for step in steps {
         let is_awaited = task.wait.as_ref().is_some_and(|wait| wait.step == step.name);
         let tone = if is_awaited { Tone::Warn } else { Tone::Plain };
 
-        let row = grid.row(tone, [step.name.clone(), ago(step.saved_at), step.describe_result()]);
+        let tokens = step.tokens.map(Tokens::describe_briefly).unwrap_or_default();
+        let row = grid.row(
+            tone,
+            [step.name.clone(), ago(step.saved_at), tokens, step.describe_result()],
+        );
+        if step.result.is_some() {
+            row.step = Some((task.id.clone(), step.name.clone()));
+        }
         if let Some(RequestView {
             id,
             status: Some(status),

@@ -143,11 +143,12 @@ function showPage(html) {
 // Goes to another URL without loading the script and the stylesheet again.
 async function navigate(url) {
   const isOtherView = new URL(url).pathname !== location.pathname;
+  const isOtherPage = new URL(url).searchParams.get('cursor') !== new URLSearchParams(location.search).get('cursor');
   history.replaceState({ top: page.scrollTop }, '');
   history.pushState(null, '', url);
 
   await reload();
-  if (isOtherView) page.scrollTop = 0;
+  if (isOtherView || isOtherPage) page.scrollTop = 0;
 
   const expandedRow = page.querySelector('[aria-expanded=true]')?.parentElement;
   expandedRow?.querySelector('textarea')?.focus();
@@ -205,6 +206,11 @@ function submitAction(event) {
   event.preventDefault();
   messageBar.replaceChildren();
 
+  if (event.target.matches('.task-filters')) {
+    applyFilters(event.target);
+    return;
+  }
+
   if (Date.now() - rowsMovedAt < MISCLICK_WINDOW_MS) {
     messageBar.textContent = MISCLICK_MESSAGE;
     return;
@@ -219,15 +225,29 @@ function submitAction(event) {
   runAction(event.target);
 }
 
+function applyFilters(form) {
+  const url = new URL(location.href);
+  url.searchParams.delete('cursor');
+
+  for (const [name, value] of new FormData(form)) {
+    url.searchParams.delete(name);
+    if (value.trim()) url.searchParams.set(name, value.trim());
+  }
+  navigate(url.href);
+}
+
 async function runAction(form, overrides = {}) {
   const button = form.querySelector('button');
   const { action, digest, title, busy, postscript = '' } = form.dataset;
   const text = form.elements.text?.value.concat(postscript);
   const description = form.elements.description?.value;
+  const scope = form.dataset.scope ?? form.elements.scope?.value;
+  const name = form.dataset.name ?? form.elements.name?.value;
+  const fields = { action, digest, title, text, description, scope, name };
 
   if (busy) messageBar.textContent = busy;
   button.disabled = true;
-  const response = await postJson(form.getAttribute('action'), { action, digest, title, text, description, ...overrides });
+  const response = await postJson(form.getAttribute('action'), { ...fields, ...overrides });
   if (response?.ok) form.reset();
 
   // The outcome invites the next click, so the page catches up first. Its last poll may have seen the action half done.
@@ -241,7 +261,7 @@ function followLink(event) {
   if (event.button || event.metaKey || event.ctrlKey || event.shiftKey || event.altKey) return;
 
   // A whole table row acts as a link, unless the user has selected text.
-  const rowLink = String(getSelection()) ? null : event.target.closest('tr')?.querySelector('a');
+  const rowLink = String(getSelection()) ? null : event.target.closest('tr:not(.group)')?.querySelector('a');
   const link = event.target.closest('a, button, summary, input, textarea, select') ?? rowLink;
   if (!page || !link?.href) return;
 
@@ -291,6 +311,7 @@ function updateSearch(event) {
   const url = new URL(location.href);
   url.searchParams.delete('open');
   url.searchParams.delete('before');
+  url.searchParams.delete('cursor');
   url.searchParams.delete('find');
   if (search) url.searchParams.set('find', search);
 

@@ -1,18 +1,21 @@
 //! Loads the content of each view, by running commands and rendering their output.
 
+mod flow;
 mod overview;
+mod tasks;
 
 use agentcoord::core::task::Task;
 use agentcoord::task::StreamReader;
 use agentcoord_history::story::{Story, Subject};
+use agentcoord_util::escape::escape_line;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
 use tokio::sync::watch;
 
 use super::commits::load_commits;
 use super::histories::Histories;
-use super::html::decisions::{render_decisions, render_filters};
-use super::html::forms::{ActionForms, render_add_task_form};
+use super::html::decisions::{DEAD_LETTER, render_decisions, render_filters};
+use super::html::forms::ActionForms;
 use super::html::graph::render_graph;
 use super::html::layout::Content;
 use super::html::merge_queue::render_merge_queue;
@@ -38,7 +41,7 @@ use crate::output::page::Part;
 use crate::output::{Answer, Grid};
 use crate::ui::panes::actions::{Access, Input, approval_digest, available_actions};
 use crate::ui::panes::{MAX_SEARCHED_ROWS, Pane, details_command};
-use crate::ui::runner::{CommandResult, CommandRunner};
+use crate::ui::runner::{CommandLine, CommandResult, CommandRunner};
 
 const MAX_RESULTS_PER_LIST: usize = 10;
 const MAX_DECISIONS: u16 = 100;
@@ -65,7 +68,7 @@ impl ContentLoader<'_> {
 
         // A list keeps its matching rows. Any other page makes way for the results.
         let own = match view {
-            View::Details { .. } | View::Commits(_) | View::Run(_) => Content::default(),
+            View::Details { .. } | View::Commits(_) | View::Run(_) | View::Step(_) | View::Flow => Content::default(),
             _ => self.load_view(view, params).await?,
         };
         let elsewhere = self.search_elsewhere(view, params).await?;
@@ -87,11 +90,10 @@ impl ContentLoader<'_> {
             View::Overview => self.load_overview(params).await,
             View::Pane(Pane::Inbox) => self.load_inbox(view, params, usize::MAX).await,
             View::Pane(Pane::Locks) => self.load_locks(params).await.map(Content::without_heading),
-            View::Pane(Pane::Tasks) if !params.tag.is_empty() => Ok(Content {
-                heading: Some(format!("Tasks tagged {}", params.tag)),
-                body: self.load_pane(Pane::Tasks, params).await?,
-            }),
+            View::Pane(Pane::Tasks) => self.load_task_list(params).await.map(Content::without_heading),
             View::Pane(pane) => self.load_pane(*pane, params).await.map(Content::without_heading),
+            View::Flow => self.load_flow().await.map(Content::without_heading),
+            View::Step(id) => self.load_step(id, &params.step).await,
             View::Timeline => self.load_timeline(params).await.map(Content::without_heading),
             View::Graph => self.load_graph(params).await.map(Content::without_heading),
             View::MergeQueue => self.load_merge_queue(params).await.map(Content::without_heading),
@@ -130,8 +132,11 @@ impl ContentLoader<'_> {
     async fn search_elsewhere(&self, view: &View, params: &ViewParams) -> Result<Markup, CliError> {
         let mut sections = Vec::new();
 
-        for pane in [Pane::Tasks, Pane::Agents, Pane::Locks, Pane::Board] {
-            if *view == View::Pane(pane) || (view, pane) == (&View::Graph, Pane::Tasks) {
+        if ![View::Pane(Pane::Tasks), View::Graph].contains(view) {
+            sections.push(self.search_tasks(&params.search, MAX_RESULTS_PER_LIST).await?);
+        }
+        for pane in [Pane::Agents, Pane::Locks, Pane::Board] {
+            if *view == View::Pane(pane) {
                 continue;
             }
 
@@ -181,6 +186,8 @@ impl ContentLoader<'_> {
         let search = audit::list::Args {
             decision_type: Some(params.noun.clone()).filter(|kind| !kind.is_empty()),
             text: Some(params.search.clone()),
+            // A bad deploy would bury everything that people have decided.
+            except_type: (params.noun.is_empty() && params.search.is_empty()).then_some(DEAD_LETTER),
             cursor: params.before.parse().ok(),
             limit,
             max_searched: Some(MAX_SEARCHED_DECISIONS),
@@ -211,6 +218,9 @@ impl ContentLoader<'_> {
             div { (self.load_step_chart(&detail.task).await?) }
             div { (render_stream(&stream.read_new_chunks().await?)) }
             (transcript)
+            @if let Some(group) = detail.task.facts().group() {
+                p.related { a.link href=(ViewParams::for_group(group).tasks_url("")) { "All tasks in " (escape_line(group)) } }
+            }
         };
         let details = self.load_details("tasks show", id, &more).await?;
 
@@ -222,6 +232,17 @@ impl ContentLoader<'_> {
         Ok(Content {
             heading: details.heading,
             body: html! { div { (run_link) } (details.body) (story) },
+        })
+    }
+
+    async fn load_step(&self, id: &str, name: &str) -> Result<Content, CliError> {
+        let command = CommandLine::with_values("tasks show", &[id], vec![format!("--step={name}")]);
+        let page = output::to_full_page(self.runner.run(&command).await?.as_ref());
+        let DetailsPage { title, body } = output::render_details(&page, "", id);
+
+        Ok(Content {
+            heading: Some(title.to_owned()),
+            body: html! { article.step { div { (body) } } },
         })
     }
 
@@ -244,14 +265,10 @@ impl ContentLoader<'_> {
     async fn load_pane(&self, pane: Pane, params: &ViewParams) -> Result<Markup, CliError> {
         let list = self.list_rows(pane, params).await?;
 
-        let body = render_with_search(list.as_ref(), params, |grid, rows| match pane {
+        Ok(render_with_search(list.as_ref(), params, |grid, rows| match pane {
             Pane::Agents => lists::render_agents(grid, rows, usize::MAX),
-            Pane::Tasks => lists::render_tasks(grid, rows),
             _ => table::render_table(grid, &rows),
-        });
-
-        let can_add_task = pane == Pane::Tasks && self.access == Access::ReadWrite;
-        Ok(html! { @if can_add_task { (render_add_task_form()) } (body) })
+        }))
     }
 
     async fn load_locks(&self, params: &ViewParams) -> Result<Markup, CliError> {
@@ -329,26 +346,11 @@ impl ContentLoader<'_> {
     }
 
     async fn list_rows(&self, pane: Pane, params: &ViewParams) -> CommandResult {
-        if pane == Pane::Tasks && !params.tag.is_empty() {
-            return self
-                .runner
-                .run(&pane.list_command().args([format!("--tag={}", params.tag)]))
-                .await;
+        if params.search.is_empty() {
+            self.runner.run(&pane.list_command()).await
+        } else {
+            self.runner.run(&pane.search_command()).await
         }
-        let Some(longest_word) = params.search.split_whitespace().max_by_key(|word| word.len()) else {
-            return self.runner.run(&pane.list_command()).await;
-        };
-        let list = self.runner.run(&pane.search_command()).await?;
-
-        // If there are more tasks than can be listed, the backend can still search their titles.
-        if pane == Pane::Tasks && list.ids().len() >= MAX_SEARCHED_ROWS {
-            let command = pane.search_command().args([format!("--text={longest_word}")]);
-            let narrowed = self.runner.run(&command).await?;
-            if !narrowed.ids().is_empty() {
-                return Ok(narrowed);
-            }
-        }
-        Ok(list)
     }
 
     async fn list_agent_names(&self) -> Result<Vec<String>, CliError> {

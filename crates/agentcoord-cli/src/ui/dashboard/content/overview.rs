@@ -1,33 +1,36 @@
 //! Loads the overview and the inbox.
 
-use std::time::Duration;
-
-use agentcoord::core::task::Task;
+use agentcoord::core::task::TaskFilter;
 use agentcoord::expired::list_expired;
+use agentcoord::task_state::TaskState;
+use agentcoord_git::Checkout;
+use agentcoord_history::queue::StateCounts;
 use agentcoord_plan::GraphProgress;
+use agentcoord_team::RunState;
 use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};
 
 use super::{ContentLoader, render_more_link};
 use crate::commands::agents::view::summarize_expired;
-use crate::commands::tasks::view::{TaskView, build_grid};
+use crate::commands::tasks::view::TaskView;
 use crate::error::CliError;
-use crate::output::grid::Row;
 use crate::output::inbox::Inbox;
 use crate::output::needs::{NeedView, show_command};
-use crate::output::pause::{MAX_LISTED_PAUSES, PauseView, resume_command};
+use crate::output::pause::{MAX_LISTED_PAUSES, PauseView};
 use crate::output::text::count;
+use crate::ui::dashboard::html::flow::render_pause_list;
 use crate::ui::dashboard::html::graph::render_progress;
 use crate::ui::dashboard::html::incidents::render_incidents;
 use crate::ui::dashboard::html::layout::Content;
 use crate::ui::dashboard::html::merge_queue::render_queue_summary;
 use crate::ui::dashboard::html::output::{self};
 use crate::ui::dashboard::html::run::render_runs;
-use crate::ui::dashboard::html::service::{render_tags, render_throughput};
-use crate::ui::dashboard::html::{lists, needs, table};
+use crate::ui::dashboard::html::service::{render_tags, render_throughput, render_vitals};
+use crate::ui::dashboard::html::tasks::{TaskSection, render_state_links, render_task_table};
+use crate::ui::dashboard::html::{lists, needs};
 use crate::ui::dashboard::merge_queue::MergeQueue;
-use crate::ui::dashboard::monitor::catch_up;
 use crate::ui::dashboard::runs::narrow_to_current_runs;
+use crate::ui::dashboard::task_filter::{TASKS, UNFINISHED};
 use crate::ui::dashboard::view::{View, ViewParams};
 use crate::ui::panes::Pane;
 
@@ -35,7 +38,6 @@ use crate::ui::panes::Pane;
 const MAX_OVERVIEW_NEEDS: usize = 8;
 const MAX_OVERVIEW_AGENTS: usize = 20;
 const MAX_OVERVIEW_WAITS: usize = 5;
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl ContentLoader<'_> {
     /// Nothing here reads the event log, so it costs the same however long that is.
@@ -46,10 +48,9 @@ impl ContentLoader<'_> {
         }
 
         let context = self.runner.context();
-        let (progress, waiting) = GraphProgress::read_with_waiting(&context.store().await?).await?;
         // A run that can't be read mustn't hide the inbox.
         let runs = self.runs().load_list().await;
-        let progress = narrow_to_current_runs(progress, runs.as_deref().unwrap_or_default());
+        let tasks = self.load_overview_tasks(runs.as_deref().unwrap_or_default()).await?;
         let runs = match runs {
             Ok(runs) => render_runs(&runs),
             Err(error) => html! { p.bad { (escape_line(&error.message)) } },
@@ -64,16 +65,11 @@ impl ContentLoader<'_> {
             body: html! {
                 (inbox.body)
                 @if let Some(expired) = expired { p.bad { (escape_line(&expired)) } }
-                (render_pauses(&pauses))
+                div { @if !pauses.is_empty() { (render_pause_list(&pauses, MAX_LISTED_PAUSES, self.access)) } }
                 (runs)
-                @if progress.total() > 0 {
-                    h2 { a href=(View::Pane(Pane::Tasks).url()) { "Tasks" } }
-                    (render_progress(&progress))
-                    (self.load_service().await?)
-                    @if !waiting.is_empty() { (render_waiting_tasks(&waiting)) }
-                }
+                @if let Some(tasks) = &tasks { (tasks) }
                 // Advice on setting up agents would be out of place after a finished run.
-                @if progress.total() == 0 || agents.is_some() { (agents.unwrap_or_else(render_no_agents)) }
+                @if tasks.is_none() || agents.is_some() { (agents.unwrap_or_else(render_no_agents)) }
                 (render_queue_summary(&queue))
             },
         })
@@ -93,13 +89,70 @@ impl ContentLoader<'_> {
         }))
     }
 
-    async fn load_service(&self) -> Result<Markup, CliError> {
-        let store = self.runner.context().store().await?;
+    /// Returns `None` if there are no tasks.
+    async fn load_overview_tasks(&self, runs: &[RunState]) -> Result<Option<Markup>, CliError> {
+        let context = self.runner.context();
+        let store = context.store().await?;
+        let counts = self.count_states().await?;
         let (state, workers) = tokio::try_join!(store.state(), store.workers())?;
-        catch_up(self.observed, state.csn, CATCH_UP_TIMEOUT).await;
+        let (loads, minutes) = {
+            let queue = &self.observed.borrow().queue;
+            (queue.by_tag(), queue.last_hour(state.clock.wall))
+        };
+        let waiting = self.load_waiting_tasks(&counts).await?;
 
-        let queue = &self.observed.borrow().queue;
-        Ok(html! { (render_tags(queue.by_tag(), &workers)) (render_throughput(&queue.last_hour(state.clock.wall))) })
+        // A plan comes to an end, so it has a share that's done. A service doesn't.
+        let is_in_git = Checkout::open(&context.settings().root).is_some();
+        let is_served = !workers.is_empty() || !is_in_git;
+        let is_tagged = loads.iter().any(|load| !load.tag.is_empty()) && state.counts.dependencies == 0;
+        let heading = html! { h2 { a href=(TASKS.url()) { "Tasks" } } };
+
+        if runs.is_empty() && (is_served || is_tagged) && counts.sum(&TaskState::ALL) > 0 {
+            return Ok(Some(html! {
+                (render_vitals(&minutes, &counts, &loads, workers.len()))
+                (render_throughput(&minutes))
+                (heading)
+                (render_state_links(&counts))
+                (render_tags(loads, &workers))
+                (waiting)
+            }));
+        }
+
+        let progress = narrow_to_current_runs(GraphProgress::read_briefly(&store).await?.0, runs);
+        Ok((progress.total() > 0).then(|| {
+            html! {
+                (heading)
+                (render_progress(&progress, counts.get(TaskState::Paused)))
+                (render_tags(loads, &workers))
+                (render_throughput(&minutes))
+                (waiting)
+            }
+        }))
+    }
+
+    /// Lists the first few waiting tasks. In the full list, their own subtasks can crowd them out.
+    async fn load_waiting_tasks(&self, counts: &StateCounts) -> Result<Markup, CliError> {
+        let wanted = counts.get(TaskState::Waiting).min(MAX_OVERVIEW_WAITS);
+        if wanted == 0 {
+            return Ok(Markup::default());
+        }
+
+        let filter = TaskFilter {
+            statuses: TaskState::Waiting.statuses(),
+            limit: wanted,
+            ..TaskFilter::default()
+        };
+        let store = self.runner.context().store().await?;
+        let page = store
+            .list_tasks_where(&filter, &|task| task.facts().wait().is_some())
+            .await?;
+        let section = TaskSection {
+            name: UNFINISHED,
+            tasks: page.items.into_iter().map(TaskView::from).collect(),
+            cursor: None,
+            stopped_early: false,
+        };
+        Ok(html! { div.waiting-tasks { (render_task_table(&[section], &ViewParams::default())) } })
     }
 
     /// Loads up to `max_rows` incidents and as many requests, with the details of the expanded one.
@@ -169,30 +222,6 @@ fn summarize(inbox: &Inbox) -> String {
         (incidents, _) => format!("{} and {}", count(incidents, "incident"), count(requests, "request")),
     };
     format!("{things} {} you", if inbox.len() > 1 { "need" } else { "needs" })
-}
-
-/// Lists the first few waiting tasks. In the full list, their own subtasks can crowd them out.
-fn render_waiting_tasks(tasks: &[Task]) -> Markup {
-    let shown: Vec<TaskView> = tasks
-        .iter()
-        .take(MAX_OVERVIEW_WAITS)
-        .cloned()
-        .map(TaskView::from)
-        .collect();
-    let grid = build_grid(&shown, true);
-    let rows: Vec<&Row> = grid.rows().iter().collect();
-
-    html! { div.waiting-tasks { (table::render_table(&grid, &rows)) } }
-}
-
-fn render_pauses(pauses: &[PauseView]) -> Markup {
-    let unlisted = pauses.len().saturating_sub(MAX_LISTED_PAUSES) as u64;
-    html! {
-        @for pause in pauses.iter().take(MAX_LISTED_PAUSES) {
-            p.warn { "Paused " (pause.describe()) br; "To continue: " code.inline { (resume_command(&pause.scope)) } }
-        }
-        @if unlisted > 0 { p.more { (count(unlisted, "other pause")) " not shown" } }
-    }
 }
 
 fn render_no_agents() -> Markup {

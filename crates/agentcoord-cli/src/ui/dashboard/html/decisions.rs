@@ -7,15 +7,21 @@ use super::style::render_agent;
 use crate::commands::audit::list::View as Decisions;
 use crate::ui::dashboard::view::{View, ViewParams, details_url};
 
-const VERDICTS: [&str; 2] = ["approved", "rejected"];
+/// The type of the entry that a task leaves when it fails for good.
+pub(in crate::ui::dashboard) const DEAD_LETTER: &str = "dead_letter";
+const FILTERS: [&str; 3] = ["approved", "rejected", DEAD_LETTER];
 
 pub(in crate::ui::dashboard) fn render_filters(params: &ViewParams) -> Markup {
-    let other = Some(params.noun.as_str()).filter(|kind| !kind.is_empty() && !VERDICTS.contains(kind));
+    let other = Some(params.noun.as_str()).filter(|kind| !kind.is_empty() && !FILTERS.contains(kind));
     html! {
         div.ranges.filters role="group" aria-label="Type of decision" {
-            @for kind in [""].into_iter().chain(VERDICTS).chain(other) {
+            @for kind in [""].into_iter().chain(FILTERS).chain(other) {
                 a href=(filter_url(params, kind)) aria-current=[(params.noun == kind).then_some("true")] {
-                    @if kind.is_empty() { "all" } @else { (escape_line(kind)) }
+                    @match kind {
+                        "" => "decisions",
+                        DEAD_LETTER => "failed tasks",
+                        _ => (escape_line(kind)),
+                    }
                 }
             }
         }

@@ -1,5 +1,6 @@
 //! Renders the task graph as cards, with a column for each layer. `charts.js` draws the edges between them.
 
+use agentcoord::task_state::TaskState;
 use agentcoord_plan::{GraphProgress, Node, NodeState, TaskGraph};
 use maud::{Markup, html};
 
@@ -16,6 +17,9 @@ pub(in crate::ui::dashboard) fn render_graph(mut graph: TaskGraph, params: &View
         return render_search_results(&graph, params);
     }
 
+    let is_paused = |node: &&Node| node.word() == TaskState::Paused.word();
+    let paused = graph.nodes.iter().filter(is_paused).count();
+
     if !params.focus.is_empty() {
         graph.focus_on(&params.focus);
     } else if graph.nodes.is_empty() {
@@ -30,7 +34,7 @@ pub(in crate::ui::dashboard) fn render_graph(mut graph: TaskGraph, params: &View
     let unconnected: Vec<&Node> = graph.nodes.iter().filter(|node| !is_connected(node)).collect();
 
     html! {
-        @if graph.progress.total() > 0 { (render_progress(&graph.progress)) }
+        @if graph.progress.total() > 0 { (render_progress(&graph.progress, paused)) }
         div.notes { (render_notes(&graph)) }
 
         @if !columns.is_empty() {
@@ -95,9 +99,15 @@ fn render_search_results(graph: &TaskGraph, params: &ViewParams) -> Markup {
     }
 }
 
-pub(in crate::ui::dashboard) fn render_progress(progress: &GraphProgress) -> Markup {
+/// `paused` says how many of the blocked tasks are paused.
+pub(in crate::ui::dashboard) fn render_progress(progress: &GraphProgress, paused: usize) -> Markup {
     let mut parts = progress.parts();
-    parts.retain(|(.., state)| *state != NodeState::Cancelled);
+    if let Some(index) = parts.iter().position(|(.., state)| *state == NodeState::Blocked) {
+        let paused = paused.min(parts[index].1);
+        parts[index].1 -= paused;
+        parts.insert(index, (TaskState::Paused.word(), paused, NodeState::Blocked));
+    }
+    parts.retain(|(_, number, state)| *state != NodeState::Cancelled && *number > 0);
     let share = |count: usize| format!("{:.2}", count as f64 * 100.0 / progress.total() as f64);
 
     html! {
@@ -107,7 +117,10 @@ pub(in crate::ui::dashboard) fn render_progress(progress: &GraphProgress) -> Mar
                 @for (_, count, state) in &parts { i class=(state_class(*state)) data-width=(share(*count)) {} }
             }
             ul.legend {
-                @for (word, count, state) in &parts { li class=(state_class(*state)) { (count) " " (word) } }
+                @for (word, count, state) in &parts {
+                    @let listed_as = if *state == NodeState::Stuck { TaskState::Blocked.word() } else { *word };
+                    li class=(state_class(*state)) { a href=(ViewParams::default().tasks_url(listed_as)) { (count) " " (word) } }
+                }
             }
         }
     }

@@ -118,6 +118,7 @@ pub(in crate::ui::dashboard) fn render_document(body_html: &str, etag: &str) -> 
                 link rel="stylesheet" href="/page.css";
                 link rel="stylesheet" href="/charts.css";
                 link rel="stylesheet" href="/story.css";
+                link rel="stylesheet" href="/tasks.css";
                 script src="/page.js" defer {}
                 script src="/charts.js" defer {}
             }

@@ -82,7 +82,7 @@ pub(in crate::ui::dashboard) fn render_steps(task: &Task, steps: &[SavedStep], u
     }
 }
 
-fn format_length(millis: u64) -> String {
+pub(super) fn format_length(millis: u64) -> String {
     if millis < 1_000 {
         format!("{millis}ms")
     } else {

@@ -45,6 +45,7 @@ pub(in crate::ui::dashboard) fn render_timeline(chart: &Chart<'_>, params: &View
 fn render_totals(chart: &Chart<'_>) -> Markup {
     let totals = [
         (Kind::Task, chart.completed_tasks, "Task done", "Tasks done"),
+        (Kind::Failed, chart.failed_tasks, "Task failed", "Tasks failed"),
         (Kind::Landed, chart.count(Kind::Landed), "Landing", "Landings"),
         (Kind::Refused, chart.count(Kind::Refused), "Refusal", "Refusals"),
         (Kind::Conflict, chart.count(Kind::Conflict), "Conflict", "Conflicts"),

@@ -37,6 +37,7 @@ const STYLESHEET: &str = include_str!("../assets/page.css");
 const SCRIPT: &str = include_str!("../assets/page.js");
 const CHARTS_STYLESHEET: &str = include_str!("../assets/charts.css");
 const STORY_STYLESHEET: &str = include_str!("../assets/story.css");
+const TASKS_STYLESHEET: &str = include_str!("../assets/tasks.css");
 const CHARTS_SCRIPT: &str = include_str!("../assets/charts.js");
 
 /// A response, which is an `Err` when the handler returns early.
@@ -74,6 +75,7 @@ pub(in crate::ui::dashboard) fn build_router(
         .route("/page.css", static_file("text/css; charset=utf-8", STYLESHEET))
         .route("/page.js", static_file("text/javascript; charset=utf-8", SCRIPT))
         .route("/story.css", static_file("text/css; charset=utf-8", STORY_STYLESHEET))
+        .route("/tasks.css", static_file("text/css; charset=utf-8", TASKS_STYLESHEET))
         .route("/charts.css", static_file("text/css; charset=utf-8", CHARTS_STYLESHEET))
         .route(
             "/charts.js",

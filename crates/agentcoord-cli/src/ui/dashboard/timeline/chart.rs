@@ -34,6 +34,8 @@ pub(in crate::ui::dashboard) struct Chart<'a> {
     /// Set if the window's events before this time are no longer in the log.
     pub(in crate::ui::dashboard) pruned_until: Option<WallMs>,
     pub(in crate::ui::dashboard) completed_tasks: usize,
+    /// The tasks that became failed or dead.
+    pub(in crate::ui::dashboard) failed_tasks: usize,
     span_counts: BTreeMap<Kind, usize>,
 }
 
@@ -78,7 +80,13 @@ impl<'a> Chart<'a> {
             hidden_lanes,
             switches: switches.rev().take(MAX_SWITCHES).collect(),
             pruned_until: timeline.complete_since.filter(|at| *at > window.since),
-            completed_tasks: tasks.filter(|task| task.result == TaskResult::Completed).count(),
+            completed_tasks: tasks
+                .clone()
+                .filter(|task| task.result == TaskResult::Completed)
+                .count(),
+            failed_tasks: tasks
+                .filter(|task| matches!(task.result, TaskResult::Failed { will_retry: false, .. }))
+                .count(),
             span_counts,
             window,
         }

@@ -1,0 +1,210 @@
+//! Finding a task, in the CLI and in the dashboard, and reading what its steps returned.
+
+use std::collections::HashSet;
+use std::io;
+use std::time::Duration;
+
+use agentcoord::core::limits::TASKS_PER_LOOK;
+use agentcoord::{BackendChoice, CoordinationClient, NewTask};
+use agentcoord_testkit::redis_server::RedisServer;
+use serde_json::{Value, json};
+
+use crate::http::Server;
+use crate::terminal::{Repository, Terminal};
+
+async fn connect(repository: &Repository) -> CoordinationClient {
+    let session = CoordinationClient::session("desk").dir(repository.root());
+    session.backend(BackendChoice::Files).await.unwrap()
+}
+
+fn add(terminal: &Terminal, args: &[&str]) -> String {
+    let said = terminal.run(&[&["-o", "id", "tasks", "add"], args].concat());
+    said.expect_success().trim().to_owned()
+}
+
+fn list(terminal: &Terminal, flags: &[&str]) -> Vec<String> {
+    let said = terminal.run(&[&["-o", "id", "tasks"], flags].concat());
+    said.expect_success().lines().map(str::to_owned).collect()
+}
+
+/// Returns the IDs of the tasks that a page links to.
+fn find_ids(page: &str) -> Vec<String> {
+    let links = page.split("href=\"/tasks/").skip(1);
+    links.map(|rest| rest.split('"').next().unwrap().to_owned()).collect()
+}
+
+/// Returns the target of the link with this text.
+fn find_link(page: &str, text: &str) -> Option<String> {
+    let (before, _) = page.split_once(&format!("\">{text}</a>"))?;
+    Some(before.rsplit_once("href=\"")?.1.replace("&amp;", "&"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn journey_from_a_customers_ticket_to_the_models_answer_and_its_tokens() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let coord = connect(&repository).await;
+    let id = add(&terminal, &["Reply", "--key", "ticket-9042", "--group", "customer/42"]);
+    let other = add(&terminal, &["Reply", "--key", "ticket-90421", "--group", "customer/7"]);
+
+    let answer = format!("Dear <b>Ada</b>,\n\n{}THE-END", "word ".repeat(60));
+    let reply = |output: u32| {
+        let usage = json!({"input_tokens": 1000, "output_tokens": output});
+        json!({"content": [{"type": "text", "text": answer}], "usage": usage})
+    };
+    let task = coord.claim_task([]).await.unwrap().unwrap();
+    // An adapter's last step repeats the usage of the others.
+    for (name, output) in [("agent/model-1", 20), ("agent/model-2", 30), ("agent/end-0", 50)] {
+        task.step(name, async || io::Result::Ok(reply(output))).await.unwrap();
+    }
+    task.complete(()).await.unwrap();
+
+    assert_eq!(list(&terminal, &["--key", "ticket-9042"]), [id.as_str()]);
+    assert_eq!(list(&terminal, &["--key", "ticket-*"]), [other.as_str(), id.as_str()]);
+    assert_eq!(
+        list(&terminal, &["--group", "customer/42", "--since", "1h"]),
+        [id.as_str()]
+    );
+    assert!(list(&terminal, &["--until", "1h"]).is_empty());
+
+    let shown = terminal.data(&["tasks", "show", &id])["task"].take();
+    assert_eq!(shown["key"], "ticket-9042");
+    assert_eq!(shown["tokens"], json!({"input": 2000, "output": 50, "cached": 0}));
+    assert_eq!(shown["saved_steps"][1]["tokens"]["output"], 30);
+    let step = terminal.run(&["tasks", "show", &id, "--step", "agent/model-1"]);
+    assert!(step.expect_success().contains("  Dear <b>Ada</b>,\n"));
+    assert_eq!(terminal.run(&["tasks", "show", &id, "--step", "nope"]).exit, 3);
+
+    let server = Server::start(&terminal, &[]);
+    for path in [
+        "/?find=customer/42",
+        "/tasks?key=ticket-9042",
+        "/tasks?group=customer/42&since=1h",
+    ] {
+        assert_eq!(find_ids(&server.get(path).body), [id.as_str()], "{path}");
+    }
+    assert!(server.get("/tasks?since=soon").body.contains("since: "));
+
+    let page = server.get(&format!("/tasks/{id}")).body;
+    assert!(
+        page.contains("ticket-9042") && page.contains("2,000 in, 50 out"),
+        "{page}"
+    );
+    let step = server.get(&find_link(&page, "agent/model-2").unwrap()).body;
+    assert!(
+        step.contains("Dear &lt;b&gt;Ada&lt;/b&gt;,\n\nword") && step.contains("THE-END"),
+        "{step}"
+    );
+}
+
+#[test]
+fn pages_have_every_task_once_with_the_latest_endings_first() {
+    let redis = RedisServer::start();
+    for is_on_redis in [false, true] {
+        let repository = Repository::new();
+        let terminal = if is_on_redis {
+            repository.on_redis(&redis.url())
+        } else {
+            repository.terminal()
+        };
+
+        // A bulk cancellation ends many tasks in one millisecond.
+        let lines = (0..700).map(|n| {
+            format!(
+                "{}\n",
+                json!({"title": format!("Task {n}"), "tags": [format!("t{}", n % 7)]})
+            )
+        });
+        std::fs::write(repository.root().join("tasks.jsonl"), String::from_iter(lines)).unwrap();
+        terminal.run(&["tasks", "import", "tasks.jsonl"]).expect_success();
+        for tags in [&["t0", "t1", "t2"][..], &["t3"], &["t4"], &["t5"]] {
+            let flags = tags.iter().flat_map(|tag| ["--tag", *tag]);
+            let args = Vec::from_iter(["tasks", "cancel", "--yes"].into_iter().chain(flags));
+            terminal.run(&args).expect_success();
+        }
+
+        let mut tasks: Vec<Value> = Vec::new();
+        let mut args = ["tasks", "--since=1h", "--limit=100"].map(str::to_owned).to_vec();
+        loop {
+            let page = terminal.data(&Vec::from_iter(args.iter().map(String::as_str)));
+            tasks.extend(page["items"].as_array().unwrap().clone());
+            let Some(cursor) = page["cursor"].as_str() else { break };
+            args.truncate(3);
+            args.push(format!("--cursor={cursor}"));
+        }
+        let ids = Vec::from_iter(tasks.iter().map(|task| task["id"].as_str().unwrap()));
+        assert_eq!((ids.len(), HashSet::<&&str>::from_iter(&ids).len()), (700, 700));
+        assert!(tasks[100..].is_sorted_by(|a, b| a["completed_at"].as_str() >= b["completed_at"].as_str()));
+
+        let server = Server::start(&terminal, &[]);
+        for (state, expected) in [("ready", &ids[..100]), ("cancelled", &ids[100..])] {
+            let mut listed = Vec::new();
+            let mut next = Some(format!("/tasks?state={state}"));
+            while let Some(path) = next {
+                let page = server.get(&path).body;
+                assert!(!find_ids(&page).is_empty(), "{path}");
+                listed.extend(find_ids(&page));
+                next = find_link(&page, "Next page");
+            }
+            assert_eq!(listed, expected, "{state}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backlog_hides_no_failure_and_a_search_that_stops_early_says_so() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let coord = connect(&repository).await;
+    let dead = add(&terminal, &["Broken", "--max-attempts", "1"]);
+    terminal.agent("ann").run(&["tasks", "claim", &dead]).expect_success();
+    terminal
+        .agent("ann")
+        .run(&["tasks", "fail", &dead, "-m", "oops"])
+        .expect_success();
+    for _ in 0..TASKS_PER_LOOK / 1_000 {
+        coord.create_tasks(vec![NewTask::titled("Index"); 1_000]).await.unwrap();
+    }
+    let last = add(&terminal, &["Needle", "--key", "ticket-1"]);
+    let server = Server::start(&terminal, &[]);
+
+    assert!(find_ids(&server.get("/tasks").body).contains(&dead));
+    assert_eq!(find_ids(&server.get("/tasks?state=dead").body), [dead]);
+    assert_eq!(find_ids(&server.get("/tasks?find=ticket-1").body), [last.as_str()]);
+
+    let page = server.get("/tasks?find=needle").body;
+    assert!(
+        page.contains("stopped early") && !page.contains("nothing found"),
+        "{page}"
+    );
+    let next = server.get(&find_link(&page, "Keep searching").unwrap()).body;
+    assert_eq!(find_ids(&next), [last]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn flow_page_lists_groups_and_limiters_and_pauses_tasks() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let coord = connect(&repository).await;
+    let ids = [(); 3].map(|()| add(&terminal, &["Index", "--tag", "index", "--group", "acme"]));
+    let limiter = coord.limiter("sonnet", Duration::from_secs(60)).requests(1);
+    limiter.pause(Duration::from_secs(600)).await.unwrap();
+    let server = Server::start(&terminal, &[]);
+
+    assert_eq!(terminal.data(&["tasks", "limiters"])["items"][0]["name"], "sonnet");
+    let page = server.get("/flow").body;
+    assert!(page.contains("sonnet") && page.contains("paused, resumes in"), "{page}");
+    assert_eq!(find_ids(&server.get(&find_link(&page, "2").unwrap()).body), ids[1..]);
+
+    let post = |action: &str, scope: &str, name: &str| {
+        let form = json!({"action": action, "scope": scope, "name": name, "text": "--an outage"});
+        server.post("/flow", &form).status
+    };
+    // A missing name must never mean every task.
+    assert_eq!([post("pause", "tag", " "), post("pause", "", "index")], [409, 409]);
+    assert_eq!(post("pause", "tag", "index"), 200);
+    assert!(server.get("/").body.contains("--an outage"));
+    assert!(list(&terminal, &["--status", "ready"]).is_empty());
+    assert_eq!(post("resume", "tag", "index"), 200);
+    assert_eq!(list(&terminal, &["--status", "ready"]), ids[..1]);
+}
