@@ -4,8 +4,8 @@ use agentcoord_util::escape::escape_line;
 use tabled::grid::util::string::get_line_width;
 
 /// Columns that can be dropped in a narrow terminal, least important first. A row's `show` command still has them all.
-const OPTIONAL_COLUMNS: [&str; 11] = [
-    "PRIO", "TAGS", "ROLE", "ENDED", "MESSAGES", "SINCE", "AGE", "PROGRESS", "SEEN", "ENDS", "EXPIRES",
+const OPTIONAL_COLUMNS: [&str; 12] = [
+    "PRIO", "TAGS", "GROUP", "ROLE", "ENDED", "MESSAGES", "SINCE", "AGE", "PROGRESS", "SEEN", "ENDS", "EXPIRES",
 ];
 /// The minimum width of a truncated prose column.
 const MIN_PROSE_WIDTH: usize = 12;

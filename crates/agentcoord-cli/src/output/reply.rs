@@ -158,7 +158,10 @@ mod tests {
     fn each_providers_reply_has_the_same_text_and_tokens() {
         let anthropic = json!({
             "content": [{"type": "thinking", "thinking": "Hm"}, {"type": "text", "text": "Hi"}],
-            "usage": {"input_tokens": 100, "cache_read_input_tokens": 1000, "cache_creation_input_tokens": 100, "output_tokens": 5},
+            "usage": {
+                "input_tokens": 100, "output_tokens": 5,
+                "cache_read_input_tokens": 1000, "cache_creation_input_tokens": 100,
+            },
         });
         let chat = json!({
             "choices": [{"message": {"content": "Hi"}}],

@@ -2,6 +2,7 @@
 //!
 //! It renders each view once for all the pages that show it, and only for as long as a page does.
 
+use std::cell::Cell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::{Duration, Instant};
 
@@ -31,6 +32,9 @@ const MAX_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 const CLOCK_REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 /// How long to keep the content of a view that no page is showing. A page may come back for it during an outage.
 const IDLE_VIEW_TTL: Duration = Duration::from_secs(600);
+
+/// A search that takes longer than this only runs again at [`MAX_REFRESH_INTERVAL`], or it would hold up other pages.
+const SLOW_SEARCH: Duration = Duration::from_millis(100);
 
 /// A request from the HTTP server.
 pub(super) enum Request {
@@ -75,9 +79,15 @@ struct CachedView {
     params: ViewParams,
     rendered: watch::Sender<RenderedView>,
     last_requested: Instant,
+    /// How long its latest refresh took.
+    cost: Cell<Duration>,
 }
 
 impl CachedView {
+    fn is_slow_search(&self) -> bool {
+        self.params.filters_tasks() && self.cost.get() > SLOW_SEARCH
+    }
+
     /// Whether a page is waiting for this view to change, or asked for it a moment ago.
     fn is_watched(&self) -> bool {
         self.rendered.receiver_count() > 0 || self.last_requested.elapsed() < MAX_REFRESH_INTERVAL
@@ -145,11 +155,12 @@ impl<'a> Renderer<'a> {
                     send_reply(reply, outcome);
                 }
                 Ok(()) = self.log.changed() => {
-                    self.refresh_watched_views(|_| true).await;
+                    self.refresh_watched_views(|cached| !cached.is_slow_search()).await;
                     clock.reset();
                 }
                 _ = clock.tick() => {
-                    self.refresh_watched_views(View::follows_the_clock).await;
+                    let is_due = |cached: &CachedView| cached.view.follows_the_clock() && !cached.is_slow_search();
+                    self.refresh_watched_views(is_due).await;
                     clock.reset();
                 }
                 _ = stale.tick() => {
@@ -189,6 +200,7 @@ impl<'a> Renderer<'a> {
                 params,
                 rendered: watch::Sender::new(RenderedView::default()),
                 last_requested: Instant::now(),
+                cost: Cell::default(),
             });
             self.views.len() - 1
         });
@@ -202,11 +214,9 @@ impl<'a> Renderer<'a> {
         receiver
     }
 
-    async fn refresh_watched_views(&self, is_due: fn(&View) -> bool) {
+    async fn refresh_watched_views(&self, is_due: fn(&CachedView) -> bool) {
         let views = self.views.iter();
-        let watched: Vec<&CachedView> = views
-            .filter(|cached| cached.is_watched() && is_due(&cached.view))
-            .collect();
+        let watched: Vec<&CachedView> = views.filter(|cached| cached.is_watched() && is_due(cached)).collect();
 
         if !watched.is_empty() {
             self.refresh_views(&watched).await;
@@ -232,7 +242,9 @@ impl<'a> Renderer<'a> {
         };
 
         for cached in views {
+            let started = Instant::now();
             let next = render_view(&loader, cached, &self.unused_tabs.list()).await;
+            cached.cost.set(started.elapsed());
 
             // Only wake the waiting pages if they'd see a difference.
             cached.rendered.send_if_modified(|current| {

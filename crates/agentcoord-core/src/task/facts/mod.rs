@@ -11,6 +11,7 @@ pub mod cleanup;
 pub mod dropped;
 pub(crate) mod flow;
 pub mod import;
+mod key;
 pub mod landing;
 mod origin;
 pub mod run;
@@ -51,18 +52,6 @@ impl TaskRecord {
 }
 
 impl<'a> TaskFacts<'a> {
-    /// Returns the idempotency key that the task's creator chose. Subtasks, cleanups and a plan's tasks have none.
-    #[must_use]
-    pub fn own_key(self) -> Option<&'a str> {
-        let key = self.task.key.as_deref()?;
-        let is_ours = self.origin().is_some() || self.cleanup_of().is_some() || key.starts_with(import::KEY_PREFIX);
-        if is_ours || self.is_part_of_run() {
-            None
-        } else {
-            Some(key)
-        }
-    }
-
     /// Lists what follows `prefix` in each tag that starts with it.
     fn tag_values(self, prefix: &'static str) -> impl Iterator<Item = &'a str> {
         self.task.tags.iter().filter_map(move |tag| tag.strip_prefix(prefix))

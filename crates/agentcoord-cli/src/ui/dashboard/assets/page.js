@@ -11,6 +11,8 @@ const MISCLICK_WINDOW_MS = 500;
 const DOUBLE_TAP_MS = 1500;
 const DOUBLE_TAP_PIXELS = 24;
 const MISCLICK_MESSAGE = 'The page changed just as you clicked. Please try again.';
+// A search can examine thousands of tasks, so it waits for a pause in the typing.
+const SEARCH_DELAY_MS = 150;
 const MAX_QUOTED_CHARS = 200;
 
 // The sign-in page has no #page.
@@ -23,6 +25,7 @@ let currentPath = location.pathname;
 let currentPoll = new AbortController();
 let rowsMovedAt = 0;
 let lastTap = null;
+let searchTimer = null;
 
 // Changes a node to match the target. Unchanged parts are left alone, so they keep their text, scroll and open state.
 function morph(node, target) {
@@ -316,7 +319,8 @@ function updateSearch(event) {
   if (search) url.searchParams.set('find', search);
 
   history.replaceState(null, '', url);
-  reload();
+  clearTimeout(searchTimer);
+  searchTimer = setTimeout(reload, SEARCH_DELAY_MS);
 }
 
 function handleShortcut(event) {

@@ -1,13 +1,15 @@
 //! Loads the page for flow control.
 
+use futures_util::future::try_join_all;
 use maud::{Markup, html};
 
 use super::ContentLoader;
 use crate::commands::tasks::{limiters, schedules};
 use crate::error::CliError;
 use crate::output::pause::PauseView;
-use crate::ui::dashboard::html::flow::render_pause_form;
-use crate::ui::dashboard::html::flow::{GroupRow, render_groups, render_limiters, render_pauses, render_schedules};
+use crate::ui::dashboard::html::flow::{
+    GroupRow, render_groups, render_limiters, render_pause_form, render_pauses, render_schedules,
+};
 use crate::ui::dashboard::html::output::to_full_page;
 use crate::ui::panes::actions::Access;
 
@@ -30,9 +32,9 @@ impl ContentLoader<'_> {
         Ok(html! {
             @if self.access == Access::ReadWrite { (render_pause_form()) }
             section { (render_pauses(&pauses, &counts, self.access)) }
-            section { (render_groups(&groups, group_count, &pauses, self.access)) }
             section { (render_schedules(&schedules)) }
             section { (render_limiters(&to_full_page(&limiters))) }
+            section { (render_groups(&groups, group_count, &pauses, self.access)) }
         })
     }
 
@@ -50,7 +52,7 @@ impl ContentLoader<'_> {
         };
 
         let store = self.runner.context().store().await?;
-        let records = futures_util::future::try_join_all(rows.iter().map(|row| store.group(&row.name))).await?;
+        let records = try_join_all(rows.iter().map(|row| store.group(&row.name))).await?;
         for (row, record) in rows.iter_mut().zip(records) {
             row.limit = record.map(|group| group.limit);
         }

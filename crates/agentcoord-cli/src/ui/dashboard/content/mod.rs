@@ -7,7 +7,6 @@ mod tasks;
 use agentcoord::core::task::Task;
 use agentcoord::task::StreamReader;
 use agentcoord_history::story::{Story, Subject};
-use agentcoord_util::escape::escape_line;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
 use tokio::sync::watch;
@@ -23,6 +22,7 @@ use super::html::output::{self, DetailsPage};
 use super::html::steps::render_steps;
 use super::html::story::{render_agent_story, render_task_story};
 use super::html::stream::render_stream;
+use super::html::tasks::render_identity;
 use super::html::timeline::render_timeline;
 use super::html::{lists, locks, log, table};
 use super::merge_queue::MergeQueue;
@@ -218,9 +218,6 @@ impl ContentLoader<'_> {
             div { (self.load_step_chart(&detail.task).await?) }
             div { (render_stream(&stream.read_new_chunks().await?)) }
             (transcript)
-            @if let Some(group) = detail.task.facts().group() {
-                p.related { a.link href=(ViewParams::for_group(group).tasks_url("")) { "All tasks in " (escape_line(group)) } }
-            }
         };
         let details = self.load_details("tasks show", id, &more).await?;
 
@@ -231,7 +228,7 @@ impl ContentLoader<'_> {
             .await?;
         Ok(Content {
             heading: details.heading,
-            body: html! { div { (run_link) } (details.body) (story) },
+            body: html! { (render_identity(&detail.task)) div { (run_link) } (details.body) (story) },
         })
     }
 

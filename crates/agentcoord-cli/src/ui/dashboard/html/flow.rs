@@ -91,7 +91,9 @@ pub(in crate::ui::dashboard) fn render_pause_list(pauses: &[PauseView], max_rows
                 li {
                     span.pill.task-paused { "paused" }
                     div {
-                        a.what href=(filter_for(&pause.scope).tasks_url("paused")) { (escape_line(&pause.scope.to_string())) }
+                        a.what href=(filter_for(&pause.scope).tasks_url("paused")) {
+                            (escape_line(&pause.scope.to_string()))
+                        }
                         small {
                             (render_agent(&pause.by)) ", " (ago(pause.since))
                             @if let Some(reason) = &pause.reason { ": " (escape_line(reason)) }
@@ -113,7 +115,9 @@ pub(in crate::ui::dashboard) fn render_pauses(pauses: &[PauseView], counts: &Sta
     html! {
         h2 {
             "Pauses"
-            @if held > 0 { a.link href=(ViewParams::default().tasks_url("paused")) { (count(held as u64, "task")) " paused" } }
+            @if held > 0 {
+                a.link href=(ViewParams::default().tasks_url("paused")) { (count(held as u64, "task")) " paused" }
+            }
         }
         @if pauses.is_empty() { p.vacant { "Nothing is paused." } }
         @else { (render_pause_list(pauses, MAX_PAUSES, access)) }
@@ -140,7 +144,9 @@ pub(in crate::ui::dashboard) fn render_groups(
                 thead {
                     tr {
                         th scope="col" { "group" }
-                        @for name in states.iter().map(|state| state.word()).chain(["limit"]) { th.number scope="col" { (name) } }
+                        @for name in states.iter().map(|state| state.word()).chain(["limit"]) {
+                            th.number scope="col" { (name) }
+                        }
                         @if access == Access::ReadWrite { td {} }
                     }
                 }
@@ -160,7 +166,9 @@ fn render_group(group: &GroupRow, states: &[TaskState], pauses: &[PauseView], ac
             td { a href=(filter.tasks_url("")) { (escape_line(&group.name)) } }
             (render_count_cells(&group.states, states, &filter))
             td.number data-label="limit" { @if let Some(limit) = group.limit { (limit) } }
-            @if access == Access::ReadWrite { td.control { (render_switch(if is_paused { RESUME } else { PAUSE }, &scope)) } }
+            @if access == Access::ReadWrite {
+                td.control { (render_switch(if is_paused { RESUME } else { PAUSE }, &scope)) }
+            }
         }
     }
 }
@@ -174,7 +182,9 @@ pub(in crate::ui::dashboard) fn render_schedules(schedules: &Schedules) -> Marku
             p.vacant { "There are no schedules." }
         } @else {
             table.schedules {
-                thead { tr { @for name in ["name", "cron", "zone", "last run", "next run"] { th scope="col" { (name) } } } }
+                thead {
+                    tr { @for name in ["name", "cron", "zone", "last run", "next run"] { th scope="col" { (name) } } }
+                }
                 tbody { @for schedule in items.iter().take(MAX_SCHEDULES) { (render_schedule(schedule)) } }
             }
         }

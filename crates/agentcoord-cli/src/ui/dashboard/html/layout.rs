@@ -4,7 +4,7 @@ use agentcoord_util::escape::escape_line;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::prose::{render_prose, render_row_text};
-use crate::ui::dashboard::view::{View, ViewParams};
+use crate::ui::dashboard::view::{View, ViewParams, details_url};
 
 const DISCONNECTED_MESSAGE: &str =
     "Disconnected. Trying to reconnect… If you restarted agentcoord serve, open the new link that it printed.";
@@ -47,7 +47,11 @@ impl Frame<'_> {
                 // Without the wrapper, a warning would take the place of `main`, and of anything that's typed there.
                 div { @if let Some(warning) = self.warning { p.trouble role="alert" { (warning) } } }
                 main {
-                    @if *self.view != menu_entry { a.back href=(menu_entry.url()) { (menu_entry.title()) } }
+                    @if let View::Step(task) = self.view {
+                        a.back href=(details_url("tasks show", task)) { "Task " (escape_line(task)) }
+                    } @else if *self.view != menu_entry {
+                        a.back href=(menu_entry.url()) { (menu_entry.title()) }
+                    }
                     h1 { (self.render_heading(heading)) }
                     (content.body)
                 }

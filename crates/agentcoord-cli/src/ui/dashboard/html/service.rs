@@ -51,19 +51,19 @@ pub(in crate::ui::dashboard) fn render_vitals(
     html! {
         div.vitals {
             a href=(last_hour.tasks_url("done")) {
-                span { "Done in the last hour" }
+                span { "Done, last hour" }
                 b { (group_digits(done)) }
                 small { (group_digits(recent)) " in the last " (RATE_MINUTES) " minutes" }
             }
             a.alarming[failed > 0] href=(last_hour.tasks_url("failed,dead")) {
-                span { "Failed or dead in the last hour" }
+                span { "Failed or dead, last hour" }
                 b { (group_digits(failed)) }
                 small { @if failed > 0 { (format_share(failed, done + failed)) " of the tasks that ended" } }
             }
             a href=(ViewParams::default().tasks_url("ready")) {
-                span { "Oldest wait for a worker" }
+                span { "Oldest wait" }
                 b { (oldest.map_or_else(|| "0s".to_owned(), format_wait)) }
-                small { (format_count(ready)) " ready" }
+                small { (format_count(ready)) " ready for a worker" }
             }
             a.alarming[workers == 0 && ready > 0] href=(View::Pane(Pane::Agents).url()) {
                 span { "Workers" }
@@ -141,7 +141,9 @@ fn render_tag(load: &TagLoad, states: &[TaskState], workers: &[LiveWorker]) -> M
 
     html! {
         tr {
-            td { a href=(filter.tasks_url("")) { @if load.tag.is_empty() { "(no tag)" } @else { (escape_line(&load.tag)) } } }
+            td {
+                a href=(filter.tasks_url("")) { @if load.tag.is_empty() { "(no tag)" } @else { (escape_line(&load.tag)) } }
+            }
             (render_count_cells(&load.states, states, &filter))
             td.number data-label="oldest wait" { (load.oldest_ready_since.map(format_wait).unwrap_or_default()) }
             td.number.unserved[workers == 0 && load.ready > 0] data-label="workers" { (workers) }

@@ -2,6 +2,7 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use agentcoord::core::task::Task;
 use agentcoord::task_state::TaskState;
 use agentcoord_history::queue::StateCounts;
 use agentcoord_util::escape::escape_line;
@@ -61,13 +62,28 @@ pub(in crate::ui::dashboard) fn render_state_tabs(counts: &StateCounts, params: 
                 @if has_counts { " " b { (format_count(counts.sum(&TaskState::ALL))) } }
             }
             @if is_other {
-                a href=(params.tasks_url(&params.state)) aria-current="true" { span { (clip(&params.state.replace(',', " or "))) } }
+                a href=(params.tasks_url(&params.state)) aria-current="true" {
+                    span { (clip(&params.state.replace(',', " or "))) }
+                }
             }
             @for state in TaskState::ALL.into_iter().filter(is_shown) {
-                a class=(state_class(state)) href=(params.tasks_url(state.word())) aria-current=[is_current(state.word())] {
-                    span { (state.word()) }
+                @let word = state.word();
+                a class=(state_class(state)) href=(params.tasks_url(word)) aria-current=[is_current(word)] {
+                    span { (word) }
                     @if has_counts { " " b { (format_count(counts.get(state))) } }
                 }
+            }
+        }
+    }
+}
+
+/// Renders the line below a task's title, which has its ID and leads to the rest of its group.
+pub(in crate::ui::dashboard) fn render_identity(task: &Task) -> Markup {
+    html! {
+        div.related {
+            code { (task.key) }
+            @if let Some(group) = task.facts().group() {
+                a.link href=(ViewParams::for_group(group).tasks_url("")) { "All tasks in " (escape_line(group)) }
             }
         }
     }
@@ -163,7 +179,9 @@ pub(in crate::ui::dashboard) fn render_task_table(sections: &[TaskSection], para
                 @for (section, rows) in sections.iter().zip(&rows).filter(|(_, rows)| !rows.is_empty()) {
                     tbody {
                         @if sections.len() > 1 {
-                            tr.group { th colspan=(headings.len()) scope="rowgroup" { (render_section_heading(section, params)) } }
+                            tr.group {
+                                th colspan=(headings.len()) scope="rowgroup" { (render_section_heading(section, params)) }
+                            }
                         }
                         @for row in rows { (render_row(row, &columns, params)) }
                     }
