@@ -163,7 +163,8 @@ async fn backlog_hides_no_failure_and_a_search_that_stops_early_says_so() {
         .run(&["tasks", "fail", &dead, "-m", "oops"])
         .expect_success();
     for _ in 0..TASKS_PER_LOOK / 1_000 {
-        coord.create_tasks(vec![NewTask::titled("Index"); 1_000]).await.unwrap();
+        let batch = (0..1_000).map(|_| NewTask::titled("Index"));
+        coord.create_tasks(batch.collect()).await.unwrap();
     }
     let last = add(&terminal, &["Needle", "--key", "ticket-1"]);
     let server = Server::start(&terminal, &[]);
