@@ -11,6 +11,7 @@ pub mod cleanup;
 pub mod dropped;
 pub(crate) mod flow;
 pub mod import;
+mod key;
 pub mod landing;
 mod origin;
 pub mod run;

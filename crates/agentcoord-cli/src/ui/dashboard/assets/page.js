@@ -11,6 +11,8 @@ const MISCLICK_WINDOW_MS = 500;
 const DOUBLE_TAP_MS = 1500;
 const DOUBLE_TAP_PIXELS = 24;
 const MISCLICK_MESSAGE = 'The page changed just as you clicked. Please try again.';
+// A search can examine thousands of tasks, so it waits for a pause in the typing.
+const SEARCH_DELAY_MS = 150;
 const MAX_QUOTED_CHARS = 200;
 
 // The sign-in page has no #page.
@@ -23,6 +25,7 @@ let currentPath = location.pathname;
 let currentPoll = new AbortController();
 let rowsMovedAt = 0;
 let lastTap = null;
+let searchTimer = null;
 
 // Changes a node to match the target. Unchanged parts are left alone, so they keep their text, scroll and open state.
 function morph(node, target) {
@@ -143,11 +146,12 @@ function showPage(html) {
 // Goes to another URL without loading the script and the stylesheet again.
 async function navigate(url) {
   const isOtherView = new URL(url).pathname !== location.pathname;
+  const isOtherPage = new URL(url).searchParams.get('cursor') !== new URLSearchParams(location.search).get('cursor');
   history.replaceState({ top: page.scrollTop }, '');
   history.pushState(null, '', url);
 
   await reload();
-  if (isOtherView) page.scrollTop = 0;
+  if (isOtherView || isOtherPage) page.scrollTop = 0;
 
   const expandedRow = page.querySelector('[aria-expanded=true]')?.parentElement;
   expandedRow?.querySelector('textarea')?.focus();
@@ -205,6 +209,11 @@ function submitAction(event) {
   event.preventDefault();
   messageBar.replaceChildren();
 
+  if (event.target.matches('.task-filters')) {
+    applyFilters(event.target);
+    return;
+  }
+
   if (Date.now() - rowsMovedAt < MISCLICK_WINDOW_MS) {
     messageBar.textContent = MISCLICK_MESSAGE;
     return;
@@ -219,15 +228,29 @@ function submitAction(event) {
   runAction(event.target);
 }
 
+function applyFilters(form) {
+  const url = new URL(location.href);
+  url.searchParams.delete('cursor');
+
+  for (const [name, value] of new FormData(form)) {
+    url.searchParams.delete(name);
+    if (value.trim()) url.searchParams.set(name, value.trim());
+  }
+  navigate(url.href);
+}
+
 async function runAction(form, overrides = {}) {
   const button = form.querySelector('button');
   const { action, digest, title, busy, postscript = '' } = form.dataset;
   const text = form.elements.text?.value.concat(postscript);
   const description = form.elements.description?.value;
+  const scope = form.dataset.scope ?? form.elements.scope?.value;
+  const name = form.dataset.name ?? form.elements.name?.value;
+  const fields = { action, digest, title, text, description, scope, name };
 
   if (busy) messageBar.textContent = busy;
   button.disabled = true;
-  const response = await postJson(form.getAttribute('action'), { action, digest, title, text, description, ...overrides });
+  const response = await postJson(form.getAttribute('action'), { ...fields, ...overrides });
   if (response?.ok) form.reset();
 
   // The outcome invites the next click, so the page catches up first. Its last poll may have seen the action half done.
@@ -241,7 +264,7 @@ function followLink(event) {
   if (event.button || event.metaKey || event.ctrlKey || event.shiftKey || event.altKey) return;
 
   // A whole table row acts as a link, unless the user has selected text.
-  const rowLink = String(getSelection()) ? null : event.target.closest('tr')?.querySelector('a');
+  const rowLink = String(getSelection()) ? null : event.target.closest('tr:not(.group)')?.querySelector('a');
   const link = event.target.closest('a, button, summary, input, textarea, select') ?? rowLink;
   if (!page || !link?.href) return;
 
@@ -291,11 +314,13 @@ function updateSearch(event) {
   const url = new URL(location.href);
   url.searchParams.delete('open');
   url.searchParams.delete('before');
+  url.searchParams.delete('cursor');
   url.searchParams.delete('find');
   if (search) url.searchParams.set('find', search);
 
   history.replaceState(null, '', url);
-  reload();
+  clearTimeout(searchTimer);
+  searchTimer = setTimeout(reload, SEARCH_DELAY_MS);
 }
 
 function handleShortcut(event) {
