@@ -58,6 +58,7 @@ pub(crate) fn meet() -> Result<()> {
         "contracts.py",
         "journeys.py",
         "model.py",
+        "restoring.py",
         "run.py",
         "steering.py",
         "team.py",
@@ -70,6 +71,7 @@ pub(crate) fn meet() -> Result<()> {
     for script in [
         "contracts.py",
         "journeys.py",
+        "restoring.py",
         "waking.py",
         "team.py",
         "steering.py",

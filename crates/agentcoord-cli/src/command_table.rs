@@ -19,8 +19,8 @@ use crate::commands::demo::agent as demo_agent;
 use crate::commands::mcp;
 use crate::commands::{
     Running, agents, approvals, audit, board, commands, commit, completions, config, demo, doctor, export, help, hook,
-    hung, inbox, init, land, land_worker, locks, log, me, queue, report, run, slot_keeper, status, store, switch,
-    tasks, team, tell, trust, r#try, version, watch,
+    hung, inbox, init, land, land_worker, locks, log, me, queue, report, restore, run, slot_keeper, status, store,
+    switch, tasks, team, tell, trust, r#try, version, watch,
 };
 use crate::context::Context;
 use crate::error::CliError;
@@ -61,6 +61,8 @@ commands! {
         Locks(locks),
         /// Commit only your own files in a shared checkout
         Commit(commit),
+        /// Bring back uncommitted work that has been erased
+        Restore(restore),
         /// Check your branch or a team's run, and merge it into main
         Land(land),
         /// Show the merge queue

@@ -70,6 +70,11 @@ const TIPS: &[(&[&str], &str, &str)] = &[
         "agentcoord tasks cancel ID",
     ),
     (&["retry", "redrive"], "to retry a task", "agentcoord tasks retry ID"),
+    (
+        &["undo", "recover", "undelete"],
+        "to bring back erased work",
+        "agentcoord restore",
+    ),
     (&["merge"], "to merge your branch into main", "agentcoord land"),
     (
         &["summary", "stats", "recap"],

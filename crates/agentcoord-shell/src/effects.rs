@@ -27,6 +27,10 @@ pub struct Effects {
     pub commits: Vec<RepoCommand>,
     /// Commands that drop or replace commits.
     pub rewrites: Vec<HistoryRewrite>,
+    /// The directories in which it runs programs that aren't known to be read-only. Those could write anything.
+    pub work_dirs: Vec<PathBuf>,
+    /// Whether it runs any such program, even in an unknown directory.
+    pub may_write_anything: bool,
     /// Whether something keeps running after the command line returns.
     pub runs_in_background: bool,
     /// Why the prediction may be incomplete. What it does list is still expected to change.

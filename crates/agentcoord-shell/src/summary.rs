@@ -16,6 +16,8 @@ const MAX_GIT_COMMANDS: usize = 32;
 /// Sorts the paths, drops duplicates, and cuts the lists to size.
 pub(crate) fn summarize(effects: &mut Effects) {
     sort_unique(&mut effects.removed_dirs);
+    sort_unique(&mut effects.work_dirs);
+    effects.work_dirs.truncate(MAX_GIT_COMMANDS);
     sort_unique(&mut effects.files);
     replace_crowds_with_their_dirs(&mut effects.files);
 

@@ -20,8 +20,20 @@ const LIMITS: &str = "
 -hooks/src/state/session.rs MAX_WAKES;
 /// How many more times they can, if that leads to or reports a completed task.
 -hooks/src/state/session.rs MAX_EARNED_WAKES;
-/// Copies kept of changes that an agent has discarded.
--commit/src/changes/discarding.rs MAX_COPIES;
+/// Largest file in a snapshot.
+-snapshots/src/limits.rs MAX_FILE_BYTES; // bytes
+/// Uncommitted files saved per checkout.
+-snapshots/src/limits.rs MAX_CHECKOUT_FILES;
+/// Their total size.
+-snapshots/src/limits.rs MAX_CHECKOUT_BYTES; // bytes
+/// How long replaced and removed versions are kept.
+-snapshots/src/limits.rs RETENTION; // ms
+/// Their total size per repository. Ordinary edits are dropped before losses.
+-snapshots/src/limits.rs MAX_HISTORY_BYTES; // bytes
+/// Changes that `agentcoord restore` keeps.
+-snapshots/src/limits.rs MAX_CHANGES;
+/// How long a snapshot waits for `git status`.
+-snapshots/src/limits.rs LISTING_TIMEOUT; // ms
 /// How long a hook waits for the backend.
 -hooks/src/pipeline/handle.rs STORE_TIMEOUT; // ms
 /// How long a hook waits for a blocked edit to be logged.

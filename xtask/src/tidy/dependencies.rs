@@ -29,6 +29,10 @@ const EDGES: &[(&str, &[&str])] = &[
     ("agentcoord-build-queue", &["agentcoord", "agentcoord-caller"]),
     ("agentcoord-git", &["agentcoord-system"]),
     ("agentcoord-shell", &["agentcoord-git", "agentcoord-system"]),
+    (
+        "agentcoord-snapshots",
+        &["agentcoord-git", "agentcoord-system", "agentcoord-util"],
+    ),
     ("agentcoord-check", &["agentcoord", "agentcoord-git"]),
     (
         "agentcoord-land",
@@ -71,6 +75,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-history",
             "agentcoord-land",
             "agentcoord-shell",
+            "agentcoord-snapshots",
         ],
     ),
     (
@@ -92,6 +97,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-land",
             "agentcoord-mcp",
             "agentcoord-plan",
+            "agentcoord-snapshots",
             "agentcoord-team",
             "agentcoord-work",
         ],

@@ -29,6 +29,7 @@ mod programs;
 mod results;
 mod searches;
 mod sections;
+mod snapshots;
 mod table;
 mod tasks;
 mod waiters;

@@ -8,7 +8,9 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::inbox::read_inbox;
+use crate::operations::losses::list_recent_losses;
 use crate::output::inbox::{self, Inbox, IncidentView};
+use crate::output::losses::{LossView, add_loss_line};
 use crate::output::needs::NeedView;
 use crate::output::{Page, Render, items};
 
@@ -26,6 +28,9 @@ pub(crate) struct View {
     items: Vec<Item>,
     #[serde(skip_serializing_if = "inbox::is_complete")]
     omitted: Omitted,
+    /// The uncommitted work that has recently vanished during an agent's tool call.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    erased: Vec<LossView>,
     #[serde(skip)]
     inbox: Inbox,
     #[serde(skip)]
@@ -43,7 +48,11 @@ enum Item {
 
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        self.inbox.print(page, usize::MAX, self.is_for_agent);
+        // Otherwise it would say that nothing needs you.
+        if self.inbox.len() > 0 || self.erased.is_empty() {
+            self.inbox.print(page, usize::MAX, self.is_for_agent);
+        }
+        add_loss_line(page, &self.erased);
     }
 
     items!(|item| match item {
@@ -68,6 +77,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
             .chain(inbox.incidents.iter().cloned().map(Item::Incident))
             .collect(),
         omitted: inbox.omitted,
+        erased: list_recent_losses(context),
         inbox,
         check: args.check,
         is_for_agent: is_agent(context.settings()),

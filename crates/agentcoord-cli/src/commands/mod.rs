@@ -30,6 +30,7 @@ pub(crate) mod me;
 pub(crate) mod named;
 pub(crate) mod queue;
 pub(crate) mod report;
+pub(crate) mod restore;
 pub(crate) mod run;
 pub(crate) mod slot_keeper;
 pub(crate) mod status;

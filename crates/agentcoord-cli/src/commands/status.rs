@@ -31,8 +31,10 @@ use crate::exit::Exit;
 use crate::operations::agents::is_merge_queue;
 use crate::operations::blocked::Blocks;
 use crate::operations::inbox::{Survey, survey_up_to};
+use crate::operations::losses::list_recent_losses;
 use crate::operations::runs::list_unfinished_runs;
 use crate::output::inbox::{self, Inbox, IncidentView};
+use crate::output::losses::{LossView, add_loss_line};
 use crate::output::needs::NeedView;
 use crate::output::pause::{PauseView, describe_pauses};
 use crate::output::text::{brief_list, count, join_nonempty, task_label};
@@ -92,6 +94,9 @@ pub(crate) struct View {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     machine: Vec<SlotUsage>,
     audit: Audit,
+    /// The uncommitted work that has recently vanished during an agent's tool call.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    erased: Vec<LossView>,
     /// The protections that aren't active.
     unprotected: Vec<Gap>,
     /// The active backend, for people. The JSON has it in `meta`.
@@ -202,6 +207,7 @@ impl View {
             + self.branches.len()
             + self.machine.len()
             + guard_rows
+            + usize::from(!self.erased.is_empty())
     }
 
     /// Adds the labelled lines at the bottom: locks, tasks, teams, landings, build slots, the backend and any warning.
@@ -243,6 +249,7 @@ impl View {
         if self.has_redis || !page.is_terminal() {
             page.line(format!("backend {}", self.backend));
         }
+        add_loss_line(page, &self.erased);
         if !self.unprotected.is_empty() {
             let parts: Vec<&str> = self.unprotected.iter().map(|gap| gap.part.scope()).collect();
             page.toned(
@@ -430,6 +437,7 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
             entries: state.audit,
             sealed: state.sealed,
         },
+        erased: list_recent_losses(context),
         unprotected: unprotected.await.unwrap_or_default(),
         backend: describe_backend(serving, connection.namespace(), context.settings()),
         has_redis: serving.redis.is_some(),

@@ -10,6 +10,7 @@ mod check;
 mod commit;
 mod landing;
 mod plan;
+mod snapshots;
 mod team;
 
 use std::error::Error as _;

@@ -11,6 +11,7 @@ pub(crate) mod inbox;
 pub(crate) mod land_workers;
 pub(crate) mod landings;
 pub(crate) mod locks;
+pub(crate) mod losses;
 pub(crate) mod outcomes;
 pub(crate) mod reinstall;
 pub(crate) mod runs;

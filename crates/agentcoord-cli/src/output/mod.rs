@@ -12,6 +12,7 @@ pub(crate) mod json;
 mod label;
 pub(crate) mod live;
 pub(crate) mod logging;
+pub(crate) mod losses;
 pub(crate) mod markdown;
 pub(crate) mod needs;
 pub(crate) mod origin;

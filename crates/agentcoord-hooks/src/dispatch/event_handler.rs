@@ -17,6 +17,7 @@ use crate::guard::committed::CommittedLocks;
 use crate::guard::foreign_changes::ForeignChanges;
 use crate::guard::locking::Locker;
 use crate::guard::running_commands::RunningCommands;
+use crate::guard::saving::Saving;
 use crate::state::conversation::StateFile;
 
 /// Handles one event in one repository. It connects to the backend on first use.
@@ -33,6 +34,8 @@ pub(crate) struct EventHandler {
     pub(crate) state: StateFile,
     /// Who was refused and why, if the tool call was refused because of another agent.
     pub(super) refusal: OnceLock<(Agent, Refusal)>,
+    /// What the snapshot has to say to the agent's user, once it's been taken.
+    pub(crate) user_notes: OnceLock<Vec<String>>,
 }
 
 impl EventHandler {
@@ -56,6 +59,7 @@ impl EventHandler {
             notices,
             state,
             refusal: OnceLock::new(),
+            user_notes: OnceLock::new(),
         }
     }
 
@@ -103,6 +107,18 @@ impl EventHandler {
             event: &self.event,
             state: &self.state,
             checkouts: self.checkouts(),
+        }
+    }
+
+    pub(super) fn saving<'a>(&'a self, agent: Option<&'a Agent>) -> Saving<'a> {
+        Saving {
+            agent,
+            conversation: &self.conversation.key,
+            event: &self.event,
+            changes: &self.changes,
+            settings: self.settings(),
+            state: &self.state,
+            user_notes: &self.user_notes,
         }
     }
 

@@ -28,6 +28,7 @@ impl EventHandler {
 
         self.state.update(|state| agent.record_session(state));
         self.authorship(&agent).abandon();
+        self.saving(Some(&agent)).abandon();
         sweep(&self.settings().state_dir);
 
         if agent.is_in_team() {
@@ -100,6 +101,7 @@ impl EventHandler {
         if self.event.subagent.is_some() {
             self.on_subagent_stop().await?;
         } else {
+            self.saving(None).abandon();
             Presence::record_end(&self.settings().state_dir, &self.conversation.key);
             deregister_conversation(&self.invocation, &self.state).await?;
         }

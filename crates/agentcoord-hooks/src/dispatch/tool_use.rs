@@ -26,7 +26,7 @@ use crate::guard::refused_files::announce_freed_files;
 use crate::guard::renewal::{Renewal, renew_locks};
 use crate::guard::tree_wide::{check_tree_wide, warn_of_doubt};
 use crate::guard::trial_merge::start_trial_merges;
-use crate::integrations::Reply;
+use crate::integrations::{EventKind, Reply};
 use crate::permission::prompt::{approval_wait, request_permission};
 use crate::permission::request::build_approval_request;
 use crate::state::commands::FinishedCall;
@@ -73,11 +73,6 @@ impl EventHandler {
             }
             warnings.push(objection.to_warning());
         }
-        match losses.save(&agent) {
-            Ok(notes) => warnings.extend(notes),
-            Err(rejection) if is_warn_mode => warnings.push(rejection.message),
-            Err(rejection) => return Ok(self.refuse(&agent, rejection)),
-        }
         if let Some(doubt) = self.changes.doubt {
             warnings.extend(warn_of_doubt(&agent, self.checkouts(), doubt).await?);
         }
@@ -91,6 +86,13 @@ impl EventHandler {
             // Taking a lock already counts as progress.
             (LockOutcome::Locked, None) => {}
         }
+
+        // This comes last, so that a refused tool call costs no snapshot.
+        match self.saving(Some(&agent)).begin(&losses) {
+            Ok(notes) => warnings.extend(notes),
+            Err(rejection) if is_warn_mode => warnings.push(rejection.message),
+            Err(rejection) => return Ok(self.refuse(&agent, rejection)),
+        }
         self.authorship(&agent).begin();
         self.authorship(&agent).begin_scripts(self.checkouts()).await?;
 
@@ -99,6 +101,20 @@ impl EventHandler {
             agent.file.update(|session| session.has_worked_elsewhere = true);
         }
         Ok(Reply::from_lines(&warnings))
+    }
+
+    /// Takes the event's snapshot if a failure has prevented that. The tool still runs, or has run.
+    pub(crate) fn save_without_backend(&self) {
+        if self.user_notes.get().is_some() {
+            return;
+        }
+
+        // The user gets the notes. The model has just been told that its edits aren't protected.
+        match self.event.kind {
+            EventKind::PreToolUse => drop(self.saving(None).begin(&Losses::default())),
+            EventKind::PostToolUse => drop(self.saving(None).finish()),
+            _ => {}
+        }
     }
 
     fn has_tree_wide_command(&self) -> bool {
@@ -139,6 +155,7 @@ impl EventHandler {
     pub(crate) async fn on_command_refused(&self) -> Result<()> {
         let agent = self.identify_agent().await?;
         self.authorship(&agent).finish();
+        self.saving(Some(&agent)).cancel();
         self.running_commands(&agent).finish_tool_call().await.map(drop)
     }
 
@@ -166,6 +183,8 @@ impl EventHandler {
     pub(super) async fn on_post_tool_use(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
         let running = self.running_commands(&agent);
+        let saving = self.saving(Some(&agent));
+        let losses = saving.finish();
 
         self.clear_answered_question(&agent).await?;
         running.record_background_work();
@@ -186,7 +205,7 @@ impl EventHandler {
         self.record_git_activity(&agent, &call, unchecked_since);
         release_build_slot(&self.event, self.settings());
 
-        let mut lines = Vec::new();
+        let mut lines = saving.announce(&agent, &losses).await;
         if let Some(since) = unchecked_since {
             lines.extend(self.account_for_command_changes(&agent, &store, since).await?);
         }

@@ -118,6 +118,7 @@ impl EventHandler {
     /// Forgets the agent's tool calls, since none of them outlasts a turn.
     pub(super) fn finish_turn(&self, agent: &Agent) {
         self.authorship(agent).abandon();
+        self.saving(Some(agent)).abandon();
         self.running_commands(agent).finish_turn();
     }
 }

@@ -115,6 +115,14 @@ impl Event {
         self.tool_call_id.clone().or_else(fingerprint)
     }
 
+    /// Identifies the tool call. If the coding agent gives an edit no ID, we use its file names instead.
+    pub(crate) fn call_id(&self) -> String {
+        self.command_key().unwrap_or_else(|| match &self.change {
+            Change::Files(files) => files.join(" "),
+            _ => String::new(),
+        })
+    }
+
     /// The directory that the tool runs in.
     pub(crate) fn tool_dir(&self) -> PathBuf {
         match self.change.as_shell().and_then(|shell| shell.directory.as_ref()) {

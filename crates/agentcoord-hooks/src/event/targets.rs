@@ -34,6 +34,8 @@ pub(crate) struct RepoChanges {
     /// See [`Effects::removed_by_git`]. It may include paths in other repositories.
     pub(crate) removed_by_git: Vec<PathBuf>,
     pub(crate) discards: Vec<Discard>,
+    /// The directories from which a command could write to any file.
+    pub(crate) work_dirs: Vec<PathBuf>,
     /// See [`Effects::script_files`]. It's only set for the conversation's own repository.
     pub(crate) script_files: Option<Vec<PathBuf>>,
     pub(crate) stash_uses: Vec<StashUse>,
@@ -141,6 +143,9 @@ impl Grouper {
         own_repo.runs_in_background = effects.runs_in_background || shell.runs_in_background;
         own_repo.doubt = effects.doubt;
         own_repo.script_files = effects.script_files;
+        if effects.may_write_anything || effects.doubt.is_some() {
+            own_repo.work_dirs.push(cwd.to_owned());
+        }
 
         let command = redact::command(&shell.command);
         for file in &effects.files {
@@ -169,6 +174,14 @@ impl Grouper {
         }
         for commit in effects.commits {
             self.repo_changes(&commit.dir).commits.push(commit);
+        }
+
+        // Merely running a program in another repository doesn't make the agent a member there.
+        for dir in effects.work_dirs {
+            let state_dir = self.find_workspace(&dir).map(|workspace| workspace.state_dir);
+            if let Some(repo) = self.repos.get_mut(&state_dir) {
+                repo.work_dirs.push(dir);
+            }
         }
     }
 

@@ -14,7 +14,6 @@ use crate::context::Checkouts;
 use crate::context::agent::Agent;
 use crate::context::error::Result;
 use crate::event::Event;
-use crate::event::change::Change;
 use crate::event::targets::RepoChanges;
 
 /// Files and directories, by the root of their checkout or submodule.
@@ -32,7 +31,7 @@ pub(crate) struct Authorship<'a> {
 impl Authorship<'_> {
     /// Records the state of the files that the event's tool is about to change.
     pub(crate) fn begin(&self) {
-        let id = self.call_id();
+        let id = self.event.call_id();
         let author = self.author();
 
         for (root, paths) in &group_by_checkout(&self.changes.files) {
@@ -47,7 +46,7 @@ impl Authorship<'_> {
         if self.changes.runs_in_background {
             return BTreeSet::new();
         }
-        let id = self.call_id();
+        let id = self.event.call_id();
         let author = self.author();
 
         // After a command such as `rm *.log`, its patterns match nothing, but the journal must still record its end.
@@ -85,7 +84,7 @@ impl Authorship<'_> {
         if !paths.is_empty() && !self.changes.runs_in_background {
             let is_held = self.read_foreign_locks(checkouts).await?;
             paths.retain(|path| !is_held(path));
-            log_failure(Journal::of(self.root).begin_script(&self.call_id(), &self.author(), &paths));
+            log_failure(Journal::of(self.root).begin_script(&self.event.call_id(), &self.author(), &paths));
         }
         Ok(())
     }
@@ -96,7 +95,8 @@ impl Authorship<'_> {
             return Ok(Vec::new());
         }
         let is_held = self.read_foreign_locks(checkouts).await?;
-        let changed = log_failure(Journal::of(self.root).finish_script(&self.call_id(), &self.agent.name, is_held));
+        let changed =
+            log_failure(Journal::of(self.root).finish_script(&self.event.call_id(), &self.agent.name, is_held));
         Ok(changed
             .iter()
             .flatten()
@@ -155,14 +155,6 @@ impl Authorship<'_> {
             conversation: (!self.agent.is_subagent).then(|| self.agent.conversation.clone()),
             parent_conversation: self.agent.is_subagent.then(|| self.agent.conversation.clone()),
         }
-    }
-
-    /// Identifies the tool call. If the coding agent gives an edit no ID, we use its file names instead.
-    fn call_id(&self) -> String {
-        self.event.command_key().unwrap_or_else(|| match &self.event.change {
-            Change::Files(files) => files.join(" "),
-            _ => String::new(),
-        })
     }
 
     fn tool_call<'a>(&'a self, id: &'a str, author: &'a Author, paths: &'a BTreeSet<RepoPath>) -> ToolCall<'a> {

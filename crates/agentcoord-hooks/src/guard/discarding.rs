@@ -1,7 +1,7 @@
 //! Keeps git commands from erasing other agents' uncommitted changes, whether or not those are locked.
 //!
 //! The [`Journal`] says who made them. If that agent is still running, the command is refused. Otherwise it may run, once
-//! the files have been saved. Changes without a known author are saved too, so a gap in the journal loses nothing.
+//! the files have been [saved](super::saving).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -24,24 +24,11 @@ use crate::state::presence::Presence;
 
 const MAX_LISTED_FILES: usize = 10;
 
-/// How many files without a known author are saved, and up to what size. The rest are probably a build's output.
-const MAX_UNOWNED_FILES: usize = 200;
-const MAX_UNOWNED_BYTES: u64 = 1 << 20;
-
 /// The agent that a change belongs to now.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Owner {
     name: String,
     is_running: bool,
-}
-
-impl Owner {
-    fn unknown() -> Self {
-        Self {
-            name: "author unknown".to_owned(),
-            is_running: false,
-        }
-    }
 }
 
 /// Someone else's change that a command would erase.
@@ -51,9 +38,13 @@ struct LostChange {
     owner: Owner,
 }
 
-/// The other agents' changes that a command line would erase, by the root of their checkout.
+/// The changes that a command line would erase.
 #[derive(Default)]
-pub(crate) struct Losses(BTreeMap<PathBuf, BTreeSet<LostChange>>);
+pub(crate) struct Losses {
+    /// The other agents' changes, by the root of their checkout.
+    of_others: BTreeMap<PathBuf, BTreeSet<LostChange>>,
+    files: BTreeSet<(PathBuf, RepoPath)>,
+}
 
 impl Losses {
     /// Finds them. If git can't say what a command applies to, that's added to `warnings`.
@@ -83,21 +74,19 @@ impl Losses {
             });
 
             for (path, author) in changes {
-                let owner = match author {
-                    None => Some(Owner::unknown()),
-                    Some(author) => {
-                        if let Some((_, owner)) = owners.iter().find(|(known, _)| *known == author) {
-                            owner.clone()
-                        } else {
-                            let owner = find_other_owner(agent, checkouts.state_dir, &author).await?;
-                            owners.push((author, owner.clone()));
-                            owner
-                        }
-                    }
+                losses.files.insert((root.to_owned(), path.clone()));
+                let Some(author) = author else { continue };
+
+                let owner = if let Some((_, owner)) = owners.iter().find(|(known, _)| *known == author) {
+                    owner.clone()
+                } else {
+                    let owner = find_other_owner(agent, checkouts.state_dir, &author).await?;
+                    owners.push((author, owner.clone()));
+                    owner
                 };
                 if let Some(owner) = owner {
                     losses
-                        .0
+                        .of_others
                         .entry(root.to_owned())
                         .or_default()
                         .insert(LostChange { path, owner });
@@ -110,7 +99,7 @@ impl Losses {
     /// Returns an objection if any of them belongs to a running agent.
     pub(crate) fn to_objection(&self, agent: &Agent) -> Option<Objection> {
         let changes: Vec<_> = self
-            .0
+            .of_others
             .values()
             .flatten()
             .filter(|change| change.owner.is_running)
@@ -136,33 +125,33 @@ impl Losses {
         })
     }
 
-    /// Saves the files, and says how to restore them. If that fails for an agent's work, the command shouldn't run.
-    pub(crate) fn save(&self, agent: &Agent) -> Result<Vec<String>, Rejection> {
-        let save = |(root, changes): (&PathBuf, &BTreeSet<LostChange>)| {
-            let files: Vec<RepoPath> = changes.iter().map(|change| change.path.clone()).collect();
-            let problem = format!(
-                "This command discards uncommitted changes that may not be yours: {}.",
-                describe(changes)
-            );
+    /// Lists every file in which the command discards changes, whoever has made them, with the root of its checkout.
+    pub(crate) fn list_discarded_files(&self) -> impl Iterator<Item = &(PathBuf, RepoPath)> {
+        self.files.iter()
+    }
 
-            match Journal::of(root).save_copy(&files, &format!("Changes that {} discarded", agent.name)) {
-                Ok(copy) => Ok(format!(
-                    "{problem} They've been saved. If your user wants them back: git cherry-pick --no-commit {}",
-                    &copy.as_str()[..12]
-                )),
-                Err(error) if changes.iter().all(|change| change.owner == Owner::unknown()) => {
-                    Ok(format!("{problem} They couldn't be saved ({error})."))
-                }
-                Err(error) => Err(Rejection {
-                    message: format!(
-                        "{problem} They couldn't be saved ({error}). {}",
-                        agent.audience.advise_on_discarding()
-                    ),
-                    cause: None,
-                }),
-            }
-        };
-        self.0.iter().map(save).collect()
+    /// Returns a rejection if another agent's change has no copy. `explain_failure` says why a file has none.
+    pub(crate) fn reject_if_unsaved(
+        &self,
+        agent: &Agent,
+        explain_failure: impl Fn(&Path, &RepoPath) -> Option<String>,
+    ) -> Option<Rejection> {
+        let (root, changes, reason) = self.of_others.iter().find_map(|(root, changes)| {
+            let reason = changes.iter().find_map(|change| explain_failure(root, &change.path))?;
+            Some((root, changes, reason))
+        })?;
+        let unsaved = changes
+            .iter()
+            .filter(|change| explain_failure(root, &change.path).is_some());
+
+        Some(Rejection {
+            message: format!(
+                "This command discards uncommitted changes that aren't yours: {}. They couldn't be saved ({reason}). {}",
+                describe(unsaved),
+                agent.audience.advise_on_discarding()
+            ),
+            cause: None,
+        })
     }
 }
 
@@ -194,14 +183,7 @@ fn list_changes(root: &Path, discard: &Discard) -> Result<Vec<(RepoPath, Option<
             Vec::new(),
         ),
     };
-    let changes = Journal::of(root).list_authors(&files, &kept)?;
-
-    let (owned, unowned): (Vec<_>, Vec<_>) = changes.into_iter().partition(|(_, author)| author.is_some());
-    let unowned = unowned.into_iter().filter(|(path, _)| {
-        let found = path.under(root).symlink_metadata();
-        found.is_ok_and(|found| found.is_file() && found.len() <= MAX_UNOWNED_BYTES)
-    });
-    Ok(owned.into_iter().chain(unowned.take(MAX_UNOWNED_FILES)).collect())
+    Journal::of(root).list_authors(&files, &kept)
 }
 
 /// Returns whom an author's changes belong to now, unless that's `agent`.

@@ -21,7 +21,7 @@
 //! - [`refused_files`] announces that a file it was refused is now free, and [`awaited_files`] tells its holder.
 //!
 //! [`running_commands`] tracks shell commands from one event to the other, and [`authorship`] records what tools change.
-//! When a subagent finishes, [`inheritance`] passes its locks on.
+//! [`saving`] takes a snapshot at both events. When a subagent finishes, [`inheritance`] passes its locks on.
 
 pub(crate) mod authorship;
 pub(crate) mod awaited_files;
@@ -40,6 +40,7 @@ mod purpose;
 pub(crate) mod refused_files;
 pub(crate) mod renewal;
 pub(crate) mod running_commands;
+pub(crate) mod saving;
 pub(crate) mod tree_wide;
 pub(crate) mod trial_merge;
 

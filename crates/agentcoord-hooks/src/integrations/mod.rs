@@ -17,8 +17,8 @@ pub(crate) use self::command_line::{INSTALL_DIRS, find_agentcoord_script};
 pub(crate) use self::config::{HookConfig, JsonHookConfig, McpConfig, OwnedFile};
 pub use self::event::{EventFields, EventKind, ToolKind};
 use self::response::ResponseFormat;
-pub(crate) use self::response::escape_for_model;
 pub use self::response::{Reply, Response};
+pub(crate) use self::response::{add_user_notes, escape_for_model};
 pub use self::table::INTEGRATIONS;
 
 /// Everything that's specific to one coding agent.

@@ -79,6 +79,25 @@ pub enum Response {
     Fail(String),
 }
 
+/// Adds lines for the coding agent's user, rather than its model, if it can show any.
+pub(crate) fn add_user_notes(response: Option<Response>, sender: &str, notes: &[String]) -> Option<Response> {
+    if notes.is_empty() || !["claude", "codex", "gemini"].contains(&sender) {
+        return response;
+    }
+
+    let mut json = match &response {
+        None => json!({}),
+        Some(Response::Print(text)) => match serde_json::from_str(text) {
+            Ok(json @ Value::Object(_)) => json,
+            _ => return response,
+        },
+        Some(Response::Fail(_)) => return response,
+    };
+    let lines: Vec<String> = notes.iter().map(|note| escape_line(note)).collect();
+    json["systemMessage"] = json!(lines.join("\n"));
+    Some(Response::Print(json.to_string()))
+}
+
 /// A way of encoding replies. The JSON formats are named after the coding agent that defined them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ResponseFormat {

@@ -22,7 +22,7 @@ use crate::context::wakeable::allows_waking;
 use crate::dispatch::EventHandler;
 use crate::event::Event;
 use crate::event::targets::{Effort, RepoChanges, group_by_repo};
-use crate::integrations::{EventKind, HookCall, Reply, Response, escape_for_model};
+use crate::integrations::{EventKind, HookCall, Reply, Response, add_user_notes, escape_for_model};
 use crate::permission::prompt::approval_wait;
 use crate::state::call_log::{CallLog, CallSource};
 use crate::state::daemon::record_daemon;
@@ -36,6 +36,9 @@ const PREDICTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// At the end of a session, Claude Code kills the hook after 1.5 seconds.
 const SESSION_END_TIMEOUT: Duration = Duration::from_millis(1_200);
+
+/// How long a snapshot may take after the backend has failed, which may have used up most of the hook's time.
+const LATE_SNAPSHOT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// How long cleaning up may hold back a refusal.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -66,9 +69,10 @@ pub fn handle_event(mut event: Event, options: &HookOptions) -> Option<Response>
     // Each repository locks its own files. If one refuses, the locks in the others stay until they expire.
     let repos = predict_changes(&event, home_workspace, environment);
     let directories: Vec<PathBuf> = repos.iter().map(|changes| changes.directory.clone()).collect();
+    let mut user_notes = Vec::new();
     let mut reply = repos
         .into_iter()
-        .filter_map(|changes| handle_in_repo(&event, changes, &conversation, options))
+        .filter_map(|changes| handle_in_repo(&event, changes, &conversation, options, &mut user_notes))
         .reduce(combine_replies)?;
 
     // This comes last, because a refused command mustn't take a slot.
@@ -87,7 +91,8 @@ pub fn handle_event(mut event: Event, options: &HookOptions) -> Option<Response>
         }
     }
 
-    event.integration.encode_reply(event.sender, &event.name, reply)
+    let response = event.integration.encode_reply(event.sender, &event.name, reply);
+    add_user_notes(response, event.sender, &user_notes)
 }
 
 /// Returns the response to give if [`handle_event`] hangs or panics, so that a tool never runs unchecked in silence.
@@ -157,6 +162,7 @@ fn handle_in_repo(
     changes: RepoChanges,
     conversation: &Conversation,
     options: &HookOptions,
+    user_notes: &mut Vec<String>,
 ) -> Option<Reply> {
     let settings = match resolve_settings(&changes.directory, options) {
         Ok(settings) => settings,
@@ -179,12 +185,24 @@ fn handle_in_repo(
         return None;
     }
 
-    match outcome {
+    let reply = match outcome {
         // Notices are about the workspace, which is the concern of whoever runs the team.
         Ok(reply) if handler.invocation.is_in_team() => deliver(reply, Vec::new(), event, &handler.state),
         Ok(reply) => deliver(reply, handler.notices.texts(), event, &handler.state),
-        Err(failure) => reply_to_failure(&handler, failure),
-    }
+        Err(failure) => {
+            let reply = reply_to_failure(&handler, failure);
+            if !matches!(reply, Some(Reply::BlockTool(_))) {
+                let handler = Arc::clone(&handler);
+                Watchdog::spawn(move || handler.save_without_backend())
+                    .wait(LATE_SNAPSHOT_TIMEOUT)
+                    .unwrap_or_default();
+            }
+            reply
+        }
+    };
+
+    user_notes.extend(handler.user_notes.get().into_iter().flatten().cloned());
+    reply.or_else(|| (!user_notes.is_empty()).then_some(Reply::Silence))
 }
 
 /// Uses a thread rather than an async timeout, because file operations can block.

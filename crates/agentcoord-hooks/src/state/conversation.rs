@@ -242,6 +242,8 @@ pub(crate) struct OpenPrompt {
 pub(crate) enum Topic<'a> {
     /// Edits aren't protected, because of an error with this code.
     Unprotected { error_code: &'a str },
+    /// Snapshots can't be taken.
+    Unsaved,
     /// Another agent's file was removed. The version tells this removal from earlier ones.
     RemovedFile { file: &'a FileKey, version: u64 },
     /// A file conflicts with another agent's version of it.
@@ -254,6 +256,7 @@ impl fmt::Display for Topic<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unprotected { error_code } => f.write_str(error_code),
+            Self::Unsaved => f.write_str("unsaved"),
             Self::RemovedFile { file, version } => write!(f, "removed {} {version}", file.0),
             Self::MergeConflict { path, other_agent } => write!(f, "conflict {path} {other_agent}"),
             Self::UnfinishedWork => f.write_str("reminder"),

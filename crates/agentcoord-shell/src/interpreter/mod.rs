@@ -13,6 +13,7 @@ use crate::effects::{Doubt, Effects};
 use crate::expansion::{Budget, Scope, ShellEnv};
 use crate::input::read_stdin;
 use crate::programs;
+use crate::programs::read_only::is_read_only;
 use crate::programs::shells::{ScriptSource, find_script};
 use crate::programs::wrappers::{Call, find_call};
 use crate::summary::summarize;
@@ -275,6 +276,11 @@ impl<'a> Interpreter<'a> {
         let may_create_dirs = !is_reader(call) && !FILE_TOOLS.contains(&call.program.as_str());
         if may_create_dirs {
             self.doubtful_removals = self.effects.removed_dirs.len();
+        }
+
+        if !is_read_only(call) {
+            self.effects.may_write_anything = true;
+            self.effects.work_dirs.extend(scope.cwd().map(|dir| dir.to_path_buf()));
         }
 
         if let Some(dialect) = Dialect::for_shell(&call.program) {

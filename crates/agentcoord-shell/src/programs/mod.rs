@@ -6,6 +6,7 @@ mod formatters;
 mod git;
 pub(crate) mod options;
 mod patching;
+pub(crate) mod read_only;
 mod scripts;
 pub(crate) mod shells;
 pub(crate) mod wrappers;

@@ -8,6 +8,31 @@ use agentcoord_system::files::real;
 use crate::project::Project;
 
 #[test]
+fn only_known_readers_count_as_read_only() {
+    let project = Project::new(Dialect::Sh);
+
+    for command in [
+        "cd src && ls | grep a",
+        "git log -3; sed -n 1,9p a.rs",
+        "find . -name '*.rs'",
+    ] {
+        assert!(!project.effects(command).may_write_anything, "{command}");
+    }
+    for command in [
+        "cat $(./list)",
+        "echo rm a.rs | sh",
+        "find . -delete",
+        "find . $(cat options)",
+        "git diff --output=a.rs",
+        "ls | xargs rm",
+        "sed -n 1p a.rs -i",
+        "source x.sh",
+    ] {
+        assert!(project.effects(command).may_write_anything, "{command}");
+    }
+}
+
+#[test]
 fn written_files_are_predicted() {
     let project = Project::new(Dialect::Sh);
 

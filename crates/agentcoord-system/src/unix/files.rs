@@ -156,6 +156,13 @@ pub fn is_executable(meta: &Metadata) -> bool {
     meta.mode() & 0o111 != 0
 }
 
+/// Returns the mode bits that say who may read, write and execute a file.
+#[doc(hidden)]
+#[must_use]
+pub fn permission_bits(meta: &Metadata) -> u32 {
+    meta.mode() & 0o777
+}
+
 /// Returns the permissions for these mode bits, or `None` on a platform that has no mode bits.
 #[must_use]
 pub fn permissions(bits: u32) -> Option<Permissions> {

@@ -265,6 +265,13 @@ pub fn is_executable(_: &Metadata) -> bool {
     true
 }
 
+/// Always returns the bits of an ordinary file, because Windows has none.
+#[doc(hidden)]
+#[must_use]
+pub fn permission_bits(_: &Metadata) -> u32 {
+    0o644
+}
+
 /// Always returns `None`, because Windows has no mode bits.
 #[must_use]
 pub fn permissions(_: u32) -> Option<Permissions> {

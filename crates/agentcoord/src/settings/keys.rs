@@ -123,6 +123,8 @@ keys! {
     HOOKS_PROMPTS = "hooks.permission_prompts", NeedsApproval, Kind::Duration { default: 0, min: 0, max: HOUR },
         "how long a coding agent's permission prompt waits in your inbox for `approve` or `reject`; 0 keeps prompts \
          out of the inbox";
+    HOOKS_SNAPSHOTS = "hooks.snapshots", NeedsApproval, Choice(&["on", "off"]),
+        "whether hooks save uncommitted files for `agentcoord restore`";
     HOOKS_WAKE = "hooks.wake", NeedsApproval, Kind::Duration { default: 0, min: 0, max: HOUR },
         "how long after its turn an idle Claude Code can be woken, which spends tokens; 0 never wakes it";
     LAND_AUTO_MERGE = "land.auto_merge", AnyFile, Choice(&["all", "prose", "off"]),

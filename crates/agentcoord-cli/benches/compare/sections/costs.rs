@@ -3,14 +3,15 @@
 use crate::bench::Bench;
 use crate::place::Place;
 use crate::table::Table;
-use crate::table::Unit::{Seconds, Total};
-use crate::{counts, failover, locks, programs, tasks};
+use crate::table::Unit::{Bytes, Seconds, Total};
+use crate::{counts, failover, locks, programs, snapshots, tasks};
 
 const TABLE: Table = Table::new("costs", ["Operation", "AgentCoord", "Baseline"]);
 const INSERT: &str = "for one `sqlite3` insert";
 
 pub(super) async fn measure(bench: &mut Bench) {
     measure_commands(bench).await;
+    measure_snapshots(bench).await;
     measure_locks(bench).await;
     measure_idle_agents(bench).await;
 }
@@ -66,6 +67,33 @@ async fn measure_commands(bench: &mut Bench) {
         .reason("`agentcoord commit` starts by reading git's index to find out which files have changed.");
     let measure = async |place: &Place| programs::commit(place, against.as_deref()).await;
     bench.row("program-commit", row, measure).await;
+}
+
+async fn measure_snapshots(bench: &mut Bench) {
+    let against = bench.options.against.clone();
+
+    for (files, label) in [(3_000, "3,000"), (38_000, "38,000")] {
+        let edit = TABLE
+            .row(format!("The hook before an edit, with {label} files"), Seconds)
+            .baseline("without snapshots")
+            .goal(1.5)
+            .reason("The hook copies the file.");
+        let command = TABLE
+            .row(format!("What snapshots add to a command, with {label} files"), Seconds)
+            .baseline("for `git status`")
+            .goal(3.0)
+            .reason("Hooks run `git status` before and after the command.");
+
+        let measure = async |place: &Place| snapshots::time_hooks(place, files, against.as_deref()).await;
+        let rows = [("edit", edit), ("command", command)];
+        bench.rows(&format!("snapshots-{files}"), rows, measure).await;
+    }
+
+    let row = TABLE
+        .row("Snapshots after 1,000 edits and 1,000 commands", Bytes)
+        .baseline("for the 20 edited files")
+        .reason("Every version is kept whole.");
+    bench.row("snapshots-day", row, snapshots::measure_day).await;
 }
 
 async fn measure_locks(bench: &mut Bench) {

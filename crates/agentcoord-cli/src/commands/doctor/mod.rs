@@ -1,5 +1,6 @@
 //! `doctor`: finds out why agents aren't coordinating. Hooks never fail, so nothing else would reveal a broken one.
 
+mod snapshots;
 mod view;
 
 use std::time::{Duration, Instant};
@@ -41,6 +42,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     checks.extend(check_backend(context).await);
     checks.extend(check_coding_agents(settings, &workspace, &args));
+    checks.extend(snapshots::check_snapshots(settings));
     if is_daemon_running(&settings.state_dir) {
         checks.push(Check::good("daemon", DAEMON_ADVICE));
     }

@@ -10,7 +10,7 @@ type Group = (&'static str, &'static [&'static str]);
 const EVERYDAY: [Group; 3] = [
     (
         "Work with coding agents",
-        &["demo", "init", "team", "tell", "report", "land"],
+        &["demo", "init", "team", "tell", "report", "land", "restore"],
     ),
     ("Run a service", &["tasks", "store", "notify"]),
     (
@@ -45,7 +45,10 @@ const ALL: [Group; 6] = [
             "run",
         ],
     ),
-    ("Test, commit and merge", &["try", "commit", "switch", "land", "queue"]),
+    (
+        "Test, commit and merge",
+        &["try", "commit", "switch", "land", "queue", "restore"],
+    ),
     ("Manage the workspace", &["config", "trust", "store", "export"]),
     ("Other commands", &["mcp", "hook", "completions", "help", "version"]),
 ];

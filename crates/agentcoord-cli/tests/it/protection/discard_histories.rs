@@ -97,11 +97,19 @@ impl Checkout<'_> {
         let left = FILES
             .map(|file| std::fs::read_to_string(self.scene.path(file)).unwrap_or_default())
             .concat();
-        let copy = said
-            .split_once("--no-commit ")
-            .map(|(_, rest)| self.scene.git(".", &["show", &rest[..12]]));
+        let losses = self.scene.terminal.run(&["restore", "-o", "id"]).stdout;
+        let mut copies = String::new();
+        for id in losses.lines() {
+            copies += &self
+                .scene
+                .terminal
+                .run(&["restore", id, "--diff", "--overwrite"])
+                .stdout;
+            self.scene.terminal.data(&["restore", id, "--dismiss"]);
+        }
+
         for (line, owner) in self.lines.iter().filter(|(line, _)| !left.contains(*line)) {
-            let is_saved = copy.as_ref().is_some_and(|copy| copy.contains(line));
+            let is_saved = copies.contains(line);
             assert!(
                 owner.map_or(is_saved, |owner| owner == number),
                 "`{command}` has erased {line}: {said}"

@@ -52,35 +52,27 @@ fn only_commands_that_would_lose_a_change_are_refused() {
 
     let mut warned = other.clone();
     warned.terminal = warned.terminal.variable("AGENTCOORD_HOOKS_MODE", "warn");
-    assert!(told(&warned.shell("PreToolUse", "git restore a.rs")).contains("They've been saved"));
+    assert!(told(&warned.shell("PreToolUse", "git restore a.rs")).contains("still running"));
 }
 
 #[test]
-fn work_of_an_agent_that_has_exited_can_be_restored_as_advised() {
+fn work_of_an_agent_that_has_exited_can_be_restored() {
     let scene = Scene::new();
     let mut author = Program::claude(&scene, "one");
-    author
-        .run("echo new > a.rs; rm b.rs; echo new > 'src/ü new.rs'")
-        .unwrap();
+    author.run("echo new > a.rs; echo new > 'src/ü new.rs'").unwrap();
     author.exit();
     std::fs::write(scene.path("src/a.rs"), "by hand\n").unwrap();
 
-    let said = Program::claude(&scene, "two")
+    Program::claude(&scene, "two")
         .run("git reset --hard && git clean -f src")
         .unwrap();
     assert_eq!(read(&scene, "a.rs"), "old\n");
 
-    let advice: Vec<&str> = said
-        .split_once(": git ")
-        .unwrap()
-        .1
-        .split_whitespace()
-        .take(3)
-        .collect();
-    scene.git("src", &advice);
+    for id in scene.terminal.run(&["restore", "-o", "id"]).stdout.lines() {
+        scene.terminal.data(&["restore", id]);
+    }
     assert_eq!(read(&scene, "a.rs") + &read(&scene, "src/ü new.rs"), "new\nnew\n");
     assert_eq!(read(&scene, "src/a.rs"), "by hand\n");
-    assert!(!scene.path("b.rs").exists());
 }
 
 #[test]

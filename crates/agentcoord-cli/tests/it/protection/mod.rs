@@ -13,5 +13,6 @@ mod held_files;
 mod hook_state;
 mod hotspots;
 mod program;
+mod restoring;
 
 pub(crate) use self::fixture::Scene;

@@ -1,0 +1,227 @@
+//! How `restore` shows what has vanished, and what it has done.
+
+use agentcoord::settings::Settings;
+use agentcoord_commit::to_argument;
+use agentcoord_git::RepoPath;
+use agentcoord_snapshots::{Outcome, Restoration, RestoredFile};
+use agentcoord_util::escape::quote_path;
+use serde::Serialize;
+
+use crate::clock::ago;
+use crate::exit::Exit;
+use crate::output::losses::LossView;
+use crate::output::text::count;
+use crate::output::{Grid, Page, Render, Tone, items};
+
+const MAX_ROWS: usize = 50;
+
+#[derive(Debug, Serialize)]
+pub(super) struct Listing {
+    pub(super) items: Vec<LossView>,
+    #[serde(skip)]
+    pub(super) is_history: bool,
+    #[serde(skip)]
+    pub(super) has_legacy_copies: bool,
+}
+
+impl Render for Listing {
+    fn table(&self, page: &mut Page) {
+        let mut grid = Grid::new(["id", "when", "files", "whose", "running"]).prose(["files", "running"]);
+        for item in &self.items {
+            let cells = [
+                item.id.clone(),
+                ago(item.at),
+                item.summarize_files(),
+                item.summarize_owners(),
+                item.summarize_running(),
+            ];
+            grid.row(Tone::Plain, cells);
+        }
+
+        if self.items.is_empty() && self.is_history {
+            page.line("No earlier versions have been saved.");
+        } else if self.items.is_empty() {
+            page.line("No uncommitted work is known to have vanished.");
+        } else {
+            page.grid(grid, MAX_ROWS, "add --json to see them all");
+            page.gap();
+            page.hint("see what would change", "agentcoord restore ID --diff");
+            page.hint("bring it back", "agentcoord restore ID [PATH...]");
+        }
+
+        if !self.is_history {
+            page.hint("list every version of a file", "agentcoord restore --history PATH");
+        }
+        if self.has_legacy_copies {
+            page.hint(
+                "list an earlier release's copies, for `git restore --source COPY FILE`",
+                "git for-each-ref refs/agentcoord/discarded",
+            );
+        }
+    }
+
+    items!(|item| item.id.clone());
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Dismissed {
+    id: String,
+    dismissed: Vec<String>,
+}
+
+impl Dismissed {
+    pub(super) fn new(id: String, files: &[RepoPath]) -> Self {
+        let dismissed = files.iter().map(ToString::to_string).collect();
+        Self { id, dismissed }
+    }
+}
+
+impl Render for Dismissed {
+    fn table(&self, page: &mut Page) {
+        page.line(format!("Dismissed {}.", count(self.dismissed.len() as u64, "file")));
+        page.hint("if you change your mind", &format!("agentcoord restore {}", self.id));
+    }
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Restored {
+    id: String,
+    checkout: String,
+    files: Vec<FileView>,
+    /// The ID that undoes it.
+    undo: Option<String>,
+    #[serde(skip)]
+    is_dry_run: bool,
+    #[serde(skip)]
+    is_elsewhere: bool,
+}
+
+#[derive(Debug, Serialize)]
+struct FileView {
+    path: String,
+    outcome: &'static str,
+    /// Where the saved version has gone after a conflict.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    copy: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    diff: Option<String>,
+    #[serde(skip)]
+    result: Outcome,
+    /// The path as it would be typed.
+    #[serde(skip)]
+    argument: String,
+}
+
+impl Restored {
+    pub(super) fn new(id: String, restoration: Restoration, is_dry_run: bool, settings: &Settings) -> Self {
+        let Restoration { root, files, undo_id } = restoration;
+        let is_elsewhere = root != settings.root;
+        let view = |file: RestoredFile| {
+            let argument = if is_elsewhere {
+                quote_path(file.path.under(&root).as_os_str().as_encoded_bytes())
+            } else {
+                to_argument(&root, &settings.cwd, &file.path)
+            };
+            FileView::new(file, argument)
+        };
+
+        Self {
+            id,
+            checkout: root.display().to_string(),
+            files: files.into_iter().map(view).collect(),
+            undo: undo_id,
+            is_dry_run,
+            is_elsewhere,
+        }
+    }
+}
+
+impl FileView {
+    fn new(file: RestoredFile, argument: String) -> Self {
+        let (outcome, copy, error) = match &file.outcome {
+            Outcome::Restored => ("restored", None, None),
+            Outcome::Replaced => ("replaced", None, None),
+            Outcome::Merged => ("merged", None, None),
+            Outcome::Removed => ("removed", None, None),
+            Outcome::Unchanged => ("unchanged", None, None),
+            Outcome::Beside(copy) => ("conflict", Some(copy.to_string()), None),
+            Outcome::Kept => ("conflict", None, None),
+            Outcome::Failed(error) => ("failed", None, Some(error.clone())),
+        };
+
+        Self {
+            path: file.path.to_string(),
+            outcome,
+            copy,
+            error,
+            diff: file.diff,
+            result: file.outcome,
+            argument,
+        }
+    }
+
+    fn is_conflict(&self) -> bool {
+        matches!(self.result, Outcome::Beside(_) | Outcome::Kept)
+    }
+
+    fn describe(&self, is_dry_run: bool) -> (Tone, String) {
+        let path = &self.path;
+        let verb = |done: &'static str, planned: &'static str| if is_dry_run { planned } else { done };
+        let restored = verb("Restored", "Would restore");
+
+        match &self.result {
+            Outcome::Restored => (Tone::Plain, format!("{restored} {path}")),
+            Outcome::Replaced => (Tone::Plain, format!("{restored} {path}, in place of a newer version")),
+            Outcome::Merged => (Tone::Plain, format!("{restored} {path}, merged with later edits")),
+            Outcome::Removed => (Tone::Plain, format!("{} {path}", verb("Removed", "Would remove"))),
+            Outcome::Unchanged => (Tone::Plain, format!("Nothing to restore in {path}")),
+            Outcome::Beside(copy) => {
+                let goes = verb("is in", "would go in");
+                let line = format!("{path} conflicts with what's there now, so the saved version {goes} {copy}");
+                (Tone::Warn, line)
+            }
+            Outcome::Kept => (Tone::Warn, format!("{path} has been edited since, so it stays")),
+            Outcome::Failed(error) => (Tone::Bad, format!("Could not restore {path}: {error}")),
+        }
+    }
+}
+
+impl Render for Restored {
+    fn table(&self, page: &mut Page) {
+        if self.is_elsewhere {
+            page.line(format!("In {}:", self.checkout));
+        }
+        for file in &self.files {
+            let (tone, line) = file.describe(self.is_dry_run);
+            page.toned(tone, line);
+            if let Some(diff) = file.diff.as_ref().filter(|diff| !diff.is_empty()) {
+                page.diff(diff, 0);
+                page.gap();
+            }
+        }
+
+        if let Some(file) = self.files.iter().find(|file| file.is_conflict()) {
+            let command = format!("agentcoord restore {} {} --overwrite", self.id, file.argument);
+            page.hint("replace the later edits instead", &command);
+        }
+        if let Some(undo) = &self.undo {
+            page.hint("undo", &format!("agentcoord restore {undo}"));
+        }
+    }
+
+    fn ids(&self) -> Vec<String> {
+        self.undo.iter().cloned().collect()
+    }
+
+    fn exit(&self) -> Exit {
+        if self.files.iter().any(|file| file.error.is_some()) {
+            Exit::Failed
+        } else if !self.is_dry_run && self.files.iter().any(FileView::is_conflict) {
+            Exit::Conflict
+        } else {
+            Exit::Done
+        }
+    }
+}

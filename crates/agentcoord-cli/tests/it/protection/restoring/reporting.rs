@@ -1,0 +1,155 @@
+//! Who hears about a loss, and who's blamed for it.
+
+use serde_json::{Value, json};
+
+use super::super::fixture::Scene;
+use super::shown;
+use crate::conversation::told;
+
+const NOTES: &str = "echo 'Use UTC everywhere' > notes.md";
+
+#[test]
+fn owner_is_told_and_nobody_is_blamed_for_what_a_script_does() {
+    let scene = Scene::new();
+    let [owner, careless, bystander] = ["one", "two", "three"].map(|session| scene.claude(session));
+    scene.sh("echo 'rm new.rs' > .git/tidy.sh");
+    owner.write("new.rs", "fn parse() {}\n");
+
+    // The bystander's hook is the first to see it.
+    careless.shell("PreToolUse", "sh .git/tidy.sh");
+    bystander.shell("PreToolUse", "make");
+    scene.sh("sh .git/tidy.sh");
+    for response in [
+        bystander.shell("PostToolUse", "make"),
+        careless.shell("PostToolUse", "sh .git/tidy.sh"),
+    ] {
+        assert!(told(&response).contains("has vanished while your command was running: new.rs (claude-"));
+        assert!(shown(&response).contains("vanished during `sh .git/tidy.sh`, `make`"));
+    }
+
+    let losses = scene.list_losses();
+    assert_eq!((losses.len(), &losses[0]["culprit"]), (1, &Value::Null));
+    assert_eq!(losses[0]["owners"], json!([owner.name()]));
+    let news = owner.run("true");
+    let advice = format!("agentcoord restore {}", scene.find_loss());
+    assert_eq!(told(&news).matches(&advice).count(), 1, "{news}");
+}
+
+#[test]
+fn command_that_names_the_file_clears_the_others() {
+    let scene = Scene::new();
+    let [culprit, bystander] = ["one", "two"].map(|session| scene.claude(session));
+    scene.sh(NOTES);
+
+    bystander.shell("PreToolUse", "make");
+    culprit.run("echo done > notes.md");
+    assert_eq!(shown(&bystander.shell("PostToolUse", "make")), "");
+    assert_eq!(scene.list_losses()[0]["culprit"], culprit.name());
+}
+
+#[test]
+fn agents_own_edit_is_listed_without_an_alarm() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    agent.write("a.rs", "old\nfn parse() {}\n");
+
+    assert_eq!(agent.run("git checkout a.rs"), Value::Null);
+    assert!(!scene.terminal.run(&["status"]).stdout.contains("erased"));
+    assert_eq!(scene.list_losses()[0]["owners"], json!([agent.name()]));
+
+    let id = scene.find_loss();
+    scene.terminal.data(&["restore", &id, "--dismiss"]);
+    assert!(scene.list_losses().is_empty());
+    scene.terminal.data(&["restore", &id]);
+    assert_eq!(scene.read("a.rs"), "old\nfn parse() {}\n");
+}
+
+#[test]
+fn work_keeps_its_owner_when_an_agent_moves_or_stashes_it() {
+    for detour in [
+        ["git stash -u", "git stash pop"],
+        ["mv notes.md src", "mv src/notes.md ."],
+    ] {
+        let scene = Scene::new();
+        let agent = scene.claude("one");
+        scene.sh(NOTES);
+
+        for command in detour {
+            assert_eq!(shown(&agent.run(command)), "", "{command}");
+        }
+        assert!(shown(&agent.run("rm notes.md")).contains("was erased"), "{detour:?}");
+    }
+}
+
+#[test]
+fn dropped_stash_can_be_restored_even_once_git_has_forgotten_it() {
+    for command in ["git stash clear && git gc -q --prune=now", "sh .git/drop.sh"] {
+        let scene = Scene::new();
+        scene.sh("echo 'git stash drop' > .git/drop.sh; echo 'fn parse() {}' >> a.rs");
+        scene.sh(&format!("{NOTES}; git stash -u"));
+
+        assert!(
+            shown(&scene.claude("one").run(command)).contains("a.rs, notes.md"),
+            "{command}"
+        );
+        scene.restore_latest();
+        assert_eq!(
+            scene.sh("cat a.rs notes.md"),
+            "old\nfn parse() {}\nUse UTC everywhere\n"
+        );
+    }
+}
+
+#[test]
+fn files_of_a_removed_worktree_come_back_to_this_one() {
+    let scene = Scene::new();
+    scene
+        .agent("claude-code", "one", "../linked")
+        .write("new.rs", "fn parse() {}\n");
+    let agent = scene.claude("two");
+
+    scene.sh("git worktree move ../linked ../moved; echo 'git worktree remove -f ../moved' > .git/tidy.sh");
+    assert_eq!(shown(&agent.run("sh -c true")), "");
+    assert!(shown(&agent.run("sh .git/tidy.sh")).contains("new.rs"));
+
+    scene.restore_latest();
+    assert_eq!(scene.read("new.rs"), "fn parse() {}\n");
+}
+
+#[test]
+fn program_that_runs_in_another_worktree_has_that_saved() {
+    let scene = Scene::new();
+    scene.sh(&format!("cd ../linked; {NOTES}; echo 'rm notes.md' > ../tidy.sh"));
+
+    scene.claude("one").run("cd ../linked && sh ../tidy.sh");
+    scene.restore_latest();
+    assert_eq!(scene.read("../linked/notes.md"), "Use UTC everywhere\n");
+}
+
+#[test]
+fn line_endings_and_renames_are_no_loss() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    scene.sh("git config core.autocrlf true; rm a.rs b.rs; git checkout .; printf 'fn parse() {}\\r\\n' >> b.rs");
+
+    agent.overwrite("a.rs", "fn print() {}\r\n");
+    agent.run("git switch -qc topic && git commit -qam Work && git switch -q main");
+    scene.sh("echo 'Use UTC everywhere' >> src/a.rs");
+    agent.run("git mv src/a.rs src/z.rs && git commit -qam Rename");
+    assert_eq!(scene.list_losses(), [] as [Value; 0]);
+}
+
+#[test]
+fn files_are_saved_and_restored_without_the_backend() {
+    let mut scene = Scene::new();
+    scene.sh(NOTES);
+    let nowhere = format!("unix://{}", scene.path(".git/no-redis.sock").display());
+    scene.terminal = scene
+        .terminal
+        .variable("AGENTCOORD_BACKEND", "redis")
+        .variable("AGENTCOORD_REDIS_URL", &nowhere);
+
+    assert!(shown(&scene.claude("one").run("rm notes.md")).contains("was erased by an agent"));
+    scene.restore_latest();
+    assert_eq!(scene.read("notes.md"), "Use UTC everywhere\n");
+}

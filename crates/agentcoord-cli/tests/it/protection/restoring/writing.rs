@@ -1,0 +1,176 @@
+//! What a restore does to the files.
+
+use std::os::unix::fs::PermissionsExt;
+
+use super::super::fixture::Scene;
+use super::last_word;
+
+#[test]
+fn any_kind_of_file_comes_back_exactly_and_only_its_owner_can_read_the_copy() {
+    let scene = Scene::new();
+    scene.sh(r#"mkdir -p odd/deep; cd odd
+        printf '\0\1\377' > binary; printf 'a\r\nb\n' > crlf; : > deep/empty
+        echo secret > key; chmod 600 key; echo true > run; chmod 751 run; echo fixed > fixed; chmod 444 fixed
+        ln -s ../nowhere link; ln -s ../src dir-link
+        echo lines > "$(printf 'two\nlines')"; echo dash > ./-rf; echo star > '* ü'
+        cp -pRP . ../../expected"#);
+    let describe = |dir: &str| {
+        scene.sh(&format!(
+            "cd {dir}; find . ! -type d -exec ls -ld {{}} + | cut -c-10 | sort; readlink link dir-link; \
+             find . -type f -exec cksum {{}} + | sort"
+        ))
+    };
+
+    scene.claude("one").run("rm -rf odd");
+    scene.restore_latest();
+    assert_eq!(describe("odd"), describe("../expected"));
+
+    for entry in walkdir::WalkDir::new(scene.path(".git/agentcoord/snapshots")) {
+        let entry = entry.unwrap();
+        assert_eq!(entry.metadata().unwrap().permissions().mode() & 0o077, 0, "{entry:?}");
+    }
+}
+
+#[test]
+fn restore_merges_with_later_edits_and_can_be_undone() {
+    for end in ["\n", "\r\n"] {
+        let text = |lines: &str| lines.replace(' ', end) + end;
+        let scene = Scene::new();
+        let agent = scene.claude("one");
+        scene.repository.write("a.rs", &text("one two three four"));
+        scene.sh("git commit -qam Count");
+        scene.repository.write("a.rs", &text("one two three four mine"));
+
+        agent.run("git checkout a.rs");
+        agent.write("a.rs", &text("theirs one two three four"));
+        let id = scene.find_loss();
+        let restored = scene.restore_latest();
+        assert_eq!(scene.read("a.rs"), text("theirs one two three four mine"));
+        assert_eq!(
+            scene.terminal.data(&["restore", &id])["files"][0]["outcome"],
+            "unchanged"
+        );
+
+        scene.terminal.data(&["restore", last_word(&restored)]);
+        assert_eq!(scene.read("a.rs"), text("theirs one two three four"));
+    }
+}
+
+#[test]
+fn conflict_keeps_both_versions_and_is_not_a_success() {
+    for (afterward, copy, check) in [
+        (
+            "mkdir d; echo other > d/notes",
+            "d/notes.restored",
+            "grep other d/notes",
+        ),
+        (
+            "mkdir -p d/notes; touch d/notes/inner",
+            "d/notes.restored",
+            "ls d/notes/inner",
+        ),
+        ("echo other > d", "d.restored/notes", "grep other d"),
+        ("ln -s src d", "d.restored/notes", "! ls src/notes"),
+        ("mkdir d; ln -s ../a.rs d/notes", "d/notes.restored", "grep old a.rs"),
+        (
+            "mkdir d; echo 1 | tee d/notes d/notes.restored",
+            "d/notes.restored-2",
+            "grep 1 d/notes.restored",
+        ),
+    ] {
+        let scene = Scene::new();
+        scene.sh("mkdir d; echo mine > d/notes");
+        scene.claude("one").run("rm -r d");
+        scene.sh(afterward);
+
+        let said = scene.terminal.run(&["restore", &scene.find_loss(), "d/notes"]);
+        assert!(
+            said.exit == 12 && said.stdout.contains(copy),
+            "{afterward}: {}",
+            said.text()
+        );
+        assert_eq!(scene.read(copy), "mine\n");
+        scene.sh(check);
+    }
+}
+
+#[test]
+fn overwriting_can_be_undone_and_spares_a_file_that_cannot_be_saved() {
+    let scene = Scene::new();
+    scene.sh("echo mine > notes");
+    scene.claude("one").run("rm notes");
+    let id = scene.find_loss();
+
+    scene.sh("head -c 9000000 /dev/zero > notes");
+    assert_eq!(scene.terminal.run(&["restore", &id, "--overwrite"]).exit, 12);
+    assert_eq!(scene.path("notes").metadata().unwrap().len(), 9_000_000);
+
+    scene.sh("echo other > notes");
+    let restored = scene.terminal.data(&["restore", &id, "--overwrite"]);
+    assert_eq!(scene.read("notes"), "mine\n");
+    scene.terminal.data(&["restore", restored["undo"].as_str().unwrap()]);
+    assert_eq!(scene.read("notes"), "other\n");
+}
+
+#[test]
+fn damaged_copy_fails_and_stays_on_the_list() {
+    let scene = Scene::new();
+    scene.sh("echo first > one; echo second > two");
+    scene.claude("one").run("rm one two");
+    scene.sh("echo fir5t > $(grep -l first .git/agentcoord/snapshots/objects/*)");
+
+    let said = scene.terminal.run(&["restore", &scene.find_loss()]);
+    assert!(said.exit == 1 && said.stdout.contains("is damaged"), "{}", said.text());
+    assert!(!scene.path("one").exists() && scene.path("two").exists());
+    assert_eq!(scene.list_losses()[0]["files"][0], "one");
+}
+
+#[test]
+fn restore_that_is_killed_in_mid_write_changes_nothing_and_can_be_repeated() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    scene.sh("seq 30000 > notes; cp notes ../expected");
+    agent.overwrite("notes", "other\n");
+    let id = scene.find_loss();
+
+    // A limit on file sizes kills the process, or with the signal ignored, acts like a full disk.
+    for prepare in ["", "trap '' XFSZ;"] {
+        let script = format!("{prepare} ulimit -c 0; ulimit -f 50; agentcoord restore {id}; echo $?");
+        let said = scene
+            .terminal
+            .clone()
+            .with_binary_on_path()
+            .run_program("sh", &["-c", &script]);
+        assert_ne!(last_word(&said.stdout), "0");
+        assert_eq!(
+            (scene.read("notes").as_str(), scene.find_loss()),
+            ("other\n", id.clone())
+        );
+    }
+
+    scene.restore_latest();
+    scene.sh("cmp notes ../expected");
+}
+
+#[test]
+fn concurrent_hooks_record_each_loss_once() {
+    let scene = Scene::new();
+    let names = ["one", "two", "three", "four"];
+    for name in names {
+        scene.sh(&format!("echo 'Notes on {name}' > {name}.md"));
+        scene.claude(name).fire("SessionStart");
+    }
+
+    std::thread::scope(|scope| {
+        for name in names {
+            let agent = scene.claude(name);
+            scope.spawn(move || agent.run(&format!("rm {name}.md")));
+        }
+    });
+
+    assert_eq!(scene.list_losses().len(), names.len());
+    for _ in names {
+        scene.restore_latest();
+    }
+    assert_eq!(scene.sh("cat *.md").lines().count(), names.len());
+}

@@ -1,0 +1,311 @@
+//! Takes [`Snapshots`] around tool calls, and tells everyone concerned when work has vanished during one.
+//!
+//! Saving doesn't depend on who owns a file, or on the backend.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use agentcoord::core::board::ThreadPriority;
+use agentcoord::core::redact;
+use agentcoord::settings::Settings;
+use agentcoord::settings::keys::HOOKS_SNAPSHOTS;
+use agentcoord_caller::is_team_worktree;
+use agentcoord_commit::Journal;
+use agentcoord_git::{RepoPath, find_root};
+use agentcoord_shell::StashUse;
+use agentcoord_snapshots::{Call, Change, FileChange, Gap, Party, SnapshotError, Snapshots, Target};
+use agentcoord_system::files::{has_dot_git, real};
+use agentcoord_util::escape::{excerpt, mention};
+use agentcoord_util::text::summarize;
+
+use super::discarding::Losses;
+use super::objection::Rejection;
+use crate::briefing::messages::send_message_once;
+use crate::context::agent::Agent;
+use crate::context::audience::Audience;
+use crate::event::Event;
+use crate::event::targets::RepoChanges;
+use crate::state::conversation::{StateFile, Topic};
+use crate::state::presence::Presence;
+
+const MAX_LISTED_FILES: usize = 5;
+
+/// Whether hooks take snapshots.
+pub fn are_snapshots_on(settings: &Settings) -> bool {
+    settings.value(HOOKS_SNAPSHOTS) != Some("off")
+}
+
+/// Takes the snapshots for one event.
+pub(crate) struct Saving<'a> {
+    /// `None` if the backend is unavailable.
+    pub(crate) agent: Option<&'a Agent>,
+    pub(crate) conversation: &'a str,
+    pub(crate) event: &'a Event,
+    pub(crate) changes: &'a RepoChanges,
+    pub(crate) settings: &'a Settings,
+    pub(crate) state: &'a StateFile,
+    /// What to show to the agent's user. It's set once the event's snapshot has been attempted.
+    pub(crate) user_notes: &'a OnceLock<Vec<String>>,
+}
+
+impl Saving<'_> {
+    /// Saves what the tool could erase, and returns any warnings. If that fails for another agent's work that the
+    /// command is about to discard, it shouldn't run.
+    pub(crate) fn begin(&self, losses: &Losses) -> Result<Vec<String>, Rejection> {
+        let call = self.describe_call(losses);
+        let Some(snapshots) = self.open().filter(|_| !call.targets.is_empty()) else {
+            return Ok(Vec::new());
+        };
+
+        let result = snapshots.begin(call);
+        let problems = self.list_new_problems(&result);
+        let warnings: Vec<String> = problems
+            .iter()
+            .map(|problem| format!("AgentCoord may not be able to restore some uncommitted work: {problem}."))
+            .collect();
+        self.user_notes.get_or_init(|| warnings.clone());
+
+        let explain_failure = |root: &Path, file: &RepoPath| match &result {
+            Ok(gaps) => gaps
+                .iter()
+                .find(|gap| gap.root == root && gap.files.contains(file))
+                .map(ToString::to_string),
+            Err(error) => Some(error.to_string()),
+        };
+        match self
+            .agent
+            .and_then(|agent| losses.reject_if_unsaved(agent, explain_failure))
+        {
+            Some(rejection) => Err(rejection),
+            None => Ok(warnings),
+        }
+    }
+
+    /// Saves what the tool has left, and returns the losses of other people's work that have happened meanwhile.
+    pub(crate) fn finish(&self) -> Vec<Change> {
+        let finish = |snapshots: Snapshots| {
+            let call = self.describe_call(&Losses::default());
+            log_failure(snapshots.finish(call, self.changes.runs_in_background))
+        };
+        let mut losses = self.open().and_then(finish).unwrap_or_default();
+        losses.retain(|loss| loss.concerns(&self.party()));
+
+        self.user_notes
+            .get_or_init(|| losses.iter().map(|loss| self.describe_for_user(loss)).collect());
+        losses
+    }
+
+    /// Sends a message to the owners of lost work, and returns what to tell this agent.
+    pub(crate) async fn announce(&self, agent: &Agent, losses: &[Change]) -> Vec<String> {
+        for loss in losses {
+            for owner in loss.list_owners().into_iter().flatten() {
+                self.notify_owner(agent, loss, owner).await;
+            }
+        }
+        losses.iter().map(|loss| self.describe_for_agent(agent, loss)).collect()
+    }
+
+    /// Forgets a tool call that won't run.
+    pub(crate) fn cancel(&self) {
+        if let Some(snapshots) = self.open() {
+            log_failure(snapshots.forget_call(&self.describe_call(&Losses::default())));
+        }
+    }
+
+    /// Forgets the agent's tool calls that never reported back.
+    pub(crate) fn abandon(&self) {
+        if let Some(snapshots) = self.open() {
+            log_failure(snapshots.forget_calls_of(&self.party()));
+        }
+    }
+
+    fn open(&self) -> Option<Snapshots> {
+        if !are_snapshots_on(self.settings) {
+            return None;
+        }
+        Snapshots::open(&self.settings.state_dir, &self.settings.root)
+    }
+
+    fn party(&self) -> Party {
+        Party {
+            name: self.agent.map(|agent| agent.name.clone()),
+            conversation: self.conversation.to_owned(),
+        }
+    }
+
+    fn describe_call(&self, losses: &Losses) -> Call {
+        let action = match self.event.change.as_shell() {
+            Some(shell) => redact::command(&shell.command).to_string(),
+            None => self.event.tool.clone().unwrap_or_default(),
+        };
+        let is_drop =
+            |stash_use: &StashUse| ["git stash drop", "git stash clear"].contains(&stash_use.command.as_str());
+
+        Call {
+            id: format!(
+                "{} {}",
+                self.event.subagent_id().unwrap_or_default(),
+                self.event.call_id()
+            ),
+            agent: self.party(),
+            action,
+            is_edit: self.event.change.is_edit(),
+            drops_stash: self.changes.stash_uses.iter().any(is_drop),
+            targets: self.list_targets(losses),
+        }
+    }
+
+    /// Lists the checkouts that the tool could write to.
+    fn list_targets(&self, losses: &Losses) -> Vec<Target> {
+        let changes = self.changes;
+        let mut targets: BTreeMap<PathBuf, Target> = BTreeMap::new();
+
+        for (root, path) in changes.files.iter().filter_map(|file| Journal::locate(file)) {
+            targets.entry(root).or_default().named.insert(path);
+        }
+        for (root, path) in losses.list_discarded_files() {
+            targets.entry(root.clone()).or_default().discarded.insert(path.clone());
+        }
+
+        if !self.event.change.is_edit() {
+            let submodules = changes.files.iter().filter(|path| has_dot_git(path));
+            let dirs = (changes.work_dirs.iter().chain(submodules))
+                .chain(changes.checkouts.keys())
+                .chain(changes.discards.iter().map(|discard| &discard.dir))
+                .chain(changes.stash_uses.iter().map(|stash_use| &stash_use.dir));
+
+            for dir in dirs.filter_map(|dir| real(dir).ok()) {
+                if let Some(root) = find_root(&dir) {
+                    targets.entry(root.to_owned()).or_default();
+                }
+            }
+        }
+
+        // In a team, the worktree and everything in it belong to the task.
+        let is_in_team = self.agent.is_some_and(Agent::is_in_team);
+        targets
+            .retain(|root, _| !(is_in_team && (is_team_worktree(root) || self.event.home_root.as_ref() == Some(root))));
+        targets
+            .into_iter()
+            .map(|(root, target)| Target { root, ..target })
+            .collect()
+    }
+
+    /// Describes what hasn't been saved, unless that's been said before.
+    fn list_new_problems(&self, result: &Result<Vec<Gap>, SnapshotError>) -> Vec<String> {
+        match result {
+            Ok(gaps) => gaps.iter().filter(|gap| gap.is_news).map(ToString::to_string).collect(),
+            Err(error) if self.state.mark_told(Topic::Unsaved) => vec![error.to_string()],
+            Err(_) => Vec::new(),
+        }
+    }
+
+    async fn notify_owner(&self, agent: &Agent, loss: &Change, owner: &Party) {
+        let name = match Presence::find_latest(&self.settings.state_dir, &owner.conversation) {
+            Some(presence) if presence.has_ended || presence.conversation == self.conversation => return,
+            Some(presence) => Some(presence.name),
+            None => owner.name.clone(),
+        };
+        let Some(name) = name.filter(|_| owner.conversation != self.conversation) else {
+            return;
+        };
+
+        let own_files = loss
+            .files
+            .iter()
+            .filter(|file| file.list_owners().contains(&Some(owner)));
+        let paths = own_files.map(|file| mention(file.path.under(loss.root()).display()));
+        let text = format!(
+            "Your uncommitted work in {} {}. To bring it back: agentcoord restore {}",
+            summarize(paths, MAX_LISTED_FILES),
+            describe_cause(loss),
+            loss.id
+        );
+
+        // The loss is on record, so the person will still see it.
+        let key = format!("lost {} {name}", loss.id);
+        if let Err(error) = send_message_once(agent, &name, text, &key, ThreadPriority::High).await {
+            tracing::debug!(%error, "could not tell an agent about its lost work");
+        }
+    }
+
+    fn describe_for_agent(&self, agent: &Agent, loss: &Change) -> String {
+        let tool = if self.event.change.is_edit() { "edit" } else { "command" };
+        let what = match loss.culprit() {
+            Some(_) => format!("Your {tool} has erased uncommitted work that isn't yours"),
+            None => format!("Uncommitted work that isn't yours has vanished while your {tool} was running"),
+        };
+        let advice = match agent.audience {
+            Audience::Shell | Audience::Team => "run",
+            Audience::Sandboxed => "have your user run",
+        };
+
+        format!(
+            "{what}: {}. AgentCoord has a copy. If that wasn't intended, {advice} `agentcoord restore {}`.",
+            self.list_files(loss),
+            loss.id
+        )
+    }
+
+    fn describe_for_user(&self, loss: &Change) -> String {
+        format!(
+            "AgentCoord: uncommitted work in {} {}. To bring it back: agentcoord restore {}",
+            self.list_files(loss),
+            describe_cause(loss),
+            loss.id
+        )
+    }
+
+    /// Lists the files in which others have lost work, with the agents that had changed them.
+    fn list_files(&self, loss: &Change) -> String {
+        let describe = |file: &FileChange| {
+            let mut owners = file.list_owners();
+            owners.retain(|owner| owner.is_none_or(|owner| owner.conversation != self.conversation));
+            if owners.is_empty() {
+                return None;
+            }
+
+            let path = if self.event.home_root.as_deref() == Some(loss.root()) {
+                mention(&file.path)
+            } else {
+                mention(file.path.under(loss.root()).display())
+            };
+            let agents: Vec<String> = owners
+                .into_iter()
+                .flatten()
+                .map(|owner| mention(owner.label()))
+                .collect();
+            Some(if agents.is_empty() {
+                path
+            } else {
+                format!("{path} ({})", agents.join(", "))
+            })
+        };
+        summarize(loss.files.iter().filter_map(describe), MAX_LISTED_FILES)
+    }
+}
+
+/// Says how work has vanished. Only an agent whose call names the files is blamed.
+fn describe_cause(loss: &Change) -> String {
+    match loss.culprit() {
+        Some(culprit) => format!(
+            "was erased by {} (`{}`)",
+            culprit.agent.label(),
+            excerpt(&culprit.action)
+        ),
+        None => {
+            let actions = loss
+                .running
+                .iter()
+                .map(|running| format!("`{}`", excerpt(&running.action)));
+            format!("vanished during {}", summarize(actions, MAX_LISTED_FILES))
+        }
+    }
+}
+
+fn log_failure<T>(result: Result<T, SnapshotError>) -> Option<T> {
+    result
+        .inspect_err(|error| tracing::debug!(%error, "could not update the snapshots"))
+        .ok()
+}

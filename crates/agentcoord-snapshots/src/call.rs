@@ -1,0 +1,197 @@
+//! Tool calls. A change is attributed to those that were running when it happened.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use agentcoord_git::{RepoPath, raw_path};
+use agentcoord_system::machine::file_clock;
+use agentcoord_util::duration::millis;
+use serde::{Deserialize, Serialize};
+
+/// A call that's denied or interrupted never reports back, so it only counts as running for this long.
+const MAX_CALL_TIME_MS: u64 = 600_000;
+
+/// An agent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Party {
+    /// Its name, unless the backend was unavailable.
+    pub name: Option<String>,
+    /// The key of its conversation. An agent and its subagents share that, and so their work.
+    pub conversation: String,
+}
+
+impl Party {
+    /// Returns what to call it in a message.
+    pub fn label(&self) -> &str {
+        self.name.as_deref().unwrap_or("an agent")
+    }
+}
+
+/// A use of a tool that could write.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Call {
+    /// The same before and after the call, and unique in its conversation.
+    pub id: String,
+    /// Who makes it.
+    pub agent: Party,
+    /// The command without its secrets, or the name of the editing tool.
+    pub action: String,
+    /// Whether it's an edit, which only changes the files that it names.
+    pub is_edit: bool,
+    /// Whether it's a command that's known to drop stash entries.
+    pub drops_stash: bool,
+    /// The checkouts that it could write to.
+    pub targets: Vec<Target>,
+}
+
+/// What a call is expected to change in one checkout.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Target {
+    /// The root of the checkout.
+    #[serde(with = "raw_path")]
+    pub root: PathBuf,
+    /// The files and directories that the call names.
+    pub named: BTreeSet<RepoPath>,
+    /// The files whose changes a git command is predicted to discard.
+    pub discarded: BTreeSet<RepoPath>,
+}
+
+impl Target {
+    pub(crate) fn names(&self, path: &RepoPath) -> bool {
+        self.named.contains(path) || path.parents().any(|dir| self.named.contains(&dir))
+    }
+}
+
+/// A call that has begun, and hasn't finished.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct OpenCall {
+    pub(crate) call: Call,
+    /// In milliseconds, on the file system's clock.
+    pub(crate) started_at: u64,
+    /// Whether its tool has returned and left it in the background. It then only accounts for the files that it names.
+    pub(crate) is_detached: bool,
+    /// The losses that have been found while it ran, possibly by other agents' hooks.
+    pub(crate) losses: Vec<String>,
+}
+
+impl OpenCall {
+    pub(crate) fn new(call: Call, started_at: u64) -> Self {
+        Self {
+            call,
+            started_at,
+            is_detached: false,
+            losses: Vec::new(),
+        }
+    }
+
+    pub(crate) fn has_expired(&self) -> bool {
+        file_clock_now().saturating_sub(self.started_at) > MAX_CALL_TIME_MS
+    }
+
+    pub(crate) fn may_write_anything(&self) -> bool {
+        !self.call.is_edit && !self.is_detached
+    }
+
+    fn find_target(&self, root: &Path) -> Option<&Target> {
+        self.call.targets.iter().find(|target| target.root == root)
+    }
+}
+
+/// The calls that may have changed a file.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Suspects<'a> {
+    pub(crate) calls: Vec<&'a OpenCall>,
+    /// Whether they name the file, rather than merely having run at the time.
+    pub(crate) is_named: bool,
+}
+
+impl<'a> Suspects<'a> {
+    pub(crate) fn find(calls: &'a [OpenCall], root: &Path, path: &RepoPath) -> Self {
+        Self::select(
+            calls,
+            |open| open.find_target(root).is_some_and(|target| target.names(path)),
+            |open| open.find_target(root).is_some(),
+        )
+    }
+
+    /// Picks the calls that name what has changed. If there are none, it picks the commands that ran near it.
+    pub(crate) fn select(
+        calls: &'a [OpenCall],
+        names_it: impl Fn(&OpenCall) -> bool,
+        is_near: impl Fn(&OpenCall) -> bool,
+    ) -> Self {
+        let naming: Vec<&OpenCall> = calls.iter().filter(|open| names_it(open)).collect();
+        if !naming.is_empty() {
+            return Self {
+                calls: naming,
+                is_named: true,
+            };
+        }
+
+        let nearby = calls.iter().filter(|open| open.may_write_anything() && is_near(open));
+        Self {
+            calls: nearby.collect(),
+            is_named: false,
+        }
+    }
+
+    pub(crate) fn include_command(&self) -> bool {
+        self.calls.iter().any(|open| !open.call.is_edit)
+    }
+
+    pub(crate) fn include(&self, agent: &Party) -> bool {
+        self.calls
+            .iter()
+            .any(|open| open.call.agent.conversation == agent.conversation)
+    }
+
+    /// Lists who may have written a version of the file, given when that happened.
+    pub(crate) fn list_origins(&self, written_at: u64) -> Vec<Origin> {
+        let mut origins = Vec::new();
+        for open in self.calls.iter().filter(|open| open.started_at <= written_at) {
+            let agent = open.call.agent.clone();
+            origins.push(match (open.call.is_edit, self.is_named) {
+                (true, _) => Origin::Edit(agent),
+                (false, true) => Origin::Command(agent),
+                (false, false) => Origin::SideEffect(agent),
+            });
+        }
+
+        if origins.is_empty() {
+            origins.push(Origin::Unknown);
+        }
+        origins
+    }
+}
+
+/// Where a version of a file has come from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Origin {
+    /// No agent's tool was running, so it's probably a person's.
+    Unknown,
+    Edit(Party),
+    /// A command that names the file.
+    Command(Party),
+    /// A command that was running when it appeared, such as a build.
+    SideEffect(Party),
+}
+
+impl Origin {
+    pub(crate) fn agent(&self) -> Option<&Party> {
+        match self {
+            Self::Unknown => None,
+            Self::Edit(agent) | Self::Command(agent) | Self::SideEffect(agent) => Some(agent),
+        }
+    }
+
+    pub(crate) fn is_foreign_to(&self, other: &Party) -> bool {
+        self.agent()
+            .is_none_or(|agent| agent.conversation != other.conversation)
+    }
+}
+
+/// The current time on the clock that files are stamped with.
+pub(crate) fn file_clock_now() -> u64 {
+    millis(file_clock())
+}

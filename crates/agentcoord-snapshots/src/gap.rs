@@ -1,0 +1,77 @@
+//! What a snapshot has left out.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use agentcoord_git::RepoPath;
+use agentcoord_util::escape::mention;
+use agentcoord_util::text::summarize;
+
+use crate::limits::{MAX_CHECKOUT_BYTES, MAX_CHECKOUT_FILES, MAX_FILE_BYTES};
+
+const MAX_LISTED_FILES: usize = 5;
+
+/// Uncommitted files that haven't been saved. It's displayed as a clause.
+#[derive(Clone, Debug)]
+pub struct Gap {
+    /// The root of their checkout.
+    pub root: PathBuf,
+    /// Why they haven't been saved.
+    pub reason: GapReason,
+    /// The files, if they're known.
+    pub files: Vec<RepoPath>,
+    /// Whether this is the first time that a hook has come across it.
+    pub is_news: bool,
+}
+
+/// Why files haven't been saved.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum GapReason {
+    /// Each is over the limit.
+    TooLarge,
+    /// The checkout is over its limits.
+    TooMany,
+    /// The hook has run out of time. The next one continues.
+    OutOfTime,
+    /// They couldn't be read or stored, because of this error.
+    Failed(String),
+    /// `git status` takes too long.
+    Slow,
+    /// `git status` has failed with this error.
+    Unlisted(String),
+}
+
+impl Gap {
+    /// Lists the keys under which to remember that it has been reported.
+    pub(crate) fn list_topics(&self) -> Vec<String> {
+        let topic = match self.reason {
+            GapReason::TooLarge => return self.files.iter().map(|file| format!("large {file}")).collect(),
+            GapReason::TooMany => "many",
+            GapReason::OutOfTime => "time",
+            GapReason::Failed(_) => "failed",
+            GapReason::Slow => "slow",
+            GapReason::Unlisted(_) => "unlisted",
+        };
+        vec![topic.to_owned()]
+    }
+}
+
+impl fmt::Display for Gap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const FALLBACK: &str = "only the files that a command names or discards are saved";
+        let files = summarize(self.files.iter().map(mention), MAX_LISTED_FILES);
+
+        match &self.reason {
+            GapReason::TooLarge => write!(f, "files over {} MiB aren't saved: {files}", MAX_FILE_BYTES >> 20),
+            GapReason::TooMany => write!(
+                f,
+                "only {MAX_CHECKOUT_FILES} uncommitted files or {} MiB are saved, which leaves out {files}",
+                MAX_CHECKOUT_BYTES >> 20
+            ),
+            GapReason::OutOfTime => write!(f, "there hasn't been time to save {files} yet"),
+            GapReason::Failed(error) => write!(f, "{files} couldn't be saved ({error})"),
+            GapReason::Slow => write!(f, "`git status` is too slow here, so {FALLBACK}"),
+            GapReason::Unlisted(error) => write!(f, "{FALLBACK} ({error})"),
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! What was last seen of a checkout's uncommitted files.
+
+use std::collections::BTreeSet;
+
+use agentcoord_git::{CommitId, RepoPath};
+use serde::{Deserialize, Serialize};
+
+use crate::call::Origin;
+use crate::change::list_distinct;
+use crate::gap::{Gap, GapReason};
+use crate::place::Place;
+use crate::version::Version;
+use crate::working_file::Stamp;
+
+/// How many of a file's latest steps are kept apart.
+const MAX_STEPS: usize = 8;
+const MAX_DEPARTED: usize = 100;
+const MAX_TOLD: usize = 20;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Inventory {
+    pub(crate) place: Place,
+    /// An edit can't ask git about its file, so some of these may be committed.
+    pub(crate) entries: Vec<Entry>,
+    /// Versions that have left the checkout, as for the stash. If one comes back, it still has its owners.
+    departed: Vec<(String, Vec<Step>)>,
+    /// The gaps that have been reported.
+    told: BTreeSet<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    pub(crate) path: RepoPath,
+    pub(crate) version: Version,
+    /// While the file has this stamp, it needn't be read again.
+    pub(crate) stamp: Option<Stamp>,
+    pub(crate) saved_at: u64,
+    /// The commit that the version is based on.
+    pub(crate) head: Option<CommitId>,
+    /// How the version has come about, oldest first.
+    pub(crate) steps: Vec<Step>,
+}
+
+/// Someone's part in a file.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Step {
+    pub(crate) origin: Origin,
+    /// The content that it left. Once that's been committed, neither this step nor any earlier one can be lost.
+    pub(crate) hash: String,
+}
+
+impl Inventory {
+    pub(crate) fn record_departure(&mut self, entry: &Entry) {
+        // Anyone's build may produce the same file again.
+        let is_generated = |step: &Step| matches!(step.origin, Origin::SideEffect(_));
+        if entry.version.size == 0 || entry.steps.iter().all(is_generated) {
+            return;
+        }
+
+        self.departed.retain(|(hash, _)| *hash != entry.version.hash);
+        self.departed.push((entry.version.hash.clone(), entry.steps.clone()));
+        self.departed.drain(..self.departed.len().saturating_sub(MAX_DEPARTED));
+    }
+
+    pub(crate) fn find_departed(&self, version: &Version) -> Option<&[Step]> {
+        let (_, steps) = self.departed.iter().find(|(hash, _)| *hash == version.hash)?;
+        Some(steps)
+    }
+
+    /// Records that a gap is being reported. Returns false if it already has been.
+    pub(crate) fn mark_told(&mut self, gap: &Gap) -> bool {
+        let known = self.told.len();
+        let topics = gap.list_topics();
+
+        // There's one topic for each large file, and a build may keep making new ones.
+        if gap.reason != GapReason::TooLarge || known < MAX_TOLD {
+            self.told.extend(topics.into_iter().take(MAX_TOLD));
+        }
+        self.told.len() > known
+    }
+}
+
+/// Adds a step for each origin. Of the older steps, only the last one of each origin stays.
+pub(crate) fn add_steps(steps: &mut Vec<Step>, origins: impl IntoIterator<Item = Origin>, version: &Version) {
+    steps.extend(origins.into_iter().map(|origin| Step {
+        origin,
+        hash: version.hash.clone(),
+    }));
+
+    while steps.len() > MAX_STEPS {
+        let is_repeated = |&index: &usize| {
+            steps[index + 1..]
+                .iter()
+                .any(|later| later.origin == steps[index].origin)
+        };
+        let Some(index) = (0..steps.len()).find(is_repeated) else {
+            return;
+        };
+        steps.remove(index);
+    }
+}
+
+pub(crate) fn list_origins(steps: &[Step]) -> Vec<Origin> {
+    list_distinct(steps.iter().map(|step| step.origin.clone()))
+}

@@ -1,0 +1,45 @@
+//! Keeps copies of uncommitted files, and brings back those that vanish.
+//!
+//! This crate is internal to AgentCoord, and its API may change in any release.
+//!
+//! Hooks report each tool [`Call`] to [`Snapshots`], before and after it runs. Both times, the files that it could write
+//! are scanned:
+//!
+//! 1. `listing` asks git which files are uncommitted. An edit names its own, so it needs no git.
+//! 2. `scan` compares them with the checkout's `inventory`, and copies new versions into the `store`.
+//! 3. Every version that has been replaced is recorded in a [`Change`], and `verdict` decides whether that's a loss.
+//!
+//! The verdict only determines who's told. `restore` can take back any change, and records that as another one.
+//!
+//! Every call blocks.
+
+#![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+
+mod call;
+mod change;
+mod commits;
+mod error;
+mod gap;
+mod ignore;
+mod inventory;
+mod limits;
+mod listing;
+mod place;
+mod prune;
+mod restore;
+mod scan;
+mod slowness;
+mod snapshots;
+mod stash;
+mod store;
+mod verdict;
+mod version;
+mod words;
+mod working_file;
+
+pub use self::call::{Call, Party, Target};
+pub use self::change::{Activity, Change, ChangeKind, FileChange};
+pub use self::error::SnapshotError;
+pub use self::gap::{Gap, GapReason};
+pub use self::restore::{Outcome, Restoration, RestoreRequest, RestoredFile};
+pub use self::snapshots::{Coverage, Snapshots};

@@ -1,0 +1,371 @@
+//! Takes a change back, without losing anything that has happened since.
+//!
+//! Whatever is about to be replaced is first recorded as another change, so a restore can be undone even if it's killed
+//! halfway. A file that can't be recorded is never replaced.
+
+use std::path::{Path, PathBuf};
+
+use agentcoord_git::{Git, RepoPath, read_head};
+use agentcoord_util::duration::now_millis;
+use similar::TextDiff;
+
+use crate::call::Suspects;
+use crate::change::{Change, ChangeKind, FileChange};
+use crate::error::{Result, SnapshotError};
+use crate::inventory::{Entry, Inventory, add_steps, list_origins};
+use crate::limits::COPYING_TIMEOUT;
+use crate::place::Place;
+use crate::store::LockedStore;
+use crate::version::{FileKind, State, Version};
+use crate::words::is_binary;
+use crate::working_file::{self, find_obstacle};
+
+/// What to restore, and how.
+#[derive(Debug, Default)]
+pub struct RestoreRequest {
+    /// The files and directories to restore. If there are none, it's all of them.
+    pub paths: Vec<RepoPath>,
+    /// Whether to replace later edits, instead of merging with them.
+    pub overwrites: bool,
+    /// Whether to only work out the differences.
+    pub is_dry_run: bool,
+}
+
+/// What a restore has done.
+#[derive(Debug)]
+pub struct Restoration {
+    /// The root of the checkout that has got the files.
+    pub root: PathBuf,
+    /// What has happened to each file.
+    pub files: Vec<RestoredFile>,
+    /// The change that undoes it, if it has changed anything.
+    pub undo_id: Option<String>,
+}
+
+/// What a restore has done to one file.
+#[derive(Debug)]
+pub struct RestoredFile {
+    /// The file.
+    pub path: RepoPath,
+    /// What has happened to it.
+    pub outcome: Outcome,
+    /// In a dry run, what would change.
+    pub diff: Option<String>,
+}
+
+/// What a restore has done to one file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// It's exactly as it was.
+    Restored,
+    /// It's exactly as it was, in place of a newer version.
+    Replaced,
+    /// It has both the saved work and the later edits.
+    Merged,
+    /// It didn't exist before, so it's been removed.
+    Removed,
+    /// It already had the saved work.
+    Unchanged,
+    /// It conflicts with what's there now, so the saved version is at this path instead.
+    Beside(RepoPath),
+    /// It didn't exist before, but it's been edited since, so it stays.
+    Kept,
+    /// Nothing has been done, because of this error.
+    Failed(String),
+}
+
+/// What to do about one file.
+struct Plan {
+    outcome: Outcome,
+    /// The state that its path is in, and the state to put it in.
+    write: Option<(RepoPath, State, State)>,
+}
+
+pub(crate) struct Restore<'a> {
+    pub(crate) store: &'a LockedStore<'a>,
+    pub(crate) place: &'a Place,
+    pub(crate) request: &'a RestoreRequest,
+}
+
+impl Restore<'_> {
+    pub(crate) fn run(&self, mut change: Change, inventory: &mut Inventory) -> Result<Restoration> {
+        let chosen = choose_files(&change, &self.request.paths)?;
+        let mut plans = Vec::new();
+        for &index in &chosen {
+            plans.push(self.plan(&change.files[index]).unwrap_or_else(|error| Plan {
+                outcome: Outcome::Failed(error.to_string()),
+                write: None,
+            }));
+        }
+
+        let undo_id = if self.request.is_dry_run {
+            None
+        } else {
+            self.record_undo(&change, &plans, inventory)?
+        };
+
+        let mut files = Vec::new();
+        for (index, plan) in chosen.into_iter().zip(plans) {
+            let file = &mut change.files[index];
+            let mut restored = RestoredFile {
+                path: file.path.clone(),
+                outcome: plan.outcome.clone(),
+                diff: None,
+            };
+
+            if self.request.is_dry_run {
+                restored.diff = self.describe(file, &plan);
+            } else if let Err(error) = self.carry_out(file, &plan, inventory) {
+                restored.outcome = Outcome::Failed(error.to_string());
+            }
+            file.is_settled |= !matches!(restored.outcome, Outcome::Failed(_) | Outcome::Kept);
+            files.push(restored);
+        }
+
+        // The files are back by now, and the caller has to hear that. At worst, the loss stays on the list.
+        if !self.request.is_dry_run
+            && let Err(error) = self
+                .store
+                .write_change(&change)
+                .and_then(|()| self.store.write_inventory(inventory))
+        {
+            tracing::debug!(%error, "could not record a restore");
+        }
+        Ok(Restoration {
+            root: self.place.root.clone(),
+            files,
+            undo_id,
+        })
+    }
+
+    fn root(&self) -> &Path {
+        &self.place.root
+    }
+
+    fn plan(&self, file: &FileChange) -> Result<Plan> {
+        let current = self.secure(&file.path)?;
+        let replace = |outcome, wanted| Plan {
+            outcome,
+            write: Some((file.path.clone(), current.clone(), wanted)),
+        };
+        let leave = |outcome| Plan { outcome, write: None };
+
+        let Some(saved) = file.before.version() else {
+            return Ok(match &current {
+                State::Missing => leave(Outcome::Unchanged),
+                State::Saved(_) if current == file.after || self.request.overwrites => {
+                    replace(Outcome::Removed, State::Missing)
+                }
+                State::Saved(_) | State::Unsaved => leave(Outcome::Kept),
+            });
+        };
+        self.store.read_object(saved)?;
+
+        let found = match &current {
+            State::Missing if find_obstacle(self.root(), &file.path).is_none() => {
+                return Ok(replace(Outcome::Restored, file.before.clone()));
+            }
+            State::Missing | State::Unsaved => return self.plan_beside(file, saved),
+            State::Saved(found) if found == saved => return Ok(leave(Outcome::Unchanged)),
+            State::Saved(_) if self.request.overwrites => return Ok(replace(Outcome::Replaced, file.before.clone())),
+            State::Saved(found) => found,
+        };
+
+        // Permissions that have been set since the change stay.
+        let after = file.after.version();
+        let with_mode = |version: Version| {
+            let keeps_mode =
+                !found.is_link() && !version.is_link() && after.is_some_and(|left| left.kind != found.kind);
+            let kind = if keeps_mode { found.kind } else { version.kind };
+            State::Saved(Version { kind, ..version })
+        };
+        let is_at = |version: Option<&Version>| version.is_some_and(|version| version.has_same_content(found));
+
+        let (outcome, wanted) = if is_at(Some(saved)) || is_at(file.base.as_ref()) {
+            (Outcome::Restored, with_mode(saved.clone()))
+        } else if file.base.is_none() && is_at(after) {
+            (Outcome::Replaced, with_mode(saved.clone()))
+        } else if let Some(merged) = self.merge(found, file.base.as_ref().or(after), saved)? {
+            (Outcome::Merged, with_mode(merged))
+        } else if is_at(after) {
+            (Outcome::Replaced, with_mode(saved.clone()))
+        } else {
+            return self.plan_beside(file, saved);
+        };
+
+        Ok(if wanted == current {
+            leave(Outcome::Unchanged)
+        } else {
+            replace(outcome, wanted)
+        })
+    }
+
+    /// Plans to put the saved version next to whatever is in its way.
+    fn plan_beside(&self, file: &FileChange, saved: &Version) -> Result<Plan> {
+        let obstacle = find_obstacle(self.root(), &file.path).unwrap_or_else(|| file.path.clone());
+        let (start, rest) = file.path.as_bytes().split_at(obstacle.as_bytes().len());
+
+        let mut suffix = ".restored".to_owned();
+        let mut number = 1;
+        loop {
+            let path = RepoPath::new([start, suffix.as_bytes(), rest].concat());
+            let (state, _) = self.read(&path)?;
+            let outcome = Outcome::Beside(path.clone());
+
+            if state.version() == Some(saved) {
+                return Ok(Plan { outcome, write: None });
+            }
+            if state == State::Missing && find_obstacle(self.root(), &path).is_none() {
+                let write = Some((path, state, file.before.clone()));
+                return Ok(Plan { outcome, write });
+            }
+            number += 1;
+            suffix = format!(".restored-{number}");
+        }
+    }
+
+    /// Returns `None` if the versions conflict, or aren't text.
+    fn merge(&self, current: &Version, base: Option<&Version>, saved: &Version) -> Result<Option<Version>> {
+        let Some(base) = base else { return Ok(None) };
+        let versions = [current, base, saved];
+        for version in versions {
+            if version.is_link() || is_binary(&self.store.read_object(version)?) {
+                return Ok(None);
+            }
+        }
+
+        // The exit code is the number of conflicts.
+        let merge = Git::at(self.root()).command(["merge-file", "--stdout", "--quiet"]);
+        let output = merge
+            .args(versions.map(|version| self.store.object_path(version)))
+            .run_accepting(|code| code < 128)?;
+        if !output.status.success() {
+            return Ok(None);
+        }
+
+        let merged = Version::new(&output.stdout, saved.kind);
+        self.store.write_object(&merged, &output.stdout)?;
+        Ok(Some(merged))
+    }
+
+    fn read(&self, path: &RepoPath) -> Result<(State, Vec<u8>)> {
+        working_file::read(self.root(), path).map_err(SnapshotError::io("read", &path.under(self.root())))
+    }
+
+    /// Makes sure that the store has what's at a path.
+    fn secure(&self, path: &RepoPath) -> Result<State> {
+        let (state, content) = self.read(path)?;
+        if let Some(version) = state.version() {
+            self.store.secure_object(version, &content)?;
+        }
+        Ok(state)
+    }
+
+    fn record_undo(&self, change: &Change, plans: &[Plan], inventory: &Inventory) -> Result<Option<String>> {
+        let seed = format!("{} {} {}", change.id, now_millis(), std::process::id());
+        let mut undo = Change::new(ChangeKind::Restore, self.place, &Suspects::default(), &seed);
+
+        for (path, current, wanted) in plans.iter().filter_map(|plan| plan.write.clone()) {
+            let entry = inventory.entries.iter().find(|entry| entry.path == path);
+            undo.files.push(FileChange {
+                origins: entry.map(|entry| list_origins(&entry.steps)).unwrap_or_default(),
+                path,
+                before: current,
+                after: wanted,
+                base: None,
+                is_settled: false,
+            });
+        }
+
+        if undo.files.is_empty() {
+            return Ok(None);
+        }
+        self.store.secure_change(&undo)?;
+        Ok(Some(undo.id))
+    }
+
+    fn carry_out(&self, file: &FileChange, plan: &Plan, inventory: &mut Inventory) -> Result<()> {
+        let Some((path, current, wanted)) = &plan.write else {
+            return Ok(());
+        };
+
+        let result = match wanted.version() {
+            Some(version) => {
+                let content = self.store.read_object(version)?;
+                working_file::write(self.root(), path, current, version.kind, &content)
+            }
+            None => working_file::remove(self.root(), path, current),
+        };
+        if !result.map_err(SnapshotError::io("write", &path.under(self.root())))? {
+            return Err(SnapshotError::ChangedMeanwhile(path.clone()));
+        }
+
+        // Otherwise the next scan would take this for somebody's edit, or for another loss.
+        let index = inventory.entries.iter().position(|entry| entry.path == *path);
+        let old = index.map(|index| inventory.entries.remove(index));
+        if let Some(version) = wanted.version() {
+            let merged_with = old.filter(|_| plan.outcome == Outcome::Merged);
+            let mut steps = merged_with.map(|old| old.steps).unwrap_or_default();
+            add_steps(&mut steps, file.origins.iter().cloned(), version);
+
+            inventory.entries.push(Entry {
+                path: path.clone(),
+                version: version.clone(),
+                stamp: None,
+                saved_at: now_millis(),
+                head: read_head(self.root()),
+                steps,
+            });
+        }
+        Ok(())
+    }
+
+    /// Returns the diff from the file as it is. After a conflict, that leads to the saved version.
+    fn describe(&self, file: &FileChange, plan: &Plan) -> Option<String> {
+        let wanted = match (&plan.outcome, &plan.write) {
+            (Outcome::Beside(_), _) => &file.before,
+            (_, Some((_, _, wanted))) => wanted,
+            (_, None) => return None,
+        };
+
+        // Planning has just read both.
+        let (state, old) = self.read(&file.path).ok()?;
+        let new = wanted
+            .version()
+            .map_or(Ok(Vec::new()), |version| self.store.read_object(version))
+            .ok()?;
+        if state == State::Unsaved || is_binary(&old) || is_binary(&new) {
+            return Some(format!("Binary or large file {} differs\n", file.path));
+        }
+
+        let name = |side: &str, state: &State| match state.version().map(|version| version.kind) {
+            None => "/dev/null".to_owned(),
+            Some(FileKind::Link) => format!("{side}/{} (link)", file.path),
+            Some(FileKind::File(_)) => format!("{side}/{}", file.path),
+        };
+        let old = String::from_utf8_lossy(&old);
+        let new = String::from_utf8_lossy(&new);
+        let diff = TextDiff::configure().timeout(COPYING_TIMEOUT).diff_lines(&*old, &*new);
+        Some(
+            diff.unified_diff()
+                .header(&name("a", &state), &name("b", wanted))
+                .to_string(),
+        )
+    }
+}
+
+/// Returns the indexes of the files that are among `paths` or inside them, or of all files if there are no paths.
+pub(crate) fn choose_files(change: &Change, paths: &[RepoPath]) -> Result<Vec<usize>> {
+    let has_file = |path: &RepoPath| change.files.iter().any(|file| file.path.starts_with(path));
+    if let Some(path) = paths.iter().find(|path| !has_file(path)) {
+        return Err(SnapshotError::NoSuchFile {
+            id: change.id.clone(),
+            path: path.clone(),
+        });
+    }
+
+    let is_chosen = |file: &FileChange| paths.is_empty() || paths.iter().any(|path| file.path.starts_with(path));
+    Ok((0..change.files.len())
+        .filter(|&index| is_chosen(&change.files[index]))
+        .collect())
+}
