@@ -24,7 +24,7 @@ pub(crate) struct Inventory {
     /// An edit can't ask git about its file, so some of these may be committed.
     pub(crate) entries: Vec<Entry>,
     /// Versions that have left the checkout, as for the stash. If one comes back, it still has its owners.
-    departed: Vec<(String, Vec<Step>)>,
+    departed: Vec<Entry>,
     /// The gaps that have been reported.
     told: BTreeSet<String>,
 }
@@ -58,14 +58,15 @@ impl Inventory {
             return;
         }
 
-        self.departed.retain(|(hash, _)| *hash != entry.version.hash);
-        self.departed.push((entry.version.hash.clone(), entry.steps.clone()));
+        self.departed
+            .retain(|earlier| earlier.path != entry.path || earlier.version != entry.version);
+        self.departed.push(entry.clone());
         self.departed.drain(..self.departed.len().saturating_sub(MAX_DEPARTED));
     }
 
-    pub(crate) fn find_departed(&self, version: &Version) -> Option<&[Step]> {
-        let (_, steps) = self.departed.iter().find(|(hash, _)| *hash == version.hash)?;
-        Some(steps)
+    pub(crate) fn find_departed(&self, path: &RepoPath, version: &Version) -> Option<&[Step]> {
+        let is_same = |entry: &&Entry| entry.path == *path && entry.version.has_same_content(version);
+        Some(&self.departed.iter().rfind(is_same)?.steps)
     }
 
     /// Records that a gap is being reported. Returns false if it already has been.

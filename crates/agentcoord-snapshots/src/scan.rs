@@ -320,7 +320,7 @@ impl<'a> Scan<'a> {
 
         for arrival in self.arrivals.iter().filter(|arrival| arrival.version.size > 0) {
             let earlier = moved.get(&arrival.version.hash).map(|steps| steps.as_slice());
-            if let Some(steps) = earlier.or_else(|| self.inventory.find_departed(&arrival.version))
+            if let Some(steps) = earlier.or_else(|| self.inventory.find_departed(&arrival.path, &arrival.version))
                 && let Some(entry) = self.entries.get_mut(&arrival.path)
             {
                 entry.steps = steps.to_vec();

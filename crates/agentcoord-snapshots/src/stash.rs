@@ -125,23 +125,15 @@ impl Stash<'_> {
         let mut files = Vec::new();
         for (entry, version) in entries.into_iter().zip(versions) {
             let Some(version) = version else { continue };
-            let base = bases.iter().position(|base| base.path == entry.path);
+            let index = bases.iter().position(|base| base.path == entry.path);
+            let base = index.and_then(|index| base_versions[index].clone());
+
             files.push(FileChange {
+                origins: find_origins(inventory, &entry.path, &version, base.as_ref()),
                 path: entry.path,
-                origins: inventory.find_departed(&version).map_or_else(
-                    || vec![Origin::Unknown],
-                    |steps| {
-                        // The first step may only be the committed version that an edit has found.
-                        let base_hash = base
-                            .and_then(|index| base_versions[index].as_ref())
-                            .map(|base| &base.hash);
-                        let settled = steps.iter().rposition(|step| Some(&step.hash) == base_hash);
-                        list_origins(&steps[settled.map_or(0, |index| index + 1)..])
-                    },
-                ),
                 before: State::Saved(version),
                 after: State::Missing,
-                base: base.and_then(|index| base_versions[index].clone()),
+                base,
                 is_settled: false,
             });
         }
@@ -229,4 +221,17 @@ impl Stash<'_> {
             content == stashed || work.survive_in(&Words::count(&content).without(&base_words), MOVED_PERCENT)
         })
     }
+}
+
+/// Finds whose work a stashed file was when it left the checkout.
+fn find_origins(inventory: &Inventory, path: &RepoPath, version: &Version, base: Option<&Version>) -> Vec<Origin> {
+    let Some(steps) = inventory.find_departed(path, version) else {
+        return vec![Origin::Unknown];
+    };
+
+    // The first step may only be the committed version that an edit has found.
+    let settled = steps
+        .iter()
+        .rposition(|step| base.is_some_and(|base| base.hash == step.hash));
+    list_origins(&steps[settled.map_or(0, |index| index + 1)..])
 }

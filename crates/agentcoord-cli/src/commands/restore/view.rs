@@ -26,7 +26,7 @@ pub(super) struct Listing {
 
 impl Render for Listing {
     fn table(&self, page: &mut Page) {
-        let mut grid = Grid::new(["id", "when", "files", "whose", "running"]).prose(["files", "running"]);
+        let mut grid = Grid::new(["ID", "WHEN", "FILES", "WHOSE", "RUNNING"]).prose(["FILES", "RUNNING"]);
         for item in &self.items {
             let cells = [
                 item.id.clone(),
@@ -47,6 +47,10 @@ impl Render for Listing {
             page.gap();
             page.hint("see what would change", "agentcoord restore ID --diff");
             page.hint("bring it back", "agentcoord restore ID [PATH...]");
+            page.hint(
+                "bring it back without merging",
+                "agentcoord restore ID [PATH...] --overwrite",
+            );
         }
 
         if !self.is_history {
