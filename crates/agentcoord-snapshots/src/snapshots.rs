@@ -215,6 +215,7 @@ impl Snapshots {
         let mut inventory = store.read_inventory(&place)?;
         let calls = list_running_calls(&store, Occasion::Request)?;
         Scan::new(&store, &mut inventory, &calls, None, Instant::now() + PATIENT_TIMEOUT).run(&listing)?;
+        store.write_inventory(&inventory)?;
 
         let restore = Restore {
             store: &store,

@@ -120,7 +120,7 @@ impl Judge<'_> {
             .arrivals
             .iter()
             .any(|other| other.version.has_same_content(&entry.version));
-        if (is_moved && entry.version.size > 0) || is_editor_file(&entry.path) {
+        if (is_moved && entry.version.size > 0) || is_temporary(&entry.path) {
             return Some(Verdict::Harmless);
         }
 
@@ -328,12 +328,13 @@ fn is_same_but_for_whitespace(one: &[u8], other: &[u8]) -> bool {
     one.iter().filter(is_visible).eq(other.iter().filter(is_visible))
 }
 
-/// Whether it's one of the swap, lock and backup files that editors keep making and removing.
-fn is_editor_file(path: &RepoPath) -> bool {
+/// Whether it's one of the swap, lock and backup files that editors keep making and removing, or one of ours.
+fn is_temporary(path: &RepoPath) -> bool {
     let name = path.file_name();
     let is_swap_file = name.starts_with('.') && [".swp", ".swo", ".swx"].iter().any(|end| name.ends_with(end));
 
     is_swap_file
+        || name.contains(".restored")
         || name.ends_with(['~', '#'])
         || [".#", "~$", ".DS_Store", ".agentcoord-"]
             .iter()
