@@ -15,7 +15,7 @@ use crate::commits::{Blob, Committed, list_added_files};
 use crate::inventory::{Entry, Step};
 use crate::store::Store;
 use crate::version::{State, Version};
-use crate::words::{MAX_COMPARED_BYTES, Words, is_binary};
+use crate::words::{MAX_COMPARED_BYTES, Words, is_binary, strip_common_ends};
 use crate::working_file;
 
 /// A file that keeps this much of the work has been edited, rather than replaced.
@@ -139,8 +139,7 @@ impl Judge<'_> {
         }
 
         // A command may put an older version back, and so drop a few new lines from a long file.
-        let may_be_reverted =
-            matters && suspects.include_command() && !Words::count(&before).without(&Words::count(&after)).is_empty();
+        let may_be_reverted = matters && suspects.include_command() && has_lost_words(&before, &after);
         (!may_be_reverted).then_some(Verdict::Harmless)
     }
 
@@ -304,10 +303,8 @@ fn is_worth_reporting(steps: &[Step], departure: &Departure<'_>) -> bool {
 
 /// Whether hardly anything is left of a file.
 fn is_replaced(before: &[u8], after: &[u8], departure: &Departure<'_>) -> bool {
-    let is_same = |(one, other): &(&u8, &u8)| one == other;
-    let same_start = before.iter().zip(after).take_while(is_same).count();
-    let same_end = before.iter().rev().zip(after.iter().rev()).take_while(is_same).count();
-    if before.is_empty() || same_start.max(same_end) * 2 >= before.len() {
+    let [removed, _] = strip_common_ends(before, after);
+    if removed.len() * 2 <= before.len() {
         return false;
     }
 
@@ -321,6 +318,11 @@ fn is_replaced(before: &[u8], after: &[u8], departure: &Departure<'_>) -> bool {
 
     let words = Words::count(before);
     !words.is_empty() && !words.survive_in(&Words::count(after), EDITED_PERCENT)
+}
+
+fn has_lost_words(before: &[u8], after: &[u8]) -> bool {
+    let [removed, added] = strip_common_ends(before, after);
+    !removed.is_empty() && !Words::count(removed).without(&Words::count(added)).is_empty()
 }
 
 fn is_same_but_for_whitespace(one: &[u8], other: &[u8]) -> bool {

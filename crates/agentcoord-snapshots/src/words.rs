@@ -70,3 +70,25 @@ impl Words {
 pub(crate) fn is_binary(content: &[u8]) -> bool {
     content.contains(&0)
 }
+
+/// Returns the parts in which two texts differ. Most edits are small, so that saves counting the rest.
+pub(crate) fn strip_common_ends<'a>(mut one: &'a [u8], mut other: &'a [u8]) -> [&'a [u8]; 2] {
+    for step in [256, 1] {
+        while let Some(start) = one.get(..step)
+            && let Some(rest) = other.strip_prefix(start)
+        {
+            one = &one[step..];
+            other = rest;
+        }
+    }
+
+    for step in [256, 1] {
+        while let Some(kept) = one.len().checked_sub(step)
+            && let Some(rest) = other.strip_suffix(&one[kept..])
+        {
+            one = &one[..kept];
+            other = rest;
+        }
+    }
+    [one, other]
+}
