@@ -2,6 +2,7 @@
 
 use agentcoord::core::task::TaskFilter;
 use agentcoord::expired::list_expired;
+use agentcoord::monitoring::backlog::ReadyBacklog;
 use agentcoord::task_state::TaskState;
 use agentcoord_git::Checkout;
 use agentcoord_history::queue::StateCounts;
@@ -14,6 +15,7 @@ use super::{ContentLoader, render_more_link};
 use crate::commands::agents::view::summarize_expired;
 use crate::commands::tasks::view::TaskView;
 use crate::error::CliError;
+use crate::output::backlog::BacklogView;
 use crate::output::inbox::Inbox;
 use crate::output::needs::{NeedView, show_command};
 use crate::output::pause::{MAX_LISTED_PAUSES, PauseView};
@@ -108,8 +110,10 @@ impl ContentLoader<'_> {
         let heading = html! { h2 { a href=(TASKS.url()) { "Tasks" } } };
 
         if runs.is_empty() && (is_served || is_tagged) && counts.sum(&TaskState::ALL) > 0 {
+            let backlog = ReadyBacklog::read(&store).await?.map(BacklogView::from);
+            let trend = backlog.and_then(|backlog| backlog.describe_trend());
             return Ok(Some(html! {
-                (render_vitals(&minutes, &counts, &loads, workers.len()))
+                (render_vitals(&minutes, &counts, &loads, workers.len(), trend))
                 (render_throughput(&minutes))
                 (heading)
                 (render_state_links(&counts))

@@ -32,6 +32,7 @@ pub(in crate::ui::dashboard) fn render_vitals(
     counts: &StateCounts,
     loads: &[TagLoad],
     workers: usize,
+    trend: Option<String>,
 ) -> Markup {
     let done: u64 = minutes.iter().map(|minute| minute.completed).sum();
     let failed: u64 = minutes.iter().map(|minute| minute.failed).sum();
@@ -63,7 +64,7 @@ pub(in crate::ui::dashboard) fn render_vitals(
             a href=(ViewParams::default().tasks_url("ready")) {
                 span { "Oldest wait" }
                 b { (oldest.map_or_else(|| "0s".to_owned(), format_wait)) }
-                small { (format_count(ready)) " ready for a worker" }
+                small { (format_count(ready)) " ready" @if let Some(trend) = trend { ", " (trend) } @else { " for a worker" } }
             }
             a.alarming[workers == 0 && ready > 0] href=(View::Pane(Pane::Agents).url()) {
                 span { "Workers" }
