@@ -27,9 +27,9 @@ fn list(terminal: &Terminal, flags: &[&str]) -> Vec<String> {
     said.expect_success().lines().map(str::to_owned).collect()
 }
 
-/// Returns the IDs of the tasks that a page links to.
+/// Returns the IDs of the tasks that a page lists.
 fn find_ids(page: &str) -> Vec<String> {
-    let links = page.split("href=\"/tasks/").skip(1);
+    let links = page.split("of-task\"><a href=\"/tasks/").skip(1);
     links.map(|rest| rest.split('"').next().unwrap().to_owned()).collect()
 }
 

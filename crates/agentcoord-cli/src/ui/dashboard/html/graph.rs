@@ -113,7 +113,8 @@ pub(in crate::ui::dashboard) fn render_progress(progress: &GraphProgress, paused
     html! {
         div #progress {
             p {
-                b { (progress.percent()) "%" } " " (progress.done) " of " (count(progress.total() as u64, "task")) " done"
+                b { (progress.percent()) "%" } " "
+                (progress.done) " of " (count(progress.total() as u64, "task")) " done"
             }
             div.meter aria-hidden="true" {
                 @for (_, count, state) in &parts { i class=(state_class(*state)) data-width=(share(*count)) {} }

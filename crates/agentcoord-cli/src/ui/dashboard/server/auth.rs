@@ -39,12 +39,13 @@ pub(super) const METRICS_PATH: &str = "/metrics";
 pub(super) const HEALTH_PATH: &str = "/healthz";
 
 /// These need no credentials: the static files contain no data, and `/session` is how a browser gets its cookie.
-const PUBLIC_PATHS: [&str; 6] = [
+const PUBLIC_PATHS: [&str; 7] = [
     "/page.css",
     "/page.js",
     "/charts.css",
     "/charts.js",
     "/story.css",
+    "/tasks.css",
     "/session",
 ];
 
