@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from agentcoord import CoordinationClient, NewTask, NoMessage
+from agentcoord import CoordinationClient, NewTask, NoMessage, Snooze
 from clients import PATIENCE
 from conftest import start_redis
 from operations import Service, data, eventually, on_terminal
@@ -240,6 +240,13 @@ def test_waits_say_what_they_are_for(service, web, agentcoord):
     assert "a message (reply); the rest of chat/42 is behind it" in agentcoord("status")
     assert f"behind {chat}, which is waiting for a message" in agentcoord("tasks", "show", behind)
     assert data("tasks", "show", chat)["task"]["waiting_since"]
+
+    def put_off(task):
+        raise Snooze(PATIENCE)
+
+    web.create_tasks([NewTask("Book", tags="ledger", group="books")] * 2)
+    web.work(put_off, "ledger", limit=1)
+    assert re.search(r"Book for its next run .*; the rest of books is behind it", agentcoord("status"))
 
 
 def test_task_that_completes_with_unread_messages_gets_a_warning(coord, agentcoord):

@@ -23,7 +23,7 @@ use serde::Serialize;
 
 use super::agents::view::{self, AgentView, ExpiredView};
 use super::land::listing::{Landing, list_landings};
-use super::tasks::view::{WaitView, describe_waits};
+use super::tasks::view::describe_waits;
 use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
@@ -384,7 +384,7 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
     let read_backlog = async { Ok(ReadyBacklog::read(&store).await?) };
     let (survey, tasks, pauses, backlog) =
         tokio::try_join!(biased; survey_up_to(context, max_approvals), read_tasks(), read_pauses, read_backlog)?;
-    let (mut state, (progress, mut waiting)) = if survey.has_evicted { read_tasks().await? } else { tasks };
+    let (mut state, (progress, scheduled)) = if survey.has_evicted { read_tasks().await? } else { tasks };
     let Survey {
         inbox,
         agents,
@@ -392,8 +392,6 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
         expired,
         ..
     } = survey;
-    // The inbox already has the tasks that are waiting for an approval.
-    waiting.retain(|task| WaitView::from_task(task).is_some_and(|wait| wait.approval.is_none()));
 
     let serving = &connection.opened().await?.serving;
     context.invocation().report_redis_risks(connection).await?;
@@ -429,7 +427,7 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
         landing,
         branches,
         pauses: pauses.into_iter().map(PauseView::from).collect(),
-        waits: describe_waits(&store, &waiting).await?,
+        waits: describe_waits(&store, scheduled).await?,
         backlog: backlog.map(BacklogView::from),
         progress,
         machine: BuildQueue::new(context.settings()).usage().await,

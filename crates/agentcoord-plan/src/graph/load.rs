@@ -46,10 +46,13 @@ impl GraphProgress {
 
     /// Like [`Self::read`], but also returns the tasks whose handlers have stopped at a wait.
     pub async fn read_with_waiting(store: &Store) -> Result<(Self, Vec<Task>)> {
-        Self::read_waits(store, Approvals::Read).await
+        let (progress, mut scheduled) = Self::read_waits(store, Approvals::Read).await?;
+        scheduled.retain(|task| task.facts().wait().is_some());
+        Ok((progress, scheduled))
     }
 
-    /// Like [`Self::read_with_waiting`], but if many tasks are waiting for approvals, most of them are only counted.
+    /// Like [`Self::read_with_waiting`], but returns all the scheduled tasks that it has read. If many tasks are
+    /// waiting for approvals, most of them are only counted.
     #[doc(hidden)]
     pub async fn read_briefly(store: &Store) -> Result<(Self, Vec<Task>)> {
         Self::read_waits(store, Approvals::Count).await
@@ -62,7 +65,7 @@ impl GraphProgress {
             limit: FETCH_PAGE_TASKS,
             ..TaskFilter::default()
         };
-        let (state, active, (mut scheduled, unread_waits)) = try_join3(
+        let (state, active, (scheduled, unread_waits)) = try_join3(
             store.state(),
             store.tasks().list(&claimed),
             list_scheduled(store, approvals),
@@ -91,8 +94,6 @@ impl GraphProgress {
                 progress.count_detail(&task);
             }
         }
-
-        scheduled.retain(|task| task.facts().wait().is_some());
         Ok((progress, scheduled))
     }
 }

@@ -105,7 +105,10 @@ fn explain_stall(workers: &[String], stall: &Stall) -> (String, String) {
         ),
         Stall::Waiting(wait) => (
             format!("is waiting for {wait}"),
-            format!("end that wait, or give {all} more slots"),
+            format!(
+                "see how long that will take with `agentcoord tasks limiters` or `agentcoord locks`. \
+                 More slots would let {all} run other tasks meanwhile"
+            ),
         ),
         Stall::Hung => (
             "is making no progress on the tasks that it has".to_owned(),

@@ -66,8 +66,40 @@ pub(super) fn with_duration(wait: String, since: Option<Stamp>) -> String {
     }
 }
 
-/// Says what the first few of these tasks are waiting for, with a line for each.
-pub(crate) async fn describe_waits(store: &Store, tasks: &[Task]) -> Result<Vec<String>> {
+/// Says what the first few of these scheduled tasks are waiting for, with a line for each.
+pub(crate) async fn describe_waits(store: &Store, scheduled: Vec<Task>) -> Result<Vec<String>> {
+    let (mut waiting, delayed): (Vec<_>, Vec<_>) =
+        scheduled.into_iter().partition(|task| task.facts().wait().is_some());
+    // The inbox already has the tasks that are waiting for an approval.
+    waiting.retain(|task| WaitView::from_task(task).is_some_and(|wait| wait.approval.is_none()));
+
+    let (mut lines, handlers) =
+        tokio::try_join!(biased; describe_delays(store, delayed), describe_handler_waits(store, &waiting))?;
+    lines.extend(handlers);
+    Ok(lines)
+}
+
+/// Describes the oldest of the retries and snoozed tasks that hold up their groups.
+async fn describe_delays(store: &Store, mut tasks: Vec<Task>) -> Result<Vec<String>> {
+    tasks.retain(|task| task.facts().group().is_some());
+    tasks.sort_by_key(|task| task.created_at);
+
+    let describe = async |task: &Task| -> Result<Option<String>> {
+        let label = task_label(&task.key, &task.title);
+        let next_run = task.next_attempt_at.map_or_else(Stamp::now, Stamp).ahead();
+        let line = with_duration(
+            format!("{label} for its next run ({next_run})"),
+            Some(Stamp(task.created_at)),
+        );
+        let group = find_held_up_group(store, task).await?;
+        Ok(group.map(|group| format!("{line}; the rest of {group} is behind it")))
+    };
+
+    let lines = try_join_all(tasks.iter().take(MAX_LISTED_WAITS).map(|task| describe(task))).await?;
+    Ok(lines.into_iter().flatten().collect())
+}
+
+async fn describe_handler_waits(store: &Store, tasks: &[Task]) -> Result<Vec<String>> {
     let describe = async |task: &Task| -> Result<String> {
         let wait = WaitView::from_task(task)
             .map(|wait| wait.describe())
