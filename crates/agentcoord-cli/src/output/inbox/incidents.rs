@@ -7,34 +7,13 @@ use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
 use super::overdue::{describe_schedule, describe_tasks, describe_unserved};
+use super::row::{IncidentRow, Topic};
 use crate::clock::Stamp;
-use crate::output::needs::{NeedView, show_command};
+use crate::output::needs::NeedView;
 use crate::output::text::{brief_list, count};
 
 /// Any more agents that are hung in the same way share a row.
 const MAX_SEPARATE_AGENTS: usize = 3;
-
-#[derive(Clone, Debug)]
-pub(crate) struct IncidentRow {
-    /// Stays the same for as long as the incident lasts, even if it grows.
-    pub(crate) id: String,
-    pub(crate) label: &'static str,
-    /// Names the agent or task, or counts them.
-    pub(crate) subject: String,
-    pub(crate) what: String,
-    pub(crate) since: Option<Stamp>,
-    pub(crate) advice: String,
-    pub(crate) topic: Topic,
-}
-
-/// What a row is about.
-#[derive(Clone, Debug)]
-pub(crate) enum Topic {
-    One(Box<NeedView>),
-    Failures(FailureGroup),
-    Agents,
-    Workspace,
-}
 
 /// An [`Incident`] in JSON. It has the fields that every need has.
 #[derive(Clone, Debug, Serialize)]
@@ -49,22 +28,6 @@ pub(crate) struct IncidentView {
 }
 
 impl IncidentRow {
-    pub(crate) fn failures(&self) -> Option<&FailureGroup> {
-        match &self.topic {
-            Topic::Failures(group) => Some(group),
-            _ => None,
-        }
-    }
-
-    /// Returns what a person would act on: the subcommand that shows it, its ID and its state.
-    pub(crate) fn target(&self) -> Option<(&'static str, &str, &'static str)> {
-        let Topic::One(need) = &self.topic else { return None };
-        Some(match need.hung_tasks.first() {
-            Some(task) => ("tasks show", task, "in_progress"),
-            None => (show_command(need.kind), &need.id, need.state),
-        })
-    }
-
     fn for_need(need: &NeedView, step: Option<&String>) -> Self {
         Self {
             id: need.id.clone(),

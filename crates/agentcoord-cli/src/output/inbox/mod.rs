@@ -2,11 +2,13 @@
 
 mod incidents;
 mod overdue;
+mod row;
 mod table;
 
 use agentcoord::attention::{FailureGroup, Incident, NeedKind, Omitted};
 
-pub(crate) use self::incidents::{IncidentRow, IncidentView, Topic};
+pub(crate) use self::incidents::IncidentView;
+pub(crate) use self::row::{IncidentRow, Topic};
 use super::needs::NeedView;
 
 #[derive(Clone, Debug)]

@@ -6,7 +6,7 @@ use agentcoord::core::agent::{ANY_TAG, UnservedTasks};
 use agentcoord::core::ids::SHORT_ID;
 use agentcoord_system::quote::shell_quote;
 
-use super::incidents::{IncidentRow, Topic};
+use super::row::{IncidentRow, Topic};
 use crate::clock::Stamp;
 use crate::output::text::{brief_list, count};
 
