@@ -23,7 +23,7 @@ use crate::report;
 /// A rule's name, and the function that checks it.
 type Rule = (&'static str, fn(&Tree) -> Result<Vec<String>>);
 
-const RULES: [Rule; 21] = [
+const RULES: [Rule; 22] = [
     ("dependency edges", dependencies::edges),
     ("no import cycles", circles::circles),
     ("independent commands", thin_cli::independent_commands),
@@ -41,6 +41,7 @@ const RULES: [Rule; 21] = [
     ("root files", files::root),
     ("changelog", files::changelog),
     ("no machine-specific paths or hosts", files::no_foreign_places),
+    ("release hashes", files::no_release_hashes),
     ("links", links::resolve),
     ("crate packages", release::complete_crates),
     ("crate keywords", release::searchable_crates),

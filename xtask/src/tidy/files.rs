@@ -1,8 +1,11 @@
 //! Rules about which files exist, and what no file may contain.
 
+use std::fs;
+
 use anyhow::Result;
 
 use super::tree::Tree;
+use crate::command;
 
 /// The files allowed in the root, other than dotfiles.
 const ROOT: [&str; 9] = [
@@ -32,6 +35,9 @@ const HOSTS: [&str; 6] = [
     concat!("deb.debian", ".org"),
     concat!("archive.ubuntu", ".com"),
 ];
+
+/// The only page of the manual that may name a release.
+const UPGRADING: &str = "docs/getting-started/upgrading.md";
 
 /// Finds files and directories that don't belong in the root.
 pub(super) fn root(tree: &Tree) -> Result<Vec<String>> {
@@ -67,6 +73,38 @@ pub(super) fn no_foreign_places(tree: &Tree) -> Result<Vec<String>> {
         }
     }
     Ok(problems)
+}
+
+/// Finds the commit hashes of releases in the README and the manual, which describe the current version.
+pub(super) fn no_release_hashes(tree: &Tree) -> Result<Vec<String>> {
+    let releases = list_releases()?;
+    let pages = tree
+        .files()
+        .filter(|file| file.path == "README.md" || file.path.starts_with("docs/"))
+        .filter(|file| file.path != UPGRADING);
+
+    let mut problems = Vec::new();
+    for page in pages {
+        for (number, line) in page.text.lines().enumerate() {
+            if let Some(hash) = releases.iter().find(|hash| line.contains(hash.as_str())) {
+                problems.push(format!("{}:{}: {hash} belongs in {UPGRADING}", page.path, number + 1));
+            }
+        }
+    }
+    Ok(problems)
+}
+
+/// Lists each release's shortest hash. The tree lacks their folders, which only hold binary files.
+fn list_releases() -> Result<Vec<String>> {
+    let mut releases = Vec::new();
+    for entry in fs::read_dir(command::root().join("compat/data"))? {
+        let entry = entry?;
+        let hash: String = entry.file_name().to_string_lossy().chars().take(7).collect();
+        if entry.path().is_dir() && hash.chars().all(|c| c.is_ascii_hexdigit()) {
+            releases.push(hash);
+        }
+    }
+    Ok(releases)
 }
 
 #[cfg(test)]
@@ -105,6 +143,18 @@ mod tests {
             ),
             2
         );
+    }
+
+    #[test]
+    fn only_the_page_on_upgrading_names_a_release() {
+        holds(no_release_hashes);
+        let files = [
+            ("README.md", "Since 16cd14c2"),
+            ("docs/guides/tasks.md", "Since 16cd14c\n3223e425  ready"),
+            (UPGRADING, "Since 16cd14c2"),
+            ("CHANGELOG.md", "Since 16cd14c2"),
+        ];
+        assert_eq!(finds(no_release_hashes, &files), 2);
     }
 
     #[test]
