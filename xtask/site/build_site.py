@@ -1,15 +1,18 @@
 """Builds `docs/` into a website. The pages are written for GitHub, so Zensical gets an adapted copy of them."""
 
 import argparse
+import functools
 import json
 import re
 import shutil
 import subprocess
 import sys
 from contextlib import suppress
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
 REPOSITORY = "https://github.com/agentcoord/agentcoord"
 
 # The path in a relative link, without its fragment.
@@ -49,9 +52,9 @@ def adapt_page(page: Path, docs: Path, repository: str) -> str:
 def read_navigation(docs: Path) -> Navigation:
     """Follows the index, `README.md`: each heading is a tab, and each row of a table is a group within it."""
     unlisted = {page.relative_to(docs).as_posix() for page in docs.rglob("*.md")} - {"README.md"}
-    home: Navigation = ["README.md"]
-    navigation: Navigation = [{"Home": home}]
-    tab = home
+    start: Navigation = []
+    navigation: Navigation = [{"Home": ["README.md"]}, {"Getting started": start}]
+    tab = start
     tab_by_folder: dict[str, Navigation] = {}
 
     for line in (docs / "README.md").read_text(encoding="utf-8").splitlines():
@@ -73,7 +76,7 @@ def read_navigation(docs: Path) -> Navigation:
 
     # A page that isn't in the index joins the others from its folder.
     for page in sorted(unlisted):
-        tab_by_folder.get(page.split("/")[0], home).append(page)
+        tab_by_folder.get(page.split("/")[0], start).append(page)
     return navigation
 
 
@@ -86,11 +89,29 @@ def build(output: Path, repository: str = REPOSITORY, url: str | None = None) ->
     for page in docs.rglob("*.md"):
         (output / page.relative_to(ROOT)).write_text(adapt_page(page, docs, repository), encoding="utf-8")
 
-    settings = Path(__file__).with_name("settings.yml").read_text()
+    # The home page replaces the index's introduction.
+    index = output / "docs/README.md"
+    _, heading, contents = index.read_text(encoding="utf-8").partition("\n## ")
+    index.write_text((HERE / "home.md").read_text(encoding="utf-8") + heading + contents, encoding="utf-8")
+    shutil.copy(HERE / "site.css", output / "docs")
+
+    settings = (HERE / "settings.yml").read_text()
     for name, value in {"nav": read_navigation(docs), "repo_url": repository, "site_url": url}.items():
         settings += f"{name}: {json.dumps(value)}\n"
     (output / "mkdocs.yml").write_text(settings)
     run_zensical(output, "build", "--strict")
+
+    # Zensical has no setting for how results are ranked.
+    [worker] = (output / "html/assets/javascripts/workers").glob("search.*.js")
+    shutil.copyfile(HERE / "search.js", worker)
+
+
+def serve(site: Path) -> None:
+    # Zensical's own server would build the site again, with its own search.
+    handler = functools.partial(SimpleHTTPRequestHandler, directory=site)
+    with ThreadingHTTPServer(("127.0.0.1", 8000), handler) as server, suppress(KeyboardInterrupt):
+        print("The site is at http://localhost:8000. Press Ctrl-C to stop.", flush=True)
+        server.serve_forever()
 
 
 def run_zensical(directory: Path, *arguments: str) -> None:
@@ -109,8 +130,7 @@ def main() -> None:
     output = ROOT / "target/site"
     build(output, options.repository, options.url)
     if options.serve:
-        with suppress(KeyboardInterrupt):
-            run_zensical(output, "serve")
+        serve(output / "html")
     else:
         print("The site is in target/site/html. To read it, run `cargo xtask site --serve`.")
 

@@ -2,6 +2,7 @@
 site_name: AgentCoord
 site_dir: html
 edit_uri: edit/main/docs/
+extra_css: [site.css]
 
 theme:
   variant: modern
@@ -14,6 +15,8 @@ theme:
     - navigation.tabs
     - search.highlight
     - toc.follow
+    # A second sidebar would leave no room for code.
+    - toc.integrate
   palette:
     - { media: "(prefers-color-scheme: light)", scheme: default, toggle: { icon: lucide/sun, name: Dark theme } }
     - { media: "(prefers-color-scheme: dark)", scheme: slate, toggle: { icon: lucide/moon, name: Light theme } }
@@ -21,6 +24,7 @@ theme:
 # The default extensions would give a meaning to text that GitHub leaves alone.
 markdown_extensions:
   - attr_list
+  - md_in_html
   - tables
   - toc: { permalink: true }
   - pymdownx.highlight

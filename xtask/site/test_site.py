@@ -1,4 +1,4 @@
-"""The website has the same pages as the repository, its links work, and its search finds the right ones."""
+"""The website has the same pages as the repository, its links work, its code fits, and its search is useful."""
 
 import functools
 import re
@@ -23,6 +23,20 @@ SEARCHES = {
     "approve": "guides/approvals.md",
     "hung": "guides/supervising.md",
     "retry": "guides/tasks.md",
+    "dead letter": "guides/tasks.md",
+    "backlog alert": "guides/metrics.md",
+    "find a task by customer": "guides/tasks.md",
+    "delete a schedule": "guides/flow-control.md",
+    "tasks not running": "guides/troubleshooting.md",
+    "agent deleted my files": "guides/troubleshooting.md",
+    # A question, a phrase, a synonym, a typo, an unfinished word and two things to look up.
+    "how do I stream tokens to the browser?": "guides/workflows.md",
+    "run a job every hour": "guides/flow-control.md",
+    "k8s": "guides/deploying.md",
+    "shedule": "guides/flow-control.md",
+    "uninst": "getting-started/installation.md",
+    "exit codes": "reference/cli.md",
+    "redrive_tasks": "reference/python.md",
 }
 
 
@@ -47,7 +61,7 @@ def home(site):
 def browser():
     options = webdriver.ChromeOptions()
     offline = ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
-    options.arguments.extend(["--headless=new", "--no-sandbox", "--window-size=1400,1000", *offline])
+    options.arguments.extend(["--headless=new", "--no-sandbox", "--window-size=1280,1000", *offline])
     driver = shutil.which("chromedriver")
     assert driver, "`cargo xtask setup` installs chromedriver"
     with webdriver.Chrome(options, webdriver.ChromeService(driver)) as chromium:
@@ -82,7 +96,26 @@ def test_the_right_page_is_among_the_first_three_results(browser, home, query, p
     assert home + address_of(page) in [re.split("[?#]", url)[0] for url in results], results
 
 
-@pytest.mark.parametrize("page", PAGES)
+@pytest.mark.parametrize("page", [page for page in PAGES if page.startswith(("README", "getting-started", "guides"))])
+def test_no_code_block_scrolls_sideways_on_a_desktop(browser, home, page):
+    browser.get(home + address_of(page))
+    assert browser.execute_script("return innerWidth") == 1280
+
+    script = """return [...document.querySelectorAll("article pre, article pre > code")]
+        .filter(block => block.scrollWidth > block.clientWidth).map(block => block.textContent)"""
+    assert browser.execute_script(script) == []
+
+
+@pytest.mark.parametrize(("columns", "rows"), [(115, 1), (160, 2)])
+def test_only_very_long_lines_of_code_wrap_on_a_desktop(browser, home, columns, rows):
+    browser.get(home + address_of("guides/tasks.md"))
+    script = """const block = document.querySelector("article pre > code");
+        block.innerHTML = `<span>${"x".repeat(arguments[0])}</span>`;
+        return block.firstChild.getClientRects().length"""
+    assert browser.execute_script(script, columns) == rows
+
+
+@pytest.mark.parametrize("page", [page for page in PAGES if page != "README.md"])
 def test_a_page_has_the_same_structure_as_on_github(site, page):
     def count_elements(html):
         return Counter(re.findall(r"<(h\d|ol|ul|li|pre|table|td|em|strong|img)\b", html))
@@ -112,6 +145,7 @@ def test_a_page_that_is_missing_from_the_index_is_still_in_the_navigation(tmp_pa
         (tmp_path / page).touch()
 
     assert read_navigation(tmp_path) == [
-        {"Home": ["README.md", "other.md"]},
+        {"Home": ["README.md"]},
+        {"Getting started": ["other.md"]},
         {"Guides": [{"Work": ["guides/a.md"]}, "guides/new.md"]},
     ]

@@ -7,7 +7,7 @@ use anyhow::Result;
 use crate::python::Environment;
 use crate::{browser, command};
 
-/// The version is pinned, because another one may rank the search results differently.
+/// The version is pinned, because `search.js` speaks its search dialog's protocol.
 const GENERATOR: &str = "zensical==0.1.6";
 
 const TEST_PACKAGES: [&str; 3] = ["markdown-it-py", "pytest", "selenium"];
