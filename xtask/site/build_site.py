@@ -92,7 +92,8 @@ def build(output: Path, repository: str = REPOSITORY, url: str | None = None) ->
     # The home page replaces the index's introduction.
     index = output / "docs/README.md"
     _, heading, contents = index.read_text(encoding="utf-8").partition("\n## ")
-    index.write_text((HERE / "home.md").read_text(encoding="utf-8") + heading + contents, encoding="utf-8")
+    home = (HERE / "home.md").read_text(encoding="utf-8").replace("](../../docs/", "](")
+    index.write_text(home + heading + contents, encoding="utf-8")
     shutil.copy(HERE / "site.css", output / "docs")
 
     settings = (HERE / "settings.yml").read_text()
