@@ -103,15 +103,20 @@ pub(crate) struct Suspects<'a> {
     pub(crate) calls: Vec<&'a OpenCall>,
     /// Whether they name the file, rather than merely having run at the time.
     pub(crate) is_named: bool,
+    /// Whether a git command was predicted to discard the file's changes.
+    pub(crate) is_discarded: bool,
 }
 
 impl<'a> Suspects<'a> {
     pub(crate) fn find(calls: &'a [OpenCall], root: &Path, path: &RepoPath) -> Self {
-        Self::select(
+        let mut suspects = Self::select(
             calls,
             |open| open.find_target(root).is_some_and(|target| target.names(path)),
             |open| open.find_target(root).is_some(),
-        )
+        );
+        let mut targets = suspects.calls.iter().filter_map(|open| open.find_target(root));
+        suspects.is_discarded = targets.any(|target| target.discarded.contains(path));
+        suspects
     }
 
     /// Picks the calls that name what has changed. If there are none, it picks the commands that ran near it.
@@ -125,6 +130,7 @@ impl<'a> Suspects<'a> {
             return Self {
                 calls: naming,
                 is_named: true,
+                is_discarded: false,
             };
         }
 
@@ -132,6 +138,7 @@ impl<'a> Suspects<'a> {
         Self {
             calls: nearby.collect(),
             is_named: false,
+            is_discarded: false,
         }
     }
 

@@ -31,6 +31,8 @@ pub enum GapReason {
     TooLarge,
     /// The checkout is over its limits.
     TooMany,
+    /// Each is another repository inside the checkout.
+    Repository,
     /// The hook has run out of time. The next one continues.
     OutOfTime,
     /// They couldn't be read or stored, because of this error.
@@ -47,6 +49,7 @@ impl Gap {
         let topic = match self.reason {
             GapReason::TooLarge => return self.files.iter().map(|file| format!("large {file}")).collect(),
             GapReason::TooMany => "many",
+            GapReason::Repository => "repository",
             GapReason::OutOfTime => "time",
             GapReason::Failed(_) => "failed",
             GapReason::Slow => "slow",
@@ -67,6 +70,10 @@ impl fmt::Display for Gap {
                 f,
                 "only {MAX_CHECKOUT_FILES} uncommitted files or {} MiB are saved, which leaves out {files}",
                 MAX_CHECKOUT_BYTES >> 20
+            ),
+            GapReason::Repository => write!(
+                f,
+                "a nested repository is only saved when a command targets it: {files}"
             ),
             GapReason::OutOfTime => write!(f, "there hasn't been time to save {files} yet"),
             GapReason::Failed(error) => write!(f, "{files} couldn't be saved ({error})"),

@@ -118,7 +118,11 @@ impl Restore<'_> {
             } else if let Err(error) = self.carry_out(file, &plan, inventory) {
                 restored.outcome = Outcome::Failed(error.to_string());
             }
-            file.is_settled |= !matches!(restored.outcome, Outcome::Failed(_) | Outcome::Kept);
+            let is_missing = matches!(
+                restored.outcome,
+                Outcome::Beside(_) | Outcome::Failed(_) | Outcome::Kept
+            );
+            file.is_settled |= !is_missing;
             files.push(restored);
         }
 

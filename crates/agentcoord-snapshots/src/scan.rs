@@ -32,6 +32,8 @@ pub(crate) struct Scan<'a> {
     head: Option<CommitId>,
     entries: BTreeMap<RepoPath, Entry>,
     departures: Vec<Departure<'a>>,
+    /// The versions that are still on disk, but have been committed or ignored.
+    retired: Vec<Entry>,
     arrivals: Vec<Arrival>,
     gaps: Vec<Gap>,
 }
@@ -62,6 +64,7 @@ impl<'a> Scan<'a> {
             finished,
             deadline,
             departures: Vec::new(),
+            retired: Vec::new(),
             arrivals: Vec::new(),
             gaps: Vec::new(),
         }
@@ -101,7 +104,9 @@ impl<'a> Scan<'a> {
 
             let is_examined = self.examine(&root, path, metadata.as_ref(), was_seen && !listed.contains(path));
             if is_examined && was_seen {
-                self.entries.remove(path);
+                let entry = self.entries.remove(path);
+                let has_arrived = self.arrivals.last().is_some_and(|arrival| arrival.path == *path);
+                self.retired.extend(entry.filter(|_| !has_arrived));
             }
         }
 
@@ -136,9 +141,12 @@ impl<'a> Scan<'a> {
                 break;
             }
             match working_file::inspect(root, path) {
+                Ok(None) if files::has_dot_git(&path.under(root)) => {
+                    self.find_gap(GapReason::Repository).push(path.clone())
+                }
                 Ok(None) => {}
                 Ok(Some(found)) if found.len() > MAX_FILE_BYTES => {
-                    self.find_gap(GapReason::TooLarge).push(path.clone())
+                    self.find_gap(GapReason::TooLarge).push(path.clone());
                 }
                 Ok(Some(found)) => chosen.push((path.clone(), found)),
                 Err(error) => self.find_gap(GapReason::Failed(error.to_string())).push(path.clone()),
@@ -278,7 +286,8 @@ impl<'a> Scan<'a> {
         let verdicts = judge.judge_all(&self.departures);
 
         self.pass_on_steps(&verdicts);
-        let changes = self.build_changes(verdicts);
+        let mut changes = self.build_changes(verdicts);
+        changes.extend(self.record_retired());
         for change in &changes {
             self.store.write_change(change)?;
         }
@@ -328,14 +337,36 @@ impl<'a> Scan<'a> {
         }
     }
 
+    /// Keeps the retired versions in their files' history, since a commit can be reset and an ignored file removed.
+    fn record_retired(&self) -> Option<Change> {
+        let first = self.retired.first()?;
+        let seed = format!("retired {:?} {} {}", first.path, first.version.hash, first.saved_at);
+        let mut change = Change::new(ChangeKind::Ordinary, &self.inventory.place, &Suspects::default(), &seed);
+
+        change.files.extend(self.retired.iter().map(|entry| FileChange {
+            path: entry.path.clone(),
+            origins: list_origins(&entry.steps),
+            before: State::Saved(entry.version.clone()),
+            after: State::Unsaved,
+            base: None,
+            is_settled: false,
+        }));
+        Some(change)
+    }
+
     /// Groups the departures by their verdict and their suspects.
     fn build_changes(&self, verdicts: Vec<Verdict>) -> Vec<Change> {
         let mut changes: BTreeMap<(bool, bool, Vec<&str>), Change> = BTreeMap::new();
 
         for (departure, verdict) in self.departures.iter().zip(verdicts) {
             let Departure { entry, suspects, .. } = departure;
+            // A restore may replace what the change has left. That mustn't revert newer commits.
+            let after = match verdict {
+                Verdict::Lost { is_overtaken: true, .. } => State::Unsaved,
+                _ => departure.after.clone(),
+            };
             let (kind, origins, base) = match verdict {
-                Verdict::Lost { steps, base } => (ChangeKind::Loss, list_origins(&steps), base),
+                Verdict::Lost { steps, base, .. } => (ChangeKind::Loss, list_origins(&steps), base),
                 Verdict::Harmless | Verdict::Superseded => (ChangeKind::Ordinary, list_origins(&entry.steps), None),
             };
 
@@ -356,7 +387,7 @@ impl<'a> Scan<'a> {
                 path: entry.path.clone(),
                 origins,
                 before: State::Saved(entry.version.clone()),
-                after: departure.after.clone(),
+                after,
                 base,
                 is_settled: false,
             });

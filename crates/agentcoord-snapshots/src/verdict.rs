@@ -62,6 +62,8 @@ pub(crate) enum Verdict {
         steps: Vec<Step>,
         /// What the file's last commit has.
         base: Option<Vec<u8>>,
+        /// Whether the checkout has moved on to a commit with another version of the file.
+        is_overtaken: bool,
     },
 }
 
@@ -104,6 +106,7 @@ impl Judge<'_> {
             None if departure.after == State::Missing => Verdict::Lost {
                 steps: departure.entry.steps.clone(),
                 base: None,
+                is_overtaken: false,
             },
             None => Verdict::Harmless,
         };
@@ -125,7 +128,7 @@ impl Judge<'_> {
         }
 
         let matters = is_worth_reporting(&entry.steps, departure);
-        if departure.is_gone() {
+        if departure.is_gone() || suspects.is_discarded {
             return (!matters).then_some(Verdict::Harmless);
         }
         if Instant::now() > self.deadline {
@@ -194,13 +197,17 @@ impl Judge<'_> {
         let steps = &entry.steps[settled.map_or(0, |index| index + 1)..];
         let base = evidence.committed.find(entry.head.as_ref(), &entry.path);
         let before = self.read(Some(&entry.version));
-        if !is_worth_reporting(steps, departure) || self.has_work_survived(departure, &before, base, evidence) {
+        // Git discards all of a file's unstaged changes, however small they are beside what's left.
+        let is_lost = || departure.suspects.is_discarded || !self.has_work_survived(departure, &before, base, evidence);
+        if !is_worth_reporting(steps, departure) || !is_lost() {
             return Verdict::Harmless;
         }
 
+        let latest = evidence.committed.find(self.head, &entry.path);
         Verdict::Lost {
             steps: steps.to_vec(),
             base: base.map(|blob| blob.to_match(&before)),
+            is_overtaken: latest.is_some_and(|latest| base.is_none_or(|base| base.content != latest.content)),
         }
     }
 

@@ -31,7 +31,7 @@ pub(super) fn check_snapshots(settings: &Settings) -> Vec<Check> {
         let next_step = match gap.reason {
             GapReason::TooLarge | GapReason::TooMany => Some("commit those files, or ignore them if they're generated"),
             GapReason::Slow => Some("ignore generated files, or turn on git's core.fsmonitor"),
-            GapReason::OutOfTime | GapReason::Failed(_) | GapReason::Unlisted(_) => None,
+            GapReason::Repository | GapReason::OutOfTime | GapReason::Failed(_) | GapReason::Unlisted(_) => None,
         };
         Check::warning(SUBJECT, gap.to_string()).with_next_step(next_step.map(str::to_owned))
     });

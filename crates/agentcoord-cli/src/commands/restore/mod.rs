@@ -77,7 +77,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
         is_dry_run: args.diff,
     };
     let restoration = snapshots.restore(&id, &request)?;
-    Ok(Restored::new(id, restoration, args.diff, settings).into_answer())
+    Ok(Restored::new(id, restoration, &request, settings).into_answer())
 }
 
 fn list(context: &Context, snapshots: &Snapshots, history: Option<&Path>) -> Result<Listing, CliError> {

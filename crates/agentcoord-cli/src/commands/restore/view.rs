@@ -3,7 +3,7 @@
 use agentcoord::settings::Settings;
 use agentcoord_commit::to_argument;
 use agentcoord_git::RepoPath;
-use agentcoord_snapshots::{Outcome, Restoration, RestoredFile};
+use agentcoord_snapshots::{Outcome, Restoration, RestoreRequest, RestoredFile};
 use agentcoord_util::escape::quote_path;
 use serde::Serialize;
 
@@ -97,6 +97,8 @@ pub(super) struct Restored {
     #[serde(skip)]
     is_dry_run: bool,
     #[serde(skip)]
+    overwrites: bool,
+    #[serde(skip)]
     is_elsewhere: bool,
 }
 
@@ -119,7 +121,7 @@ struct FileView {
 }
 
 impl Restored {
-    pub(super) fn new(id: String, restoration: Restoration, is_dry_run: bool, settings: &Settings) -> Self {
+    pub(super) fn new(id: String, restoration: Restoration, request: &RestoreRequest, settings: &Settings) -> Self {
         let Restoration { root, files, undo_id } = restoration;
         let is_elsewhere = root != settings.root;
         let view = |file: RestoredFile| {
@@ -136,7 +138,8 @@ impl Restored {
             checkout: root.display().to_string(),
             files: files.into_iter().map(view).collect(),
             undo: undo_id,
-            is_dry_run,
+            is_dry_run: request.is_dry_run,
+            overwrites: request.overwrites,
             is_elsewhere,
         }
     }
@@ -206,9 +209,14 @@ impl Render for Restored {
             }
         }
 
-        if let Some(file) = self.files.iter().find(|file| file.is_conflict()) {
-            let command = format!("agentcoord restore {} {} --overwrite", self.id, file.argument);
-            page.hint("replace the later edits instead", &command);
+        let conflicts = self.files.iter().filter(|file| file.is_conflict());
+        let conflicts: Vec<&str> = conflicts.map(|file| file.argument.as_str()).collect();
+        if !conflicts.is_empty() {
+            let command = format!("agentcoord restore {} {}", self.id, conflicts.join(" "));
+            page.hint("once you've merged by hand", &format!("{command} --dismiss"));
+            if !self.overwrites {
+                page.hint("replace the later edits instead", &format!("{command} --overwrite"));
+            }
         }
         if let Some(undo) = &self.undo {
             page.hint("undo", &format!("agentcoord restore {undo}"));

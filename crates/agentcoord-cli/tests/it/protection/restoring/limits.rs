@@ -65,6 +65,15 @@ fn ignored_files_are_never_copied_and_git_is_left_alone() {
 }
 
 #[test]
+fn nested_repository_is_reported_as_left_out() {
+    let scene = Scene::new();
+    scene.sh("git init -q prototype; echo idea > prototype/notes.md");
+
+    let doctor = scene.terminal.run(&["doctor"]).text();
+    assert!(doctor.contains("a nested repository is only saved"), "{doctor}");
+}
+
+#[test]
 fn what_is_left_out_is_said_once_and_by_doctor() {
     let scene = Scene::new();
     let agent = scene.claude("one");

@@ -90,7 +90,59 @@ fn conflict_keeps_both_versions_and_is_not_a_success() {
             said.text()
         );
         assert_eq!(scene.read(copy), "mine\n");
+        assert_eq!(scene.list_losses()[0]["files"][0], "d/notes");
         scene.sh(check);
+    }
+}
+
+#[test]
+fn restore_never_reverts_a_newer_commit() {
+    let scene = Scene::new();
+    scene.sh("git switch -qc upstream; echo theirs | tee a.rs notes.md; git add .; git commit -qm Theirs");
+    scene.sh("git switch -q -; echo 'Use UTC everywhere' | tee a.rs notes.md");
+    scene.claude("one").run("git reset --hard upstream");
+
+    let said = scene.terminal.run(&["restore", &scene.find_loss()]);
+    assert_eq!(said.exit, 12, "{}", said.text());
+    assert!(said.stdout.contains("a.rs notes.md --overwrite"), "{}", said.text());
+    assert_eq!(scene.sh("cat a.rs notes.md"), "theirs\ntheirs\n");
+    assert_eq!(scene.sh("cat *.restored"), "Use UTC everywhere\n".repeat(2));
+}
+
+#[test]
+fn whatever_git_discards_comes_back_however_small_it_is() {
+    for work in [
+        "seq 100 >> a.rs; git add a.rs; echo 'one more line' >> a.rs",
+        "sed 's/^/    /' a.rs > indented; cat indented > a.rs; rm indented",
+    ] {
+        let scene = Scene::new();
+        scene.sh(work);
+        let before = scene.read("a.rs");
+
+        scene.claude("one").run("git restore .");
+        scene.restore_latest();
+        assert_eq!(scene.read("a.rs"), before, "{work}");
+    }
+}
+
+#[test]
+fn history_has_a_file_that_was_committed_or_ignored_before_it_was_removed() {
+    for commands in [
+        ["git add -A && git commit -qm Work", "git reset --hard HEAD~1"],
+        ["echo notes.md > .gitignore", "git clean -fdX"],
+    ] {
+        let scene = Scene::new();
+        let agent = scene.claude("one");
+        scene.sh("echo 'Use UTC everywhere' > notes.md");
+        for command in commands {
+            agent.run(command);
+        }
+        assert!(!scene.path("notes.md").exists());
+
+        let history = scene.terminal.data(&["restore", "--history", "notes.md"]);
+        let id = history["items"][0]["id"].as_str().unwrap();
+        scene.terminal.data(&["restore", id, "notes.md"]);
+        assert_eq!(scene.read("notes.md"), "Use UTC everywhere\n");
     }
 }
 
