@@ -12,6 +12,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, cast
 
 from . import _json, _native
+from ._async.chunks import ChunkReader
 from ._async.events import EventStream
 from ._async.limiter import Limiter, Reservation
 from ._async.routing import Definitions, build_routes
@@ -478,13 +479,12 @@ class CoordinationClient:
         while task := await run(watch.next()):
             yield task
 
-    async def stream(self, task_id: str, *, after: str | None = None) -> AsyncIterator[Chunk]:
-        """Yields what a task's steps `emit`, from the start or `after` a chunk's cursor, until the task finishes."""
-        cursor = parse.optional(parse.text, "after", after)
-        stream = await run(_native.open_stream(self._session, parse.text("task_id", task_id), cursor))
-        while chunks := await run(stream.next()):
-            for chunk in chunks:
-                yield chunk
+    def stream(self, task_id: str, *, after: str | None = None) -> AsyncIterator[Chunk]:
+        """Yields what a task's steps `emit`, from the start or `after` a chunk's cursor, until the task finishes.
+
+        It also ends if the task fails, so check its outcome with `wait_task`.
+        """
+        return ChunkReader(self._session, parse.text("task_id", task_id), parse.optional(parse.text, "after", after))
 
     async def wait_task(self, task_id: str, *, timeout: Timeout = math.inf) -> TaskOutcome:
         """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait.

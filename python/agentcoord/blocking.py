@@ -13,6 +13,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, cast
 
 from . import _json, _native
+from ._sync.chunks import ChunkReader
 from ._sync.events import EventStream
 from ._sync.limiter import Limiter, Reservation
 from ._sync.routing import Definitions, build_routes
@@ -478,12 +479,11 @@ class CoordinationClient:
             yield task
 
     def stream(self, task_id: str, *, after: str | None = None) -> Iterator[Chunk]:
-        """Yields what a task's steps `emit`, from the start or `after` a chunk's cursor, until the task finishes."""
-        cursor = parse.optional(parse.text, "after", after)
-        stream = run(_native.open_stream(self._session, parse.text("task_id", task_id), cursor))
-        while chunks := run(stream.next()):
-            for chunk in chunks:
-                yield chunk
+        """Yields what a task's steps `emit`, from the start or `after` a chunk's cursor, until the task finishes.
+
+        It also ends if the task fails, so check its outcome with `wait_task`.
+        """
+        return ChunkReader(self._session, parse.text("task_id", task_id), parse.optional(parse.text, "after", after))
 
     def wait_task(self, task_id: str, *, timeout: Timeout = math.inf) -> TaskOutcome:
         """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait.

@@ -6,6 +6,7 @@ import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass
 
 import pytest
@@ -67,6 +68,41 @@ async def test_concurrent_steps_stream_under_their_own_names(workspace):
 
     for name in ["left", "right"]:
         assert [value for step, value in chunks if step == name] == [0, 1, 2]
+
+
+@async_test
+async def test_reader_that_keeps_timing_out_misses_nothing(workspace):
+    async def count(task):
+        for number in range(20):
+            task.emit(number)
+            await asyncio.sleep(0.02)
+
+    async def handle(task):
+        await task.step("count", count, task)
+
+    async with aio.CoordinationClient.session("amber") as coord:
+        stream = coord.stream(await coord.create_task("count"))
+        with pytest.raises(asyncio.TimeoutError):
+            await asyncio.wait_for(anext(stream), 0.1)
+
+        worker = asyncio.create_task(coord.work(handle, until_done=True))
+        values = []
+        with suppress(StopAsyncIteration):
+            while True:
+                with suppress(asyncio.TimeoutError):
+                    values.append((await asyncio.wait_for(anext(stream), 0.03)).value)
+        await worker
+
+    assert values == list(range(20))
+
+
+def test_stream_ends_if_its_task_can_never_start(coord):
+    first = coord.create_task("outline")
+    second = coord.create_task("draft", depends_on=[first])
+    third = coord.create_task("polish", depends_on=[second])
+    coord.cancel_task(first)
+
+    assert list(coord.stream(second)) == list(coord.stream(third)) == []
 
 
 def test_cancelling_stops_a_thread_that_keeps_emitting(coord):

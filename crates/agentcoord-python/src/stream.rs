@@ -20,7 +20,13 @@ pub(crate) fn open_stream(py: Python<'_>, session: &Session, id: String, after: 
     Ok(Call::new(async move {
         let stream = client.stream(&id, after.as_deref()).await?;
         Ok(TaskStream {
-            stream: Owned::new((sessions, Arc::new(Mutex::new(stream)))),
+            stream: Owned::new((
+                sessions,
+                Arc::new(Mutex::new(Reader {
+                    stream,
+                    ready: Vec::new(),
+                })),
+            )),
         })
     }))
 }
@@ -28,26 +34,45 @@ pub(crate) fn open_stream(py: Python<'_>, session: &Session, id: String, after: 
 /// One task's chunks.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct TaskStream {
-    stream: Owned<(ReopeningClient, Arc<Mutex<agentcoord::task::TaskStream>>)>,
+    stream: Owned<(ReopeningClient, Arc<Mutex<Reader>>)>,
+}
+
+struct Reader {
+    stream: agentcoord::task::TaskStream,
+    /// Chunks stay here until Python takes them, so that a cancelled wait loses none.
+    ready: Vec<Chunk>,
+}
+
+impl Reader {
+    async fn fill(&mut self) -> agentcoord::Result<bool> {
+        if self.ready.is_empty() {
+            self.ready = self.stream.next_batch().await?;
+        }
+        Ok(!self.ready.is_empty())
+    }
 }
 
 #[pymethods]
 impl TaskStream {
-    /// Waits for more chunks. Returns none once the task has finished.
-    fn next(&self, py: Python<'_>) -> PyResult<Call> {
-        let (sessions, stream) = self.stream.get(py)?.clone();
-        let work = async move {
-            let mut stream = stream.lock().await;
+    /// Waits until there are chunks to take. Returns false once the task has finished, and there are no more.
+    fn wait(&self, py: Python<'_>) -> PyResult<Call> {
+        let (sessions, reader) = self.stream.get(py)?.clone();
+        Ok(Call::new(async move {
+            let mut reader = reader.lock().await;
             tokio::select! {
                 biased;
-                chunks = stream.next_batch() => Ok(chunks?),
+                is_ready = reader.fill() => Ok(is_ready?),
                 // The stream itself only notices if the session that it started in is closed.
                 () = sessions.closed() => Err(sessions.current().stale_session_error().into()),
             }
-        };
-        Ok(Call::with_conversion(work, |py, chunks: Vec<Chunk>| {
-            list_of(py, chunks, chunk_record)
         }))
+    }
+
+    /// Returns the chunks that were waited for. There are none if another wait has begun since.
+    fn take(&self, py: Python<'_>) -> PyResult<Object> {
+        let reader = self.stream.get(py)?.1.try_lock();
+        let chunks = reader.map(|mut reader| std::mem::take(&mut reader.ready));
+        list_of(py, chunks.unwrap_or_default(), chunk_record)
     }
 }
 

@@ -9,9 +9,10 @@ use crate::command;
 const PACKAGE: &str = "python/agentcoord";
 
 /// Each asyncio module and its blocking counterpart.
-const MODULES: [(&str, &str); 9] = [
+const MODULES: [(&str, &str); 10] = [
     ("aio.py", "blocking.py"),
     ("_async/__init__.py", "_sync/__init__.py"),
+    ("_async/chunks.py", "_sync/chunks.py"),
     ("_async/events.py", "_sync/events.py"),
     ("_async/limiter.py", "_sync/limiter.py"),
     ("_async/routing.py", "_sync/routing.py"),

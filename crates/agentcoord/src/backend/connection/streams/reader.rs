@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use agentcoord_core::ids::Id;
-use agentcoord_core::task::Task;
+use agentcoord_core::task::{Task, TaskStatus};
 use agentcoord_core::{Result, boxed, stream};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -14,6 +14,7 @@ use crate::backend::connection::stream_pages::chunk::Chunk;
 use crate::backend::connection::stream_pages::page::{LOST, START};
 use crate::backend::connection::stream_pages::position::Position;
 use crate::backend::connection::subscription::Subscription;
+use crate::backend::connection::task_watch::ended_tasks;
 use crate::backend::connection::{Connection, RECHECK_INTERVAL};
 
 /// SQLite doesn't announce pages, so readers poll: often while they're arriving, and less often once they've stopped.
@@ -134,7 +135,13 @@ impl StreamReader {
             _ if is_claimed => Vec::new(),
             _ => return self.start_over().await.map(Some),
         };
-        self.has_ended = task.is_none_or(|task| task.status.is_final());
+        self.has_ended = match task.map(|task| task.status) {
+            // It may depend on a task that didn't complete.
+            Some(TaskStatus::Blocked) if chunks.is_empty() => {
+                !ended_tasks(&store, vec![self.key.clone()]).await?.is_empty()
+            }
+            status => status.is_none_or(TaskStatus::is_final),
+        };
         Ok(Some(chunks))
     }
 
