@@ -225,10 +225,13 @@ def test_finding_overdue_tasks_costs_the_same_however_many_there_are(service, we
 
 
 def test_waits_say_what_they_are_for(service, web, agentcoord):
-    web.limiter("api-export", per=1, requests=1000).pause(PATIENCE)
+    web.limiter("api-export", per=1, requests=1000).pause(3600)
     [limited] = Queue(service, web, "export", "none").tasks
     eventually(lambda: "limiter api-export" in agentcoord("tasks", "show", limited))
     assert "limiter api-export" in agentcoord("status")
+    assert "tasks resume --limiter api-export" in agentcoord("tasks", "limiters")
+    assert "resumed the limiter" in agentcoord("tasks", "resume", "--limiter", "api-export")
+    assert web.wait_task(limited, timeout=PATIENCE).is_completed
 
     Path("broken").touch()
     last = Queue(service, web, "search", "outage").add(30)[-1]

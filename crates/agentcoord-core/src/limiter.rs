@@ -106,6 +106,7 @@ pub struct QuotaTaken {
 /// # Behavior
 /// - `corrections_move_later_calls_but_leave_no_credit`.
 /// - `the_longest_pause_holds_despite_refunds`.
+/// - `a_pause_can_be_ended_early`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct AdjustQuota {
@@ -117,6 +118,9 @@ pub struct AdjustQuota {
     pub tokens: i64,
     /// For how long no call may start, in milliseconds.
     pub pause: u64,
+    /// Whether `pause` replaces a longer pause.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replaces_pause: bool,
 }
 
 impl AdjustQuota {

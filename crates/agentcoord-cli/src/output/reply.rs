@@ -181,7 +181,10 @@ mod tests {
         for result in [anthropic, chat, response, pydantic, typed, streamed] {
             let reply = ModelReply::parse(&result.to_string());
             assert_eq!(reply.text.as_deref(), Some("Hi"), "{result}");
-            assert_eq!(reply.tokens.unwrap().describe(), "1,200 in (1,000 cached), 5 out");
+            assert_eq!(
+                reply.tokens.expect("a reply").describe(),
+                "1,200 in (1,000 cached), 5 out"
+            );
         }
     }
 

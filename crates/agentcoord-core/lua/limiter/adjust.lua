@@ -1,5 +1,5 @@
 -- limiter/adjust: corrects what a limiter has charged, or pauses it.
--- request {name, requests, tokens, pause}
+-- request {name, requests, tokens, pause, replaces_pause?}
 -- returns {paused_for}
 
 local function charge(spent, price)
@@ -13,7 +13,8 @@ return run_transaction(function(request)
 
     limiter.requests = charge(limiter.requests, request.requests)
     limiter.tokens = charge(limiter.tokens, request.tokens)
-    limiter.paused_until = math.max(limiter.paused_until, now + request.pause)
+    local earlier_pause = request.replaces_pause and 0 or limiter.paused_until
+    limiter.paused_until = math.max(earlier_pause, now + request.pause)
 
     limiters.save(request.name, limiter)
     return {paused_for = limiter.paused_until - now}

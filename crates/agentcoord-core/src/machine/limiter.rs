@@ -137,7 +137,12 @@ pub(super) fn adjust(txn: &mut Transaction<'_>, request: AdjustQuota) -> Transac
     let charge = |spent: u64, price| spent.max(now).saturating_add_signed(price).clamp(now, now + MAX_PRICE);
     limiter.requests = charge(limiter.requests, request.requests);
     limiter.tokens = charge(limiter.tokens, request.tokens);
-    limiter.paused_until = limiter.paused_until.max(txn.now + request.pause);
+    let earlier_pause = if request.replaces_pause {
+        0
+    } else {
+        limiter.paused_until
+    };
+    limiter.paused_until = earlier_pause.max(txn.now + request.pause);
 
     save(txn, &request.name, &limiter)?;
     Ok(QuotaAdjusted {

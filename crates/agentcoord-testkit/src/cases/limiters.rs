@@ -247,6 +247,17 @@ pub async fn corrections_move_later_calls_but_leave_no_credit(scene: Scene) {
     assert_eq!(take(&ada, 0, 1_000).await, 7_000);
 }
 
+/// Checks that calls can start as soon as a pause has been replaced with none.
+pub async fn a_pause_can_be_ended_early(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    adjust(&ada, 0, 5_000).await;
+
+    let mut request = AdjustQuota::new("model");
+    request.replaces_pause = true;
+    assert_eq!(ada.run(request).await.expect("valid").paused_for, 0);
+    assert_eq!(take(&ada, 1_000, 0).await, 0);
+}
+
 /// Checks that pauses don't add up or get shortened, and that calls are still spaced afterward.
 pub async fn the_longest_pause_holds_despite_refunds(scene: Scene) {
     let ada = scene.agent("ada").await;

@@ -37,7 +37,9 @@ impl Generator {
                 let mut body = AdjustQuota::new(name);
                 body.requests = -self.pick_price().cast_signed();
                 body.tokens = self.pick_price().cast_signed() - self.pick_price().cast_signed();
-                body.pause = [0, 40_000][self.random.below(2)];
+                let pause = self.random.below(4);
+                body.pause = [0, 40_000][pause % 2];
+                body.replaces_pause = pause == 0;
                 self.encode(actor, body)
             }
             5..7 => {

@@ -1,6 +1,7 @@
 //! `tasks limiters`.
 
 use agentcoord::core::limiter::LimiterUsage;
+use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration::format_short;
 use serde::Serialize;
 
@@ -67,6 +68,10 @@ impl Render for View {
         }
         page.excerpt(grid, usize::MAX);
 
+        if let Some(paused) = self.items.iter().find(|item| item.paused_until.is_some()) {
+            let command = format!("agentcoord tasks resume --limiter {}", shell_quote(&paused.name));
+            page.hint("end the pause early", &command);
+        }
         if !self.total.is(self.items.len()) {
             page.toned(
                 Tone::Warn,

@@ -1,6 +1,7 @@
 //! `tasks resume`.
 
 use agentcoord::TaskScope;
+use agentcoord::core::limiter::AdjustQuota;
 use agentcoord_caller::IfUnknown;
 use serde::Serialize;
 
@@ -16,12 +17,16 @@ use crate::output::{Page, Render, Tone, logging};
 pub(crate) struct Args {
     #[command(flatten)]
     scope: ScopeArgs,
+    /// End this rate limiter's pause instead
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["tag", "group"])]
+    limiter: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
+    /// What was to be resumed.
     #[serde(skip)]
-    scope: TaskScope,
+    subject: String,
     /// Whether there was such a pause.
     changed: bool,
     /// The pauses that are still in effect.
@@ -31,9 +36,9 @@ pub(crate) struct View {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         if self.changed {
-            page.line(format!("resumed {}", self.scope));
+            page.line(format!("resumed {}", self.subject));
         } else {
-            page.line(format!("there was no pause for {}", self.scope));
+            page.line(format!("there was no pause for {}", self.subject));
         }
 
         for line in describe_pauses(&self.pauses) {
@@ -59,11 +64,19 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let connection = context.connection().await?;
 
     logging::start(context.options().verbose);
-    let changed = connection.resume_tasks(&actor, &scope).await?;
+    let (subject, changed) = if let Some(name) = args.limiter {
+        let was_paused = context.store().await?.is_limiter_paused(&name).await?;
+        let mut request = AdjustQuota::new(&name);
+        request.replaces_pause = true;
+        connection.run(&actor, request).await?;
+        (format!("the limiter {name}"), was_paused)
+    } else {
+        (scope.to_string(), connection.resume_tasks(&actor, &scope).await?)
+    };
 
     let pauses = context.store().await?.pauses().await?;
     Ok(View {
-        scope,
+        subject,
         changed,
         pauses: pauses.into_iter().map(PauseView::from).collect(),
     })

@@ -105,14 +105,11 @@ fn explain_stall(workers: &[String], stall: &Stall) -> (String, String) {
         ),
         Stall::Waiting(wait) => (
             format!("is waiting for {wait}"),
-            format!(
-                "see how long that will take with `agentcoord tasks limiters` or `agentcoord locks`. \
-                 More slots would let {all} run other tasks meanwhile"
-            ),
+            "see what's in the way with `agentcoord tasks limiters`, or for a lock, `agentcoord locks`".to_owned(),
         ),
         Stall::Hung => (
             "is making no progress on the tasks that it has".to_owned(),
-            format!("restart {all}; `agentcoord hung` names the tasks and their steps"),
+            format!("release the tasks that `agentcoord hung` lists, or restart {all}"),
         ),
         Stall::NotClaiming => (
             "is running without claiming any".to_owned(),

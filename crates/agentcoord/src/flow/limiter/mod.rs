@@ -19,7 +19,7 @@ use crate::session::handlers::Mark;
 use crate::session::{BuilderFuture, CoordinationClient};
 
 const MAX_PERIOD: Duration = Duration::from_secs(31 * 86_400);
-/// A pause can't be undone, so a timestamp mustn't pass for one.
+/// Only a person can end a pause early, so a timestamp mustn't pass for one.
 const MAX_PAUSE: Duration = Duration::from_secs(86_400);
 
 impl CoordinationClient {

@@ -95,7 +95,7 @@ async fn describe_delays(store: &Store, mut tasks: Vec<Task>) -> Result<Vec<Stri
         Ok(group.map(|group| format!("{line}; the rest of {group} is behind it")))
     };
 
-    let lines = try_join_all(tasks.iter().take(MAX_LISTED_WAITS).map(|task| describe(task))).await?;
+    let lines = try_join_all(tasks.iter().take(MAX_LISTED_WAITS).map(describe)).await?;
     Ok(lines.into_iter().flatten().collect())
 }
 
@@ -116,7 +116,7 @@ async fn describe_handler_waits(store: &Store, tasks: &[Task]) -> Result<Vec<Str
         })
     };
 
-    let mut lines = try_join_all(tasks.iter().take(MAX_LISTED_WAITS).map(|task| describe(task))).await?;
+    let mut lines = try_join_all(tasks.iter().take(MAX_LISTED_WAITS).map(describe)).await?;
     if tasks.len() > lines.len() {
         lines.push(format!(
             "{} more   agentcoord tasks --status waiting",
