@@ -56,6 +56,24 @@ fn journey_demo_loses_no_edit_when_an_agent_is_killed() {
 }
 
 #[test]
+fn killed_workflow_resumes_without_repeating_its_step() {
+    let repository = Repository::new();
+    let terminal = demo_terminal(&repository).variable("PATH", "/nowhere");
+
+    let data = terminal.data(&["demo", "--agents", "2", "--tasks", "1"]);
+
+    let directory = data["directory"].as_str().unwrap();
+    let notes = std::fs::read_to_string(Path::new(directory).join("release-notes.txt")).unwrap();
+    assert_eq!(notes.lines().count(), 1);
+
+    let read = |args: &[&str]| terminal.data(&[&["-C", directory, "--state-dir", "state"], args].concat());
+    let releases = read(&["tasks", "--status", "completed", "--tag", "release"]);
+    let task = read(&["tasks", "show", releases["items"][0]["id"].as_str().unwrap()])["task"].take();
+    assert_eq!(task["result"], true, "{task}");
+    assert_eq!(task["failed_attempts"][0]["crashed"], true, "{task}");
+}
+
+#[test]
 fn story_matches_what_is_in_the_workspace() {
     let repository = Repository::new();
     let terminal = demo_terminal(&repository);
@@ -67,7 +85,8 @@ fn story_matches_what_is_in_the_workspace() {
     let count = |step: &str| steps.iter().filter(|other| **other == step).count();
     assert_eq!(["ask", "fix", "land", "branch"].map(count), [1, 2, 3, 1], "{data}");
     assert_eq!(steps[..6], ["plan", "claim", "refuse", "crash", "recover", "work"]);
-    assert!(steps.ends_with(&["message", "approve", "release", "audit"]), "{data}");
+    let ending = ["message", "workflow", "resume", "approve", "release", "audit"];
+    assert!(steps.ends_with(&ending), "{data}");
     assert!(
         story[2]["text"].as_str().unwrap().ends_with("agent-1 holds the lock"),
         "{data}"
@@ -87,7 +106,7 @@ fn story_matches_what_is_in_the_workspace() {
     );
     assert_eq!(
         read(&["tasks", "--status", "completed"]).as_array().unwrap().len(),
-        3 + 3
+        3 + 3 + 1
     );
 }
 

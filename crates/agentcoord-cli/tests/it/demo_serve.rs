@@ -151,11 +151,12 @@ fn approved_demo_ships_its_release_without_touching_the_users_setup() {
     let mut demo = Demo::start(&user);
     let story = demo.server.read_all_up_to(WAITING);
 
-    for step in ["plan", "claim", "refuse", "crash", "team", "ask", "fix", "land"] {
+    for step in "plan claim refuse crash team ask fix land workflow resume".split(' ') {
         assert!(story.contains(&format!("\n{step} ")), "{step}: {story}");
     }
     let inside = demo.terminal(&repository);
     assert_eq!(count_tasks(&inside, "completed"), 13);
+    assert!(demo.server.get("/timeline").body.contains("releaser"));
     assert_eq!(read_timeout(&inside), "TIMEOUT = 10\n");
     assert!(story.contains("Can the timeout be 30 seconds?"), "{story}");
 
@@ -189,6 +190,15 @@ fn rejection_calls_off_the_release() {
 fn stopping_in_the_middle_of_a_landing_leaves_nothing_behind() {
     let repository = Repository::new();
     let (demo, _check) = Demo::start_until_check(&repository, "breakpoint");
+
+    assert_eq!(demo.stop(Signal::INT), 0);
+}
+
+#[test]
+fn stopping_while_the_workflow_waits_leaves_nothing_behind() {
+    let repository = Repository::new();
+    let mut demo = Demo::start(&repository.bare());
+    demo.server.read_all_up_to(WAITING);
 
     assert_eq!(demo.stop(Signal::INT), 0);
 }

@@ -4,10 +4,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::{Failure, Task};
+use agentcoord::prelude::{Failure, Routes, Task};
 use agentcoord_system::signals::{Signal, send};
 
 use super::edit::{Edit, session};
+use super::release::{RELEASE, release};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -26,16 +27,28 @@ pub(crate) struct Args {
     /// Pause in the middle of the first edit, print a line, and die from SIGKILL once stdin closes
     #[arg(long)]
     crash: bool,
+    /// Run the release workflow instead of edits. With --crash, die once its step is saved
+    #[arg(long)]
+    release: bool,
 }
 
-/// Claims tasks and makes their edits until none are left.
+/// Claims tasks and runs them until none are left.
 ///
 /// # Errors
 /// If the session can't be opened, or is lost.
 pub(crate) async fn run(_: &Context, args: Args) -> Result<Exit, CliError> {
     let client = session(&args.dir, &args.name).await?;
-    let worker = client.worker([]).until_empty();
-    worker.run(move |task| edit(task, args.clone())).await?;
+
+    if args.release {
+        let pause = Duration::from_millis(args.pause);
+        let handler = move |task, diff| async move { release(task, diff, &args.dir, pause, args.crash).await };
+        let routes = Routes::new().route(RELEASE, handler);
+        client.worker([]).until_done().strict().run_routes(routes).await?;
+    } else {
+        let worker = client.worker([]).until_empty();
+        worker.run(move |task| edit(task, args.clone())).await?;
+    }
+
     client.close().await?;
     Ok(Exit::Done)
 }
@@ -48,6 +61,7 @@ async fn edit(
         name,
         pause,
         crash,
+        ..
     }: Args,
 ) -> Result<(), Failure> {
     let edit: Edit = task.payload()?;

@@ -1,4 +1,5 @@
-//! `demo`: scripted agents share files and tasks, survive a crash, work through a [`plan`], and ask for an approval.
+//! `demo`: scripted agents share files and tasks, survive a crash, and work through a [`plan`]. Then a workflow is
+//! killed, resumes, and gets the [`release`] approved.
 //!
 //! Every line of the [`story`] reports something that the demo has just observed. With `--serve`, the same story is
 //! played slowly enough to watch in the dashboard, and the approval is left to the person.
@@ -7,6 +8,7 @@ pub(crate) mod agent;
 mod edit;
 mod plan;
 mod project;
+mod release;
 mod sandbox;
 mod serve;
 mod story;
@@ -71,7 +73,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
 async fn run_unattended(context: &Context, args: Args) -> Result<View, CliError> {
     if args.chaos || args.kill_one || args.repo.is_some() {
         context.note(
-            "--chaos, --kill-one and --repo have no effect: the demo always kills one agent, and works on its own \
+            "--chaos, --kill-one and --repo have no effect: the demo always kills agents, and works on its own \
              files without Redis",
         );
     }

@@ -3,8 +3,10 @@
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use agentcoord::core::task::WaitCause;
 use agentcoord::core::time::millis;
-use agentcoord::{Ballot, CoordinationClient, Decision, Error, audit};
+use agentcoord::task::TaskWatch;
+use agentcoord::{Ballot, CoordinationClient, Error, audit};
 use agentcoord_system::signals::exit_signal;
 use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
@@ -12,6 +14,7 @@ use tokio::process::{Child, Command};
 use super::edit::{Edit, FILES, parse_edits, session};
 use super::plan::{BRANCH, PlanRun};
 use super::project;
+use super::release::{RELEASE, count_drafts};
 use super::sandbox::{Sandbox, failed};
 use super::view::{Agent, Check, Scene, View};
 use crate::context::Context;
@@ -22,9 +25,12 @@ use crate::output::write_stderr;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 const PLANNER: &str = "planner";
+/// The worker that runs the release workflow.
+const RELEASER: &str = "releaser";
 /// The person whose vote the demo casts.
 const REVIEWER: &str = "reviewer";
-const APPROVAL_EXPIRY: Duration = Duration::from_secs(7 * 24 * 3_600);
+/// Slows an agent down enough for a person to follow it.
+const SLOW_PACE: &str = "--pause=4000";
 
 /// How the story is played.
 #[derive(Clone, Copy)]
@@ -67,7 +73,7 @@ impl<'a> Story<'a> {
         let (counts, _) = story.planner.store().await?.now().await?;
         let diff = story.hand_over_a_plan().await?;
         story.report().await?;
-        story.ask_to_release(diff).await?;
+        story.release(diff).await?;
         let is_audit_valid = story.verify_audit_log().await?;
         story.planner.close().await?;
 
@@ -83,6 +89,10 @@ impl<'a> Story<'a> {
             Check {
                 what: "the audit log verifies",
                 ok: is_audit_valid,
+            },
+            Check {
+                what: "the killed workflow didn't repeat its saved step",
+                ok: count_drafts(&sandbox.root).map_err(failed)? == 1,
             },
         ];
         let count_edits = |name: &String| Agent {
@@ -268,37 +278,75 @@ impl<'a> Story<'a> {
         Ok(())
     }
 
-    /// Has the planner ask for an approval, and land the plan's branch if it gets one.
-    async fn ask_to_release(&mut self, diff: Option<String>) -> Result<(), CliError> {
-        let mut request = self.planner.request_approval("release", "Release the team's work");
-        if let Some(diff) = &diff {
-            request = request.diff(diff);
-        }
-        let approval = request.expires_in(APPROVAL_EXPIRY).await?;
+    /// Starts the release workflow, whose worker is killed after its first step. Returns the task's ID.
+    async fn start_release(&mut self, diff: Option<String>) -> Result<String, CliError> {
+        let task = self.planner.create_task(RELEASE.task(diff)?).await?;
 
-        if self.script.is_watched {
-            self.tell(
-                "approve",
-                format!("the {PLANNER} is waiting for you to approve or reject the release in the dashboard"),
-            );
+        let mut command = self.releaser_command();
+        command.arg("--crash");
+        let (_, exited) = self.sandbox.start(command, |_| Some(()))?;
+        let status = exited.await?.status;
+        if exit_signal(status).is_none() {
+            return Err(CliError::internal(RELEASER, status));
+        }
+
+        self.tell(
+            "workflow",
+            format!("a {RELEASER} drafts the release notes, saves that step, and is killed"),
+        );
+        Ok(task.id().to_owned())
+    }
+
+    /// Has a new worker finish the workflow. Returns whether the release was approved.
+    async fn resume_release(&mut self, task_id: &str) -> Result<bool, CliError> {
+        let updates = self.planner.watch_task(task_id).await?;
+        let sandbox = self.sandbox;
+        let worker = sandbox.run(self.releaser_command());
+        tokio::try_join!(worker, self.review_release(updates))?;
+
+        Ok(RELEASE.result(&self.planner.wait_task(task_id).await?)?)
+    }
+
+    /// Waits for the workflow's request, and grants it unless a person is watching.
+    async fn review_release(&mut self, mut updates: TaskWatch) -> Result<(), CliError> {
+        let approval = loop {
+            let task = updates.next().await?;
+            let task = task.ok_or_else(|| failed("the workflow ended without asking for approval"))?;
+            if let Some(WaitCause::Approval(id)) = task.facts().wait().map(|wait| wait.cause) {
+                break self.planner.approval(id);
+            }
+        };
+
+        let drafts = count(count_drafts(&self.sandbox.root).map_err(failed)?, "draft");
+        self.tell(
+            "resume",
+            format!("a new {RELEASER} continues from the saved step: {drafts} written in all"),
+        );
+
+        let text = if self.script.is_watched {
+            "the workflow is waiting for you to approve or reject the release in the dashboard"
         } else {
+            let request = approval.look().await?;
             let connection = self.planner.connection();
-            connection
-                .vote(REVIEWER, &approval.look().await?, Ballot::approve())
-                .await?;
-            self.tell(
-                "approve",
-                format!("the {PLANNER} asks for approval to release; the demo grants it on your behalf"),
-            );
-        }
+            connection.vote(REVIEWER, &request, Ballot::approve()).await?;
+            "the workflow asks for approval to release; the demo grants it on your behalf"
+        };
+        self.tell("approve", text.to_owned());
+        Ok(())
+    }
 
-        let is_approved = approval.decision().await? == Decision::Approved;
+    /// Runs the release workflow, and lands the plan's branch if that's approved.
+    async fn release(&mut self, diff: Option<String>) -> Result<(), CliError> {
+        let has_branch = diff.is_some();
+        let task_id = self.start_release(diff).await?;
+        let is_approved = self.resume_release(&task_id).await?;
+
         let verdict = if is_approved { "Approved" } else { "Not approved" };
         self.planner.log_decision("release", "The team's work", verdict).await?;
 
         if !is_approved {
             self.tell("hold", "the release is off, and main stays as it is".to_owned());
-        } else if diff.is_some() {
+        } else if has_branch {
             let mut land = self.sandbox.agentcoord(&self.sandbox.repository());
             land.args(["land", BRANCH]);
             self.sandbox.run(land).await?;
@@ -326,11 +374,22 @@ impl<'a> Story<'a> {
         let mut command = Command::new(std::env::current_exe().map_err(failed)?);
         command.arg("demo-agent").arg(&self.sandbox.root).arg(name);
         if !self.script.is_fast {
-            command.arg("--pause=4000");
+            command.arg(SLOW_PACE);
         }
         // After an error the directory is deleted, so no agent may keep working in it.
         command.stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true);
         Ok(command)
+    }
+
+    /// This worker may wait for days, so it runs in the sandbox, which stops it even if the demo is killed.
+    fn releaser_command(&self) -> Command {
+        let root = &self.sandbox.root;
+        let mut command = self.sandbox.agentcoord(root);
+        command.arg("demo-agent").arg(root).args([RELEASER, "--release"]);
+        if !self.script.is_fast {
+            command.arg(SLOW_PACE);
+        }
+        command
     }
 
     fn tell(&mut self, step: &'static str, text: String) {

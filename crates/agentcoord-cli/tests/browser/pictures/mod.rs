@@ -130,7 +130,7 @@ fn timeline() {
     }
     assert_eq!(
         texts(&browser, ".lane .who"),
-        json!(["agent-1", "agent-2", "agent-3", "planner"])
+        json!(["agent-1", "agent-2", "agent-3", "releaser"])
     );
 
     save("timeline.png", &browser.screenshot());
