@@ -1,16 +1,17 @@
-from agentcoord import CoordinationClient, Task
+from agentcoord import CoordinationClient, Task, define
 
 
 def ask_model(prompt: str) -> str:
     return f"Plan: {prompt}"  # Call your model here.
 
 
-def handle(task: Task) -> None:
-    plan = task.step("draft", ask_model, task.title)
-    task.approval("review", "Carry out this plan", payload=plan)
-    print("Approved!", plan)
+@define(max_attempts=5)
+def plan(task: Task, goal: str) -> None:
+    draft = task.step("draft", ask_model, goal)
+    task.approval("review", "Carry out this plan", payload=draft)
+    print("Approved!", draft)
 
 
 with CoordinationClient.session("heron", use_settings=True) as coord:
-    coord.create_task("Add a /health endpoint", tags="api", key="health")
-    coord.work(handle, "api", until_done=True, strict=True)
+    coord.create_task(plan.new("Add a /health endpoint", key="health"))
+    coord.work([plan], until_done=True, strict=True)

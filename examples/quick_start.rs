@@ -1,18 +1,25 @@
 //! The README's Rust quick start.
+#![allow(clippy::print_stdout)]
 
-use agentcoord::CoordinationClient;
+use std::sync::Arc;
+
+use agentcoord::prelude::*;
+
+const REVIEW: Definition<u32, String> = Definition::new("review");
+
+async fn review(task: Arc<Task>, pull: u32) -> Result<String, Failure> {
+    task.progress("reading the diff", Some(10)).await?;
+    Ok(format!("#{pull} looks good")) // Call your model here.
+}
 
 #[tokio::main]
 async fn main() -> agentcoord::Result<()> {
     let coord = CoordinationClient::session("amber").use_settings().await?;
-    coord.create_task("Add a /health endpoint").await?;
+    let task = coord.create_task(REVIEW.task(7)?).await?;
 
-    while let Some(task) = coord.claim_task([]).await? {
-        let lock = coord.lock_file("src/api.py").intent(task.title()).await?;
-        // Edit the file here.
-        lock.release().await?;
-        task.complete("done").await?;
-    }
+    let routes = Routes::new().route(REVIEW, review);
+    coord.worker([]).until_empty().run_routes(routes).await?;
+    println!("{}", REVIEW.result(&coord.wait_task(&task).await?)?);
     coord.close().await
 }
 
@@ -42,6 +49,6 @@ fn quick_start_completes_its_task() -> Result<(), Box<dyn std::error::Error>> {
         .state_dir(project.path().join("state"));
     let read_counts = async { session.await?.store().await?.now().await };
     let (counts, _) = tokio::runtime::Runtime::new()?.block_on(read_counts)?;
-    assert_eq!((counts.completed, counts.locks), (1, 0));
+    assert_eq!(counts.completed, 1);
     Ok(())
 }

@@ -121,5 +121,5 @@ elif [ "$1" = --service ]; then
     check_resumed
 else
     as_new_user "$@"
-    as_new_user agentcoord tasks list --status completed | grep "Add a /health endpoint"
+    as_new_user agentcoord tasks list --status completed | grep review
 fi

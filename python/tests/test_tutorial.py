@@ -1,4 +1,4 @@
-"""Follows the Python tutorial as a new user would, in a shell with default settings."""
+"""Follows the Python and Rust tutorials as a new user would, in a shell with default settings."""
 
 import os
 import re
@@ -11,7 +11,11 @@ import requests
 from conftest import free_port
 from operations import TOKEN, data, eventually, on_terminal
 
-PAGE = (Path(__file__).parents[2] / "docs/getting-started/python-tutorial.md").read_text()
+ROOT = Path(__file__).parents[2]
+PYTHON_PAGE = (ROOT / "docs/getting-started/python-tutorial.md").read_text()
+RUST_PAGE = (ROOT / "docs/getting-started/rust-tutorial.md").read_text()
+# The CLI's tests check that this example is the page's code, and run the page's unit test.
+RUST_PROGRAM = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "debug/examples/tutorial"
 
 
 @pytest.fixture
@@ -20,13 +24,14 @@ def shell(home):
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
     environment = {**os.environ, "PYTHONUNBUFFERED": "1"}
 
-    def run(command):
+    def run(command, exit_code=0):
         print(command, "echo exit code $?", sep="\n", file=process.stdin, flush=True)
         output = ""
         while (line := process.stdout.readline()) and "exit code " not in line:
             output += line
-        assert line.endswith("exit code 0\n"), output
-        return output + line.removesuffix("exit code 0\n")
+        ending = f"exit code {exit_code}\n"
+        assert line.endswith(ending), output + line
+        return output + line.removesuffix(ending)
 
     with subprocess.Popen(["bash"], env=environment, text=True, start_new_session=True, **pipes) as process:
         yield run
@@ -56,12 +61,10 @@ def mask_ids_and_ages(text):
     return re.sub(r"\b[0-9a-f]{8}\b|just now|\b\d+s( ago)?", "*", text)
 
 
-def test_the_tutorial_works(shell):
-    for name, code in re.findall(r"`(\w+\.py)`:\n\n```python\n(.*?)```", PAGE, re.DOTALL):
-        Path(name).write_text(code)
-
+def follow(page, shell):
+    """Runs a page's commands, checks their output, and returns all of it."""
     screen = ""
-    for command, expected in re.findall(r"^\$ (.*)\n((?:[^$`].*\n)*)", PAGE, re.MULTILINE):
+    for command, expected in re.findall(r"^\$ (.*)\n((?:[^$`].*\n)*)", page, re.MULTILINE):
         if command == "agentcoord approve":
             output = on_terminal("approve", prompt="[q]uit? ", answer=lambda: "a")
         elif command == "agentcoord serve":
@@ -69,8 +72,13 @@ def test_the_tutorial_works(shell):
             assert "1 incident needs you" in overview
             assert re.search(r"send.*service\.py:\d+", task)
             continue
+        elif command.startswith("cargo build"):
+            Path("target/debug").mkdir(parents=True)
+            Path("target/debug/support").symlink_to(RUST_PROGRAM.resolve(strict=True))
+            continue
         else:
-            output = shell(command)
+            expected, _, exit_code = expected.partition("[exit ")
+            output = shell(command, int(exit_code.removesuffix("]\n") or 0))
 
         if "tasks add" in command:
             wait_for_task("waiting")
@@ -80,6 +88,21 @@ def test_the_tutorial_works(shell):
         screen += output
 
     assert screen.count("Calling the model") == 1
+    assert len(data("approvals", "list", "--all")["items"]) == 1
+    return screen
+
+
+def test_the_python_tutorial_works(shell):
+    for name, code in re.findall(r"`(\w+\.py)`:\n\n```python\n(.*?)```", PYTHON_PAGE, re.DOTALL):
+        Path(name).write_text(code)
+
+    screen = follow(PYTHON_PAGE, shell)
+
     assert screen.count("Traceback") == 3
     assert "1 passed" in screen
-    assert len(data("approvals", "list", "--all")["items"]) == 1
+
+
+def test_the_rust_tutorial_works(shell):
+    shell("git init --quiet")  # As `cargo new` does.
+
+    follow(RUST_PAGE, shell)

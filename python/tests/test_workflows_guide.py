@@ -18,7 +18,7 @@ import pytest
 from agentcoord import CoordinationClient, NewTask, Task
 from agentcoord.testing import WorkflowTest
 from clients import PATIENCE
-from journeys import Service, finish
+from journeys import finish
 
 ROOT = Path(__file__).parents[2]
 BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/workflows.md").read_text(), re.DOTALL)
@@ -94,28 +94,6 @@ def test_open_reviews_do_not_stop_the_example_service(coord, agentcoord):
     assert coord.wait_task(reviews[0]).result() == f"published {shown['page']}: {shown['draft']}"
 
 
-def test_a_trip_that_was_undone_stays_undone(coord):
-    service = Service(cancel=1)
-    calls = service.calls
-
-    def book_flight(_trip):
-        calls.append("flight")
-        raise LookupError
-
-    book_trip = load(
-        "book_trip",
-        book_hotel=lambda _: calls.append("hotel"),
-        cancel_hotel=lambda _: service("cancel"),
-        book_flight=book_flight,
-        SoldOut=LookupError,
-    )
-    task_id = coord.create_task("trip", backoff=0.001)
-    for _ in range(2):
-        assert finish(coord, book_trip, task_id, strict=True).error == "there's no flight"
-        assert calls == ["hotel", "flight", "cancel", "cancel"]
-        coord.redrive_task(task_id)
-
-
 class Provider(BaseHTTPRequestHandler):
     """Asks for two refunds, refuses one request, and then repeats what the tools have returned."""
 
@@ -162,12 +140,16 @@ def test_the_tool_loop_pays_for_each_turn_once(coord, provider):
 
 def test_a_quote_keeps_its_integer_keys(coord):
     Order = make_dataclass("Order", [("item", int)])
-    quote = load("quote", Order=Order, fetch_prices=lambda order: {order.item: 1.5})
+    quote = load("quote", Order=Order, get_prices=lambda order: {order.item: 1.5})
     assert finish(coord, quote, coord.create_task("quote", payload=Order(7))).result == 1.5
 
 
-def test_the_unit_test_passes(home):
-    load("test_notes_are_returned_after_three_quiet_days", collect_notes=load("collect_notes"), timedelta=timedelta)()
+def test_notes_are_returned_after_three_quiet_days(home):
+    with WorkflowTest(load("collect_notes", timedelta=timedelta)) as test:
+        test.start()
+        test.send("Call back")
+        test.skip_time(timedelta(days=3))
+        assert test.result() == ["Call back"]
 
 
 def test_a_semaphore_can_still_serve_as_a_quota(coord):

@@ -364,6 +364,15 @@ fn rust_block_is_the_quick_start_example() {
 }
 
 #[test]
+fn rust_tutorial_is_the_tutorial_example() {
+    // The Python package's tests follow the page with this example.
+    let example = read_file("examples/tutorial.rs");
+    let (_, code) = example.split_once("\n\n").unwrap();
+    let blocks = code_blocks("docs/getting-started/rust-tutorial.md", "rust");
+    assert_eq!(blocks.join("\n\n"), code.trim_end());
+}
+
+#[test]
 fn python_workflow_is_the_quick_start_example() {
     // The Python package's tests run the example, and check the first block.
     assert_eq!(
