@@ -78,9 +78,17 @@ impl Store {
 
         // Deadlines in lease time and in wall-clock time have separate indexes. The subtasks that are still to be
         // cancelled are at the very start of a third.
-        Ok(self.has_passed_deadline("due", state.next_due, clock.now).await?
+        Ok((state.next_due <= clock.now && self.is_first_deadline_due().await?)
             || self.has_passed_deadline("cal", state.next_calendar, clock.wall).await?
             || self.has_passed_deadline("idle", state.next_due, 0).await?)
+    }
+
+    /// Reads the clock last, because a transaction that leaves some work undone moves its deadline to its own time.
+    async fn is_first_deadline_due(&self) -> Result<bool> {
+        let Some(first) = self.engine.scan(&Range::under(&["due"]), 1).await?.pop() else {
+            return Ok(false);
+        };
+        Ok(index::until("due", self.state().await?.clock.now).contains(&first))
     }
 
     /// Returns whether an index has a deadline at or before `now`. None of its deadlines is before `earliest`, which
