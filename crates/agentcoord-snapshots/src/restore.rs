@@ -92,7 +92,7 @@ impl Restore<'_> {
         let chosen = choose_files(&change, &self.request.paths)?;
         let mut plans = Vec::new();
         for &index in &chosen {
-            plans.push(self.plan(&change.files[index]).unwrap_or_else(|error| Plan {
+            plans.push(self.plan(&change, &change.files[index]).unwrap_or_else(|error| Plan {
                 outcome: Outcome::Failed(error.to_string()),
                 write: None,
             }));
@@ -146,7 +146,7 @@ impl Restore<'_> {
         &self.place.root
     }
 
-    fn plan(&self, file: &FileChange) -> Result<Plan> {
+    fn plan(&self, change: &Change, file: &FileChange) -> Result<Plan> {
         let current = self.secure(&file.path)?;
         let replace = |outcome, wanted| Plan {
             outcome,
@@ -185,11 +185,18 @@ impl Restore<'_> {
         };
         let is_at = |version: Option<&Version>| version.is_some_and(|version| version.has_same_content(found));
 
+        // All that a call did to the file is taken back. Without a call, what was left may include later edits.
+        let merge_base = if change.running.is_empty() {
+            file.base.as_ref().or(after)
+        } else {
+            after.or(file.base.as_ref())
+        };
+
         let (outcome, wanted) = if is_at(Some(saved)) || is_at(file.base.as_ref()) {
             (Outcome::Restored, with_mode(saved.clone()))
-        } else if file.base.is_none() && is_at(after) {
+        } else if is_at(merge_base) {
             (Outcome::Replaced, with_mode(saved.clone()))
-        } else if let Some(merged) = self.merge(found, file.base.as_ref().or(after), saved)? {
+        } else if let Some(merged) = self.merge(found, merge_base, saved)? {
             (Outcome::Merged, with_mode(merged))
         } else if is_at(after) {
             (Outcome::Replaced, with_mode(saved.clone()))

@@ -96,6 +96,28 @@ fn conflict_keeps_both_versions_and_is_not_a_success() {
 }
 
 #[test]
+fn restore_takes_back_all_of_an_accident_and_keeps_later_edits() {
+    for accident in ["git checkout HEAD~1 -- a.rs", "seq 40 > a.rs"] {
+        let scene = Scene::new();
+        scene.sh("seq 40 > a.rs; git commit -qam Count; seq 50 > a.rs; git commit -qam Continue");
+        let text = scene.read("a.rs");
+        scene.repository.write("a.rs", &format!("Use UTC everywhere\n{text}"));
+
+        scene.claude("one").run(accident);
+        let id = scene.find_loss();
+        let edit = |text: String| text.replace("\n20\n", "\nlater\n");
+        scene.repository.write("a.rs", &edit(scene.read("a.rs")));
+
+        scene.terminal.data(&["restore", &id]);
+        assert_eq!(
+            scene.read("a.rs"),
+            format!("Use UTC everywhere\n{}", edit(text)),
+            "{accident}"
+        );
+    }
+}
+
+#[test]
 fn restore_never_reverts_a_newer_commit() {
     let scene = Scene::new();
     scene.sh("git switch -qc upstream; echo theirs | tee a.rs notes.md; git add .; git commit -qm Theirs");
