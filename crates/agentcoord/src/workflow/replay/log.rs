@@ -46,7 +46,7 @@ pub(super) struct CallLog {
 #[derive(Serialize, Deserialize)]
 pub(super) struct StoredOrder {
     pub(super) outcomes: Vec<Outcome>,
-    /// The ones that replays have stopped expecting.
+    /// Those among them that replays have stopped expecting.
     pub(super) skipped: Vec<Outcome>,
 }
 

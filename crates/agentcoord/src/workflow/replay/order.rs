@@ -39,17 +39,27 @@ struct Queue {
     expected: VecDeque<Outcome>,
     /// The results that this run is saving, or has yet to get.
     promised: VecDeque<Outcome>,
-    /// What a replay has waited for in vain. Their order matters again if they were only late.
+    /// What a replay has waited for in vain. They keep their places in the lists above, in case they come after all.
     skipped: Vec<Outcome>,
+    /// Those that an earlier run has skipped. They may be the losers of races.
+    skipped_earlier: Vec<Outcome>,
 }
 
 impl Queue {
+    /// Moves on to the first outcome that's still expected.
+    fn pass_skipped(&mut self) {
+        while self.expected.front().is_some_and(|next| self.skipped.contains(next)) {
+            self.received.extend(self.expected.pop_front());
+        }
+    }
+
     fn retain(&mut self, keep: impl Fn(&Outcome) -> bool) -> bool {
         let count = |queue: &Self| queue.received.len() + queue.expected.len() + queue.skipped.len();
         let before = count(self);
         self.received.retain(&keep);
         self.expected.retain(&keep);
         self.skipped.retain(&keep);
+        self.pass_skipped();
         count(self) < before
     }
 }
@@ -65,11 +75,13 @@ impl Order {
     ) -> Self {
         let mut queues = BTreeMap::<String, Queue>::new();
         for (scope, StoredOrder { outcomes, skipped }) in stored {
-            let listed: HashSet<_> = outcomes.iter().chain(&skipped).collect();
+            let listed: HashSet<_> = outcomes.iter().collect();
             implied.retain(|outcome| !listed.contains(outcome));
 
             let queue = queues.entry(scope).or_default();
+            queue.skipped_earlier.clone_from(&skipped);
             (queue.expected, queue.skipped) = (outcomes.into(), skipped);
+            queue.pass_skipped();
         }
         if !implied.is_empty() {
             queues.entry(String::new()).or_default().expected.extend(implied);
@@ -107,6 +119,12 @@ impl Order {
         queue.is_some_and(|queue| queue.expected.contains(outcome) || queue.skipped.contains(outcome))
     }
 
+    /// Returns whether an earlier run has gone on without an outcome.
+    pub(super) fn was_skipped(&self, scope: Scope<'_>, outcome: &Outcome) -> bool {
+        let queue = self.queues.get(scope.unwrap_or_default());
+        queue.is_some_and(|queue| queue.skipped_earlier.contains(outcome))
+    }
+
     /// Returns the number to save one of the handler's own steps with.
     pub(super) fn promise(&mut self, step: &str) -> u32 {
         self.queue(None).promised.push_back(Outcome::Result(step.to_owned()));
@@ -124,14 +142,19 @@ impl Order {
         let place = self.remove(scope, &outcome);
         if place.is_some() || has_rivals {
             self.is_changed |= place != Some(0);
-            self.queue(scope).received.push(outcome);
+            let queue = self.queue(scope);
+            queue.received.push(outcome);
+            queue.pass_skipped();
         }
     }
 
     /// Records that the handler won't get an outcome after all. Returns whether it was in the order.
     pub(super) fn withdraw(&mut self, scope: Scope<'_>, outcome: &Outcome) -> bool {
         let was_there = self.remove(scope, outcome).is_some();
-        self.is_changed |= was_there;
+        if was_there {
+            self.is_changed = true;
+            self.queue(scope).pass_skipped();
+        }
         was_there
     }
 
@@ -144,13 +167,15 @@ impl Order {
                 .partition(|outcome| calls.contains(outcome.step()));
             queue.received.extend(passed);
             queue.expected = expected;
+            queue.pass_skipped();
         }
     }
 
     /// Stops expecting the next outcome.
     pub(super) fn skip(&mut self, scope: Scope<'_>) {
         let queue = self.queue(scope);
-        queue.skipped.extend(queue.expected.pop_front());
+        queue.skipped.extend(queue.expected.front().cloned());
+        queue.pass_skipped();
         self.is_changed = true;
     }
 
@@ -160,7 +185,10 @@ impl Order {
         let Some(queue) = queue.filter(|queue| queue.skipped.contains(outcome)) else {
             return false;
         };
-        queue.expected = queue.skipped.drain(..).chain(queue.expected.drain(..)).collect();
+
+        let skipped = std::mem::take(&mut queue.skipped);
+        let passed = queue.received.extract_if(.., |outcome| skipped.contains(outcome));
+        queue.expected = passed.chain(queue.expected.drain(..)).collect();
         self.is_changed = true;
         true
     }

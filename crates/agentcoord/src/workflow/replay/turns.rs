@@ -113,12 +113,19 @@ impl Replay {
     pub(super) fn cancel_turn(&mut self, name: &str) -> bool {
         let call = &self.open[name];
         let was_held = matches!(call.handover, Handover::Held | Handover::Due);
-        // Otherwise, the handler may be reacting to an earlier outcome, and a moment sooner than in the first run.
-        let is_unprovoked = call.caller.poller == Poller::Handler || self.last_handover_at < call.opened_at;
         let (scope, outcome) = (call.caller.enclosing.clone(), self.outcome_of(name, call));
 
+        // Otherwise, the handler may be reacting to an earlier outcome. A spawned task can do that a moment sooner than
+        // in the first run. The handler's own timeout would have let the next outcome through, but a race doesn't.
+        let is_next = self.history.order.next(scope.as_deref()) == outcome.as_ref();
+        let is_unprovoked =
+            (call.caller.poller == Poller::Handler && !is_next) || self.last_handover_at < call.opened_at;
+
         if let Some(outcome) = outcome.filter(|_| self.keeps_order() && (was_held || call.has_started)) {
-            let is_replayed = is_unprovoked && self.history.order.knows(scope.as_deref(), &outcome);
+            let order = &self.history.order;
+            let is_replayed = is_unprovoked
+                && order.knows(scope.as_deref(), &outcome)
+                && !order.was_skipped(scope.as_deref(), &outcome);
             let is_behind_missing = is_replayed && self.find_turn(name) == Turn::AfterMissing;
             if is_behind_missing {
                 self.skip_missing(name);

@@ -16,6 +16,7 @@
 //! | `begin:s`, `end:s`, `leave:s` | A section, whose function returns, or is left by an error. |
 //! | `error`, `error:a`, `snooze:a`, `done`, `shutdown` | The end of the handler, with the call that caused it. |
 //! | `quote:a` | An error that quotes a step's panic, as a `JoinError` does. |
+//! | `inline` | From now on, the handler's own Tokio task polls the calls. |
 //! | `from:a` | A retry from that step, between two runs. |
 //! | `writes`, `counted`, `progress`, `warnings`, `ended`, `holdups:w` | Add that fact to the transcript. |
 
@@ -29,13 +30,14 @@ use agentcoord_core::workflow::{CallLogRecord, SavedStep};
 use serde_json::Value;
 
 use crate::task::failure::Failure;
-use crate::workflow::replay::{Caller, Event, Fault, History, Method, Replay, Stage, Turn, WorkflowError};
+use crate::workflow::replay::{Caller, Event, Fault, History, Method, Poller, Replay, Stage, Turn, WorkflowError};
 
 #[derive(Default)]
 pub(super) struct Player {
     is_strict: bool,
     /// Whether to store things as 16cd14c2 did, until the word `upgrade`.
     is_older: bool,
+    poller: Poller,
     steps: Vec<SavedStep>,
     record: CallLogRecord,
     entries: Option<String>,
@@ -89,6 +91,7 @@ impl Player {
         let (verb, name) = word.split_once(':').unwrap_or((word, ""));
         match verb.trim_start_matches('+') {
             "older" | "upgrade" => self.is_older = verb == "older",
+            "inline" => self.poller = Poller::Handler,
             "writes" => self.transcript.push(format!("writes={}", self.record.revision)),
             "counted" => self
                 .transcript
@@ -156,6 +159,7 @@ impl Player {
         let caller = Caller {
             enclosing: name.rsplit_once('/').map(|(outer, _)| outer.to_owned()),
             section: name.rsplit_once('.').map(|(outer, _)| outer.to_owned()),
+            poller: self.poller,
             ..Caller::default()
         };
         let id = self.replay.open(method, name, caller)?.id;
