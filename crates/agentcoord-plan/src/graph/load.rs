@@ -11,7 +11,7 @@ use agentcoord::core::table::{Entry, Keyed, Range, Table};
 use agentcoord::core::task::facts::dropped;
 use agentcoord::core::task::{DependencyState, Task, TaskFilter, TaskStatus, WaitCause};
 use agentcoord::{Result, Store};
-use futures_util::future::{try_join_all, try_join3};
+use futures_util::future::{try_join, try_join_all, try_join3};
 
 use super::model::{GraphProgress, TaskGraph};
 
@@ -60,17 +60,8 @@ impl GraphProgress {
 
     #[boxed]
     async fn read_waits(store: &Store, approvals: Approvals) -> Result<(Self, Vec<Task>)> {
-        let claimed = TaskFilter {
-            statuses: vec![TaskStatus::Claimed, TaskStatus::InProgress],
-            limit: FETCH_PAGE_TASKS,
-            ..TaskFilter::default()
-        };
-        let (state, active, (scheduled, unread_waits)) = try_join3(
-            store.state(),
-            store.tasks().list(&claimed),
-            list_scheduled(store, approvals),
-        )
-        .await?;
+        let (state, active, (scheduled, unread_waits)) =
+            try_join3(store.state(), list_active(store), list_scheduled(store, approvals)).await?;
 
         let counts = state.counts;
         let size = |count: i64| usize::try_from(count).unwrap_or(0);
@@ -86,7 +77,7 @@ impl GraphProgress {
             waiting: unread_waits,
             ..Self::default()
         };
-        for task in active.items.iter().chain(&scheduled) {
+        for task in active.iter().chain(&scheduled) {
             progress.count_detail(task);
         }
         if progress.cancelled > 0 {
@@ -96,6 +87,25 @@ impl GraphProgress {
         }
         Ok((progress, scheduled))
     }
+}
+
+/// Reads a page of each active state. One listing of both would take another round trip.
+async fn list_active(store: &Store) -> Result<Vec<Task>> {
+    let list = async |status| {
+        let filter = TaskFilter {
+            statuses: vec![status],
+            limit: FETCH_PAGE_TASKS,
+            ..TaskFilter::default()
+        };
+        store.tasks().list(&filter).await
+    };
+    let (claimed, started) = try_join(list(TaskStatus::Claimed), list(TaskStatus::InProgress)).await?;
+
+    // A task that has just started may be in both.
+    let mut tasks = claimed.items;
+    tasks.retain(|task| started.items.iter().all(|other| other.id != task.id));
+    tasks.extend(started.items);
+    Ok(tasks)
 }
 
 /// Reads a page of stand-ins and one of dropped tasks. In a larger queue, the others count as cancelled and done.
