@@ -141,7 +141,8 @@ impl<'a> Scan<'a> {
                 break;
             }
             match working_file::inspect(root, path) {
-                Ok(None) if files::has_dot_git(&path.under(root)) => {
+                // A nested worktree has a file instead.
+                Ok(None) if path.under(root).join(".git").is_dir() => {
                     self.find_gap(GapReason::Repository).push(path.clone())
                 }
                 Ok(None) => {}
