@@ -19,7 +19,9 @@ pub(super) fn resolve(tree: &Tree) -> Result<Vec<String>> {
             } else {
                 beside(&page.path, file)
             };
-            let known = paths.contains(path.as_str()) || command::root().join(&path).is_dir();
+            // The tree only has text files.
+            let is_picture = path.starts_with("docs/images/") && command::root().join(&path).is_file();
+            let known = paths.contains(path.as_str()) || is_picture || command::root().join(&path).is_dir();
             let headed = || {
                 tree.files()
                     .find(|f| f.path == path)
