@@ -11,9 +11,7 @@ from . import _json
 from ._bridge import parse
 from ._bridge.parse import Duration, Paths, Priority, Words
 from ._new_task import NewTask, encode
-from ._typed.decoding import check_type
 from ._typed.plain import has_plain_type, is_plain_type
-from ._workflow.results.annotations import evaluate_annotation
 from .errors import InvalidInput
 from .records import TaskOutcome
 
@@ -122,11 +120,15 @@ class Definition(Generic[P, R]):
         """Raises `TypeError` if no payload could be read."""
         cls = Any if self._parameter is None else self._resolve_type(self._parameter)
         if not is_plain_type(cls):
+            from ._typed.decoding import check_type
+
             check_type(cls)
 
     def _resolve_type(self, name: str) -> object:
         """Evaluates an annotation when it's first needed, since its class may be defined after the function."""
         if name not in self._types:
+            from ._workflow.results.annotations import evaluate_annotation
+
             is_annotated = name in inspect.unwrap(self.function).__annotations__
             try:
                 self._types[name] = evaluate_annotation(self.function, name) if is_annotated else Any

@@ -29,7 +29,7 @@ def test_repr_is_short_and_hides_the_password(home, redis):
             values = [coord, coord.agents, coord.tasks, coord.board, coord.approvals, coord.audit, coord.events()]
             values += [semaphore, lock, permit, temporary, coord.claim_task(), coord.inbox()[0]]
             values += [coord.request_approval("deploy", "Ship it"), agentcoord.NewTask("Work")]
-            values += [limiter, limiter.take()]
+            values += [limiter, limiter.take(), agentcoord.define(name="work")(lambda task: None)]
 
     for value in values:
         assert PASSWORD not in repr(value) + repr(getattr(value, "__dict__", None))

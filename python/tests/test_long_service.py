@@ -322,4 +322,4 @@ def test_adding_with_the_key_of_an_erased_task_says_why_nothing_happens(home, ag
     task = agentcoord("tasks", "add", "Report", "--key", "report").split()[0]
     agentcoord("tasks", "cancel", task)
     assert "key still prevents a duplicate" in agentcoord("store", "prune", task)
-    assert "use another key" in run_command("tasks", "add", "Report", "--key", "report").stderr
+    assert "use --rerun" in run_command("tasks", "add", "Report", "--key", "report").stderr

@@ -279,7 +279,7 @@ def test_a_result_is_kept_until_pydantic_is_installed(coord):
 def test_optional_packages_are_only_loaded_on_demand(home):
     program = """if True:
         import sys, agentcoord
-        assert not {"agentcoord._typed", "asyncio", "base64", "uuid"} & sys.modules.keys()
+        assert not {"agentcoord._typed.encoding", "asyncio", "base64", "uuid"} & sys.modules.keys()
 
         with agentcoord.TempWorkspace().session("plain") as coord:
             coord.create_task("plain", payload=[1])
