@@ -143,7 +143,7 @@ impl<'a> Scan<'a> {
             match working_file::inspect(root, path) {
                 // A nested worktree has a file instead.
                 Ok(None) if path.under(root).join(".git").is_dir() => {
-                    self.find_gap(GapReason::Repository).push(path.clone())
+                    self.find_gap(GapReason::Repository).push(path.clone());
                 }
                 Ok(None) => {}
                 Ok(Some(found)) if found.len() > MAX_FILE_BYTES => {
