@@ -251,6 +251,9 @@ def test_waits_say_what_they_are_for(service, web, agentcoord):
     web.work(put_off, "ledger", limit=1)
     assert re.search(r"Book. for its next run .*; the rest of books is behind it", agentcoord("status"))
 
+    agentcoord("tasks", "pause", "--tag", "search")
+    assert "blocked or paused" in agentcoord("status")
+
 
 def test_task_that_completes_with_unread_messages_gets_a_warning(coord, agentcoord):
     def chat(task):

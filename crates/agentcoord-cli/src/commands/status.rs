@@ -15,7 +15,7 @@ use agentcoord_caller::is_agent;
 use agentcoord_history::is_internal_lock;
 use agentcoord_history::narration::Detail;
 use agentcoord_hooks::install::{Gap, find_gaps};
-use agentcoord_plan::GraphProgress;
+use agentcoord_plan::{GraphProgress, NodeState};
 use agentcoord_system::signals::Signal;
 use agentcoord_team::RunStanding;
 use indexmap::IndexMap;
@@ -221,8 +221,12 @@ impl View {
             page.toned(Tone::Warn, format!("expired {summary}"));
         }
         page.line(format!("locks   {}", self.locks.summarize()));
-        let parts = self.progress.parts().into_iter();
-        let tasks: Vec<String> = parts.map(|(word, number, _)| format!("{number} {word}")).collect();
+        let describe = |(word, number, state)| match state {
+            // The backend counts them together.
+            NodeState::Blocked if !self.pauses.is_empty() => format!("{number} {word} or paused"),
+            _ => format!("{number} {word}"),
+        };
+        let tasks: Vec<String> = self.progress.parts().into_iter().map(describe).collect();
         page.line(format!(
             "tasks   {}",
             join_nonempty(&tasks).as_deref().unwrap_or("none")
