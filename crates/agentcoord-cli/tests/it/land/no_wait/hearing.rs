@@ -44,6 +44,8 @@ fn failure_keeps_the_turn_going_and_reaches_the_inbox_if_the_agent_stops_anyway(
     );
     assert_eq!(scene.inbox(), "[]");
 
+    // The task has left the queue, so it's the agent's again.
+    assert!(scene.hook("Stop").contains("You still hold task"));
     assert_eq!(scene.hook("Stop"), "");
     assert!(scene.inbox().contains("ann didn't land: the check failed"));
 }
