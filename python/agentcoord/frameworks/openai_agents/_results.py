@@ -12,7 +12,7 @@ from pydantic import BaseModel, TypeAdapter
 from .._outputs import describe_output, read_output_leniently
 
 _USAGE = TypeAdapter(Usage)
-_ITEM_CLASSES = {cls.__name__: cls for cls in items.RunItemBase.__subclasses__()}
+_ITEM_CLASSES: dict[str, Callable[..., Any]] = {cls.__name__: cls for cls in items.RunItemBase.__subclasses__()}
 _AGENT_FIELDS = ("agent", "source_agent", "target_agent")
 
 FindAgent = Callable[[str], Agent[Any]]
