@@ -27,7 +27,7 @@ def restore_notes(server: Any) -> None:
     # The option stands for a person who answers the permission prompt with yes.
     server.scripts = {"task-one": Claude().shell("rm -rf notes")}
     terminal = Terminal(["claude", "task-one", "--allowedTools=Bash"], journey)
-    terminal.wait_until(lambda: bool(ADVICE.search(read_screen(terminal))), "the person is told")
+    terminal.wait_until(lambda: bool(ADVICE.search(read_screen(terminal))), "the advice appears")
     check(not os.path.exists(journey.file("notes")), "the notes were never removed")
     check("run `agentcoord restore`" in journey.run("agentcoord status"), "`status` doesn't mention the loss")
 

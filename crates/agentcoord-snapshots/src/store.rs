@@ -228,7 +228,7 @@ impl LockedStore<'_> {
     }
 }
 
-/// Returns `None` if the file is missing or damaged. Snapshots have to go on after a power cut has emptied one.
+/// Returns `None` if the file is missing or damaged. Snapshots must still work after a power cut has emptied one.
 pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
     match fs::read(path) {
         Ok(json) => Ok(serde_json::from_slice(&json)

@@ -107,7 +107,7 @@ class WorkflowMethods:
         """Adds a value to the task's `stream`, such as a token from a model. It can be anything that a payload can.
 
         This never waits: values are sent within 100 ms, and before their step is saved. If the step fails or runs
-        again, readers are told to discard them. Once it has ended, further values are ignored.
+        again, readers get a reset for it. Once it has ended, further values are ignored.
 
         Raises `Fatal` outside a step, where a replay would repeat it. A thread needs the step's `contextvars`.
         Raises `LeaseLost` once the worker has heard that the claim is over, for example after a cancellation.

@@ -116,7 +116,7 @@ impl Handlers {
         })
     }
 
-    /// Has the heartbeats report on a worker. They go on after it has ended, to show that nothing is being claimed.
+    /// Adds a worker to the heartbeats. It stays in them after it has ended, to show that nothing is being claimed.
     pub(crate) fn add_worker(&self, worker: Weak<dyn ReportsBackoffs>) {
         let mut workers = self.workers.lock();
         let mut all = workers.take().map(|workers| workers.all).unwrap_or_default();

@@ -14,7 +14,7 @@ impl Task {
     /// Adds a value to the task's [stream](crate::CoordinationClient::stream), such as a token from a model.
     ///
     /// Call it inside a [step](Task::step), so that a replay doesn't repeat it. It never waits: values are sent within
-    /// 100 ms, and before the step is saved. If the step fails or runs again, readers are told to discard them.
+    /// 100 ms, and before the step is saved. If the step fails or runs again, readers get a reset for it.
     ///
     /// ```
     /// # use agentcoord::prelude::*;

@@ -116,7 +116,7 @@ pub(super) async fn find_overdue(
     Ok(overdue)
 }
 
-/// Sums up those of a queue's first tasks that are held up. If they all are, they stand for the whole queue.
+/// Summarizes the held-up tasks in a queue's sample. If the whole sample is held up, so is the queue.
 fn summarize(queue: &ReadyQueue, held_up: Vec<(WallMs, Holdup, &ReadyTask)>) -> Option<OverdueTasks> {
     let (count, is_partial) = if held_up.len() == queue.first.len() && queue.tag != ANY_TAG {
         (queue.count, queue.is_partial)
