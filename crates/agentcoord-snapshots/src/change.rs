@@ -34,15 +34,24 @@ pub struct Change {
 }
 
 /// What kind of change it is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeKind {
     /// Uncommitted work has vanished.
     Loss,
+    /// It may have, but git failed or time ran out before that was clear.
+    PossibleLoss,
     /// Nothing of value seems to be gone, as after an edit or a commit.
     Ordinary,
     /// Another change has been taken back.
     Restore,
+}
+
+impl ChangeKind {
+    /// Whether it's listed and reported as a loss, confirmed or not.
+    pub(crate) fn is_loss(self) -> bool {
+        matches!(self, Self::Loss | Self::PossibleLoss)
+    }
 }
 
 /// A tool call that was running.
@@ -61,7 +70,8 @@ pub struct FileChange {
     pub path: RepoPath,
     pub(crate) origins: Vec<Origin>,
     pub(crate) before: State,
-    pub(crate) after: State,
+    /// The version that the change has left in its place, if a restore may overwrite that.
+    pub(crate) replacement: Option<Version>,
     /// The committed version that `before` was based on, if that's known.
     pub(crate) base: Option<Version>,
     /// Whether it has been restored or dismissed.
@@ -104,7 +114,7 @@ impl Change {
     /// Whether someone else's work has vanished during this agent's call.
     pub fn concerns(&self, agent: &Party) -> bool {
         let mut origins = self.files.iter().flat_map(|file| &file.origins);
-        self.kind == ChangeKind::Loss && origins.any(|origin| origin.is_foreign_to(agent))
+        self.kind.is_loss() && origins.any(|origin| origin.is_foreign_to(agent))
     }
 
     /// Whether people should hear about it.
@@ -120,7 +130,7 @@ impl Change {
     pub(crate) fn list_versions(&self) -> impl Iterator<Item = &Version> {
         self.files
             .iter()
-            .flat_map(|file| [file.before.version(), file.after.version(), file.base.as_ref()])
+            .flat_map(|file| [file.before.version(), file.replacement.as_ref(), file.base.as_ref()])
             .flatten()
     }
 }

@@ -134,7 +134,7 @@ mod tests {
                 path: RepoPath::new("file"),
                 origins: Vec::new(),
                 before: State::Saved(version.clone()),
-                after: State::Missing,
+                replacement: None,
                 base: None,
                 is_settled: false,
             });

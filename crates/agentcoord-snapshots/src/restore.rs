@@ -157,7 +157,7 @@ impl Restore<'_> {
         let Some(saved) = file.before.version() else {
             return Ok(match &current {
                 State::Missing => leave(Outcome::Unchanged),
-                State::Saved(_) if current == file.after || self.request.overwrites => {
+                State::Saved(found) if file.replacement.as_ref() == Some(found) || self.request.overwrites => {
                     replace(Outcome::Removed, State::Missing)
                 }
                 State::Saved(_) | State::Unsaved => leave(Outcome::Kept),
@@ -176,7 +176,7 @@ impl Restore<'_> {
         };
 
         // Permissions that have been set since the change stay.
-        let after = file.after.version();
+        let after = file.replacement.as_ref();
         let with_mode = |version: Version| {
             let keeps_mode =
                 !found.is_link() && !version.is_link() && after.is_some_and(|left| left.kind != found.kind);
@@ -282,7 +282,7 @@ impl Restore<'_> {
                 origins: entry.map(|entry| list_origins(&entry.steps)).unwrap_or_default(),
                 path,
                 before: current,
-                after: wanted,
+                replacement: wanted.version().cloned(),
                 base: None,
                 is_settled: false,
             });

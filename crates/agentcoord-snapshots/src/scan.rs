@@ -316,7 +316,9 @@ impl<'a> Scan<'a> {
             if departure.is_gone() {
                 moved.insert(&old.version.hash, &old.steps);
                 self.inventory.record_departure(old);
-            } else if let (Verdict::Harmless, Some(new)) = (verdict, self.entries.get_mut(&old.path)) {
+            } else if verdict.may_keep_work()
+                && let Some(new) = self.entries.get_mut(&old.path)
+            {
                 let own_steps = std::mem::replace(&mut new.steps, old.steps.clone());
                 if !new.version.has_same_content(&old.version) {
                     add_steps(
@@ -348,7 +350,7 @@ impl<'a> Scan<'a> {
             path: entry.path.clone(),
             origins: list_origins(&entry.steps),
             before: State::Saved(entry.version.clone()),
-            after: State::Unsaved,
+            replacement: None,
             base: None,
             is_settled: false,
         }));
@@ -357,17 +359,18 @@ impl<'a> Scan<'a> {
 
     /// Groups the departures by their verdict and their suspects.
     fn build_changes(&self, verdicts: Vec<Verdict>) -> Vec<Change> {
-        let mut changes: BTreeMap<(bool, bool, Vec<&str>), Change> = BTreeMap::new();
+        let mut changes: BTreeMap<_, Change> = BTreeMap::new();
 
         for (departure, verdict) in self.departures.iter().zip(verdicts) {
             let Departure { entry, suspects, .. } = departure;
             // A restore may replace what the change has left. That mustn't revert newer commits.
-            let after = match verdict {
-                Verdict::Lost { is_overtaken: true, .. } => State::Unsaved,
-                _ => departure.after.clone(),
+            let replacement = match &verdict {
+                Verdict::Lost(loss) if loss.is_overtaken => None,
+                _ => departure.after.version().cloned(),
             };
             let (kind, origins, base) = match verdict {
-                Verdict::Lost { steps, base, .. } => (ChangeKind::Loss, list_origins(&steps), base),
+                Verdict::Lost(loss) if loss.is_confirmed => (ChangeKind::Loss, list_origins(&loss.steps), loss.base),
+                Verdict::Lost(loss) => (ChangeKind::PossibleLoss, list_origins(&loss.steps), loss.base),
                 Verdict::Harmless | Verdict::Superseded => (ChangeKind::Ordinary, list_origins(&entry.steps), None),
             };
 
@@ -377,18 +380,16 @@ impl<'a> Scan<'a> {
                 self.store.write_object(&version, &content).ok().map(|()| version)
             });
 
-            let calls = suspects.calls.iter().map(|open| open.call.id.as_str()).collect();
-            let change = changes
-                .entry((kind == ChangeKind::Loss, suspects.is_named, calls))
-                .or_insert_with(|| {
-                    let seed = format!("{:?} {} {}", entry.path, entry.version.hash, entry.saved_at);
-                    Change::new(kind, &self.inventory.place, suspects, &seed)
-                });
+            let calls: Vec<&str> = suspects.calls.iter().map(|open| open.call.id.as_str()).collect();
+            let change = changes.entry((kind, suspects.is_named, calls)).or_insert_with(|| {
+                let seed = format!("{:?} {} {}", entry.path, entry.version.hash, entry.saved_at);
+                Change::new(kind, &self.inventory.place, suspects, &seed)
+            });
             change.files.push(FileChange {
                 path: entry.path.clone(),
                 origins,
                 before: State::Saved(entry.version.clone()),
-                after,
+                replacement,
                 base,
                 is_settled: false,
             });

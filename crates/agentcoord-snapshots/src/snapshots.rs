@@ -8,7 +8,7 @@ use agentcoord_git::{Git, RepoPath};
 use agentcoord_util::duration::{millis, now_millis};
 
 use crate::call::{Call, OpenCall, Party, Target, file_clock_now};
-use crate::change::{Change, ChangeKind, FileChange};
+use crate::change::{Change, FileChange};
 use crate::error::{Result, SnapshotError};
 use crate::gap::{Gap, GapReason};
 use crate::inventory::Inventory;
@@ -340,7 +340,7 @@ impl Snapshots {
 
     /// Keeps the losses' files that haven't been restored or dismissed, and haven't come back in any other way.
     fn keep_outstanding(&self, mut changes: Vec<Change>) -> Vec<Change> {
-        changes.retain(|change| change.kind == ChangeKind::Loss);
+        changes.retain(|change| change.kind.is_loss());
 
         for change in &mut changes {
             let place = self.places.locate(&change.place);
@@ -378,7 +378,7 @@ fn list_running_calls(store: &Store, occasion: Occasion<'_>) -> Result<Vec<OpenC
 
 /// Adds each loss to the calls that were running, so that their agents hear of it when they finish.
 fn note_losses(store: &LockedStore<'_>, calls: &[OpenCall], changes: &[Change]) -> Result<()> {
-    for loss in changes.iter().filter(|change| change.kind == ChangeKind::Loss) {
+    for loss in changes.iter().filter(|change| change.kind.is_loss()) {
         for open in calls {
             let Call { agent, action, .. } = &open.call;
             if loss

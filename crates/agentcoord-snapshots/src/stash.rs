@@ -132,7 +132,7 @@ impl Stash<'_> {
                 origins: find_origins(inventory, &entry.path, &version, base.as_ref()),
                 path: entry.path,
                 before: State::Saved(version),
-                after: State::Missing,
+                replacement: None,
                 base,
                 is_settled: false,
             });

@@ -102,7 +102,7 @@ impl Store {
 
     pub(crate) fn change_path(&self, change: &Change) -> PathBuf {
         let folder = match change.kind {
-            ChangeKind::Loss | ChangeKind::Restore => LOSSES,
+            ChangeKind::Loss | ChangeKind::PossibleLoss | ChangeKind::Restore => LOSSES,
             ChangeKind::Ordinary => VERSIONS,
         };
         self.dir.join(folder).join(&change.id)

@@ -2,6 +2,7 @@
 //!
 //! A file's *work* is what it had beyond its last commit. That isn't lost if it has been edited, moved, committed or
 //! stashed, or if it was only the output of the command that has removed it. Most changes are cleared without asking git.
+//! If git fails or time runs out, a change that hasn't been cleared counts as an unconfirmed loss.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
@@ -57,14 +58,30 @@ pub(crate) enum Verdict {
     Harmless,
     /// The new version owes nothing to the old one, which didn't matter.
     Superseded,
-    Lost {
-        /// The steps that hadn't been committed.
-        steps: Vec<Step>,
-        /// What the file's last commit has.
-        base: Option<Vec<u8>>,
-        /// Whether the checkout has moved on to a commit with another version of the file.
-        is_overtaken: bool,
-    },
+    Lost(Loss),
+}
+
+#[derive(Debug)]
+pub(crate) struct Loss {
+    /// The steps that hadn't been committed.
+    pub(crate) steps: Vec<Step>,
+    /// What the file's last commit has.
+    pub(crate) base: Option<Vec<u8>>,
+    /// Whether the checkout may have moved on to a commit with another version of the file.
+    pub(crate) is_overtaken: bool,
+    /// Whether the search for the work was completed.
+    pub(crate) is_confirmed: bool,
+}
+
+impl Verdict {
+    /// Whether the file's new version may still contain the old one's work.
+    pub(crate) fn may_keep_work(&self) -> bool {
+        match self {
+            Self::Harmless => true,
+            Self::Superseded => false,
+            Self::Lost(loss) => !loss.is_confirmed,
+        }
+    }
 }
 
 pub(crate) struct Judge<'a> {
@@ -103,12 +120,12 @@ impl Judge<'_> {
 
         let decide = |departure: &Departure<'_>| match &evidence {
             Some(evidence) => self.decide(departure, evidence),
-            None if departure.after == State::Missing => Verdict::Lost {
+            None => Verdict::Lost(Loss {
                 steps: departure.entry.steps.clone(),
                 base: None,
-                is_overtaken: false,
-            },
-            None => Verdict::Harmless,
+                is_overtaken: departure.entry.head.as_ref() != self.head,
+                is_confirmed: false,
+            }),
         };
         let pairs = departures.iter().zip(verdicts);
         pairs
@@ -128,11 +145,8 @@ impl Judge<'_> {
         }
 
         let matters = is_worth_reporting(&entry.steps, departure);
-        if departure.is_gone() || suspects.is_discarded {
+        if departure.is_gone() || suspects.is_discarded || self.is_out_of_time() {
             return (!matters).then_some(Verdict::Harmless);
-        }
-        if Instant::now() > self.deadline {
-            return Some(Verdict::Harmless);
         }
 
         let before = self.read(Some(&entry.version));
@@ -144,6 +158,10 @@ impl Judge<'_> {
         // A command may put an older version back, and so drop a few new lines from a long file.
         let may_be_reverted = matters && suspects.include_command() && has_lost_words(&before, &after);
         (!may_be_reverted).then_some(Verdict::Harmless)
+    }
+
+    fn is_out_of_time(&self) -> bool {
+        Instant::now() > self.deadline
     }
 
     fn gather_evidence(&self, departures: &[&Departure<'_>]) -> Result<Evidence, GitError> {
@@ -195,20 +213,30 @@ impl Judge<'_> {
 
         let settled = entry.steps.iter().rposition(|step| is_committed(&step.hash));
         let steps = &entry.steps[settled.map_or(0, |index| index + 1)..];
-        let base = evidence.committed.find(entry.head.as_ref(), &entry.path);
-        let before = self.read(Some(&entry.version));
-        // Git discards all of a file's unstaged changes, however small they are beside what's left.
-        let is_lost = || departure.suspects.is_discarded || !self.has_work_survived(departure, &before, base, evidence);
-        if !is_worth_reporting(steps, departure) || !is_lost() {
+        if !is_worth_reporting(steps, departure) {
             return Verdict::Harmless;
         }
 
+        let base = evidence.committed.find(entry.head.as_ref(), &entry.path);
+        let before = self.read(Some(&entry.version));
+        let is_confirmed = if departure.suspects.is_discarded {
+            // Git discards all of a file's unstaged changes, however small they are beside what's left.
+            true
+        } else if self.is_out_of_time() {
+            false
+        } else if self.has_work_survived(departure, &before, base, evidence) {
+            return Verdict::Harmless;
+        } else {
+            true
+        };
+
         let latest = evidence.committed.find(self.head, &entry.path);
-        Verdict::Lost {
+        Verdict::Lost(Loss {
             steps: steps.to_vec(),
             base: base.map(|blob| blob.to_match(&before)),
             is_overtaken: latest.is_some_and(|latest| base.is_none_or(|base| base.content != latest.content)),
-        }
+            is_confirmed,
+        })
     }
 
     fn has_work_survived(
@@ -220,10 +248,6 @@ impl Judge<'_> {
     ) -> bool {
         let path = &departure.entry.path;
         let is_missing = departure.after == State::Missing;
-        if Instant::now() > self.deadline {
-            return !departure.is_gone();
-        }
-
         let after = self.read(departure.after.version());
         let base_content = base.map(|blob| blob.content.as_slice()).unwrap_or_default();
         let base_words = Words::count(base_content);

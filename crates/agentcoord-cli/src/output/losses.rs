@@ -60,7 +60,11 @@ impl LossView {
     }
 
     pub(crate) fn summarize_files(&self) -> String {
-        let files = summarize(&self.files, MAX_LISTED);
+        let mut files = summarize(&self.files, MAX_LISTED);
+        if self.kind == ChangeKind::PossibleLoss {
+            files.push_str(" (unconfirmed)");
+        }
+
         match &self.other_checkout {
             _ if self.stash => format!("{files} in a stash"),
             Some(checkout) => format!("{files} in {checkout}"),

@@ -14,7 +14,7 @@ use agentcoord_caller::is_team_worktree;
 use agentcoord_commit::Journal;
 use agentcoord_git::{RepoPath, find_root};
 use agentcoord_shell::StashUse;
-use agentcoord_snapshots::{Call, Change, FileChange, Gap, Party, SnapshotError, Snapshots, Target};
+use agentcoord_snapshots::{Call, Change, ChangeKind, FileChange, Gap, Party, SnapshotError, Snapshots, Target};
 use agentcoord_system::files::{has_dot_git, real};
 use agentcoord_util::escape::{excerpt, mention};
 use agentcoord_util::text::summarize;
@@ -233,6 +233,9 @@ impl Saving<'_> {
     fn describe_for_agent(&self, agent: &Agent, loss: &Change) -> String {
         let tool = if self.event.change.is_edit() { "edit" } else { "command" };
         let what = match loss.culprit() {
+            _ if loss.kind == ChangeKind::PossibleLoss => {
+                format!("Check whether your {tool} has erased uncommitted work that isn't yours")
+            }
             Some(_) => format!("Your {tool} has erased uncommitted work that isn't yours"),
             None => format!("Uncommitted work that isn't yours has vanished while your {tool} was running"),
         };
@@ -288,19 +291,22 @@ impl Saving<'_> {
 
 /// Says how work has vanished. Only an agent whose call names the files is blamed.
 fn describe_cause(loss: &Change) -> String {
+    let actions = loss
+        .running
+        .iter()
+        .map(|running| format!("`{}`", excerpt(&running.action)));
+    let actions = summarize(actions, MAX_LISTED_FILES);
+    if loss.kind == ChangeKind::PossibleLoss {
+        return format!("may have vanished during {actions}");
+    }
+
     match loss.culprit() {
         Some(culprit) => format!(
             "was erased by {} (`{}`)",
             culprit.agent.label(),
             excerpt(&culprit.action)
         ),
-        None => {
-            let actions = loss
-                .running
-                .iter()
-                .map(|running| format!("`{}`", excerpt(&running.action)));
-            format!("vanished during {}", summarize(actions, MAX_LISTED_FILES))
-        }
+        None => format!("vanished during {actions}"),
     }
 }
 

@@ -128,6 +128,45 @@ fn slow_repository_has_the_files_saved_that_a_command_names_or_discards() {
 }
 
 #[test]
+fn change_that_cannot_be_checked_is_reported_as_a_possible_loss() {
+    // The search among the commits fails, or uses up the hook's time.
+    for fault in ["exit 128", "sleep 1"] {
+        let mut scene = Scene::new();
+        scene.wrap_git(&format!(r#"case "$*" in *--reflog* | *--batch-check*) {fault}; esac"#));
+        scene.sh("echo 'Use UTC everywhere' > notes.md; echo 'echo generated > notes.md' > build.sh");
+
+        let response = scene.claude("one").run("sh build.sh");
+        assert!(
+            shown(&response).contains("notes.md may have vanished"),
+            "{fault}: {response}"
+        );
+        assert!(told(&response).contains("Check whether your command"), "{response}");
+        assert!(
+            scene
+                .terminal
+                .run(&["status"])
+                .stdout
+                .contains("notes.md (unconfirmed)")
+        );
+
+        scene.restore_latest();
+        assert_eq!(scene.read("notes.md"), "Use UTC everywhere\n");
+    }
+}
+
+#[test]
+fn restoring_a_possible_loss_does_not_revert_a_newer_commit() {
+    let mut scene = Scene::new();
+    scene.wrap_git(r#"case "$*" in *--reflog*) exit 128; esac"#);
+    scene.sh("echo 'fn parse() {}' >> a.rs; echo 'echo newer > a.rs; git commit -qam newer' > update.sh");
+    scene.claude("one").run("sh update.sh");
+
+    assert_eq!(scene.terminal.run(&["restore", &scene.find_loss()]).exit, 12);
+    assert_eq!(scene.read("a.rs"), "newer\n");
+    assert_eq!(scene.read("a.rs.restored"), "old\nfn parse() {}\n");
+}
+
+#[test]
 fn setting_turns_snapshots_off() {
     let mut scene = Scene::new();
     scene.terminal = scene.terminal.variable("AGENTCOORD_HOOKS_SNAPSHOTS", "off");
