@@ -113,30 +113,18 @@ impl Replay {
     pub(super) fn cancel_turn(&mut self, name: &str) -> bool {
         let call = &self.open[name];
         let was_held = matches!(call.handover, Handover::Held | Handover::Due);
-        let (scope, outcome) = (call.caller.enclosing.clone(), self.outcome_of(name, call));
+        let scope = call.caller.enclosing.clone();
 
-        // Otherwise, the handler may be reacting to an earlier outcome. A spawned task can do that a moment sooner than
-        // in the first run. The handler's own timeout would have let the next outcome through, but a race doesn't.
-        let is_next = self.history.order.next(scope.as_deref()) == outcome.as_ref();
-        let is_unprovoked =
-            (call.caller.poller == Poller::Handler && !is_next) || self.last_handover_at < call.opened_at;
-
-        if let Some(outcome) = outcome.filter(|_| self.keeps_order() && (was_held || call.has_started)) {
-            let order = &self.history.order;
-            let is_replayed = is_unprovoked
-                && order.knows(scope.as_deref(), &outcome)
-                && !order.was_skipped(scope.as_deref(), &outcome);
-            let is_behind_missing = is_replayed && self.find_turn(name) == Turn::AfterMissing;
-            if is_behind_missing {
+        if self.keeps_order()
+            && (was_held || call.has_started)
+            && let Some(outcome) = self.outcome_of(name, call)
+        {
+            let may_be_timeout = self.may_have_timed_out_in_replay(call, &outcome);
+            if may_be_timeout && self.find_turn(name) == Turn::AfterMissing {
                 self.skip_missing(name);
-            }
-
-            // If it had lost a race, that would have been logged before any later call acted.
-            let has_later_calls = self
-                .history
-                .last_saved()
-                .is_some_and(|last| !self.tries.contains_key(last));
-            if is_behind_missing || (is_replayed && has_later_calls) {
+                self.record_false_start(name);
+            } else if may_be_timeout && self.has_later_saved_calls() {
+                // If it had lost a race, that would have been logged before any later call acted.
                 self.record_false_start(name);
             } else {
                 self.history.withdraw(scope.as_deref(), &outcome);
@@ -144,6 +132,33 @@ impl Replay {
         }
         self.call_mut(name).handover = Handover::Cancelled;
         was_held
+    }
+
+    /// Whether a timeout, rather than a lost race, may have cancelled a call whose outcome was being replayed.
+    fn may_have_timed_out_in_replay(&self, call: &OpenCall, outcome: &Outcome) -> bool {
+        let scope = call.caller.enclosing.as_deref();
+        let order = &self.history.order;
+        if !order.knows(scope, outcome) || order.was_skipped(scope, outcome) {
+            return false;
+        }
+
+        // No other outcome has arrived since the call opened, so it can't have lost to one.
+        if self.last_handover_at < call.opened_at {
+            return true;
+        }
+        // A spawned task can react to an earlier outcome a moment sooner than in the first run.
+        if call.caller.poller != Poller::Handler {
+            return false;
+        }
+        // The handler's own timeout would have let the next outcome through, but a race doesn't.
+        order.next(scope) != Some(outcome)
+    }
+
+    /// Whether an earlier run got further than this one has.
+    fn has_later_saved_calls(&self) -> bool {
+        self.history
+            .last_saved()
+            .is_some_and(|last| !self.tries.contains_key(last))
     }
 
     /// Ends the run, because the handler is about to go on without an outcome that it has had before. A timeout has
