@@ -67,7 +67,7 @@ pub struct QueueLoad {
     pub(super) open: OpenTasks,
     minutes: BTreeMap<u64, Minute>,
     /// Tasks that had ended by this time were counted when this was read.
-    read_at: WallMs,
+    counted_until: WallMs,
 }
 
 impl QueueLoad {
@@ -81,10 +81,15 @@ impl QueueLoad {
         let endings = store
             .endings_since(now.saturating_sub(KEPT_MINUTES * MINUTE_MS))
             .await?;
+
+        // A transaction may have read the clock before `now`, and still be committing. So the events take over from the
+        // latest ending that's been stored.
+        let mut latest = 0;
         for (at, status) in endings.into_iter().filter(|(at, _)| *at <= now) {
             load.count_ending(at, status);
+            latest = latest.max(at);
         }
-        load.read_at = now;
+        load.counted_until = latest;
 
         let mut filter = TaskFilter {
             statuses: TaskStatus::ALL.into_iter().filter(|status| is_open(*status)).collect(),
@@ -104,7 +109,7 @@ impl QueueLoad {
     }
 
     pub(super) fn count_ending(&mut self, at: WallMs, status: TaskStatus) {
-        if at <= self.read_at {
+        if at <= self.counted_until {
             return;
         }
         let minute = self.minutes.entry(at / MINUTE_MS).or_default();

@@ -1,0 +1,29 @@
+//! The running figures for the task queue.
+
+use agentcoord::core::ids::Csn;
+
+use super::team::Team;
+use crate::queue::{QueueLoad, QueueStats};
+
+#[tokio::test]
+async fn tasks_that_end_around_the_first_read_are_each_counted_once() {
+    let team = Team::new().await;
+    let ada = team.join("ada").await;
+    let complete_task = async || {
+        ada.create_titled("Parse").await;
+        ada.complete(&ada.claim().await).await.expect("completed");
+    };
+
+    complete_task().await;
+    team.minutes(1).await;
+    let mut stats = QueueStats::default();
+    stats.replace_load(QueueLoad::read(team.store()).await.expect("readable"));
+    // The clock hasn't moved, so this is like a transaction that was being committed during the read.
+    complete_task().await;
+
+    for event in team.store().events(Csn(0), 100).await.expect("readable") {
+        stats.record_event(&event);
+    }
+    let completed: u64 = stats.last_hour(team.now()).iter().map(|minute| minute.completed).sum();
+    assert_eq!(completed, 2);
+}
