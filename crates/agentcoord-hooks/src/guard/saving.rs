@@ -16,6 +16,7 @@ use agentcoord_git::{RepoPath, find_root};
 use agentcoord_shell::StashUse;
 use agentcoord_snapshots::{Call, Change, ChangeKind, FileChange, Gap, Party, SnapshotError, Snapshots, Target};
 use agentcoord_system::files::{has_dot_git, real};
+use agentcoord_system::quote::shell_quote;
 use agentcoord_util::escape::{excerpt, mention};
 use agentcoord_util::text::summarize;
 
@@ -245,17 +246,30 @@ impl Saving<'_> {
         };
 
         format!(
-            "{what}: {}. AgentCoord has a copy. If that wasn't intended, {advice} `agentcoord restore {}`.",
+            "{what}: {}. AgentCoord has a copy. If that wasn't intended, {advice} `{}`.",
             self.list_files(loss),
-            loss.id
+            self.format_restore_command(loss)
         )
     }
 
     fn describe_for_user(&self, loss: &Change) -> String {
         format!(
-            "AgentCoord: uncommitted work in {} {}. To bring it back: agentcoord restore {}",
+            "AgentCoord: uncommitted work in {} {}. To bring it back: {}",
             self.list_files(loss),
             describe_cause(loss),
+            self.format_restore_command(loss)
+        )
+    }
+
+    /// Each repository has its own snapshots, so the command names any other than the one that the agent works in.
+    fn format_restore_command(&self, loss: &Change) -> String {
+        let root = &self.settings.root;
+        if self.event.home_root.as_ref() == Some(root) {
+            return format!("agentcoord restore {}", loss.id);
+        }
+        format!(
+            "agentcoord -C {} restore {}",
+            shell_quote(&root.to_string_lossy()),
             loss.id
         )
     }

@@ -153,3 +153,16 @@ fn files_are_saved_and_restored_without_the_backend() {
     scene.restore_latest();
     assert_eq!(scene.read("notes.md"), "Use UTC everywhere\n");
 }
+
+#[test]
+fn advice_works_for_a_loss_in_another_repository() {
+    let scene = Scene::new();
+    scene.sh("git clone -q . nested; echo mine >> nested/a.rs");
+
+    let response = scene.claude("one").run("cd nested && git reset --hard");
+    let (_, arguments) = shown(&response).split_once("To bring it back: agentcoord ").unwrap();
+    assert!(told(&response).contains(arguments), "{response}");
+
+    scene.terminal.data(&Vec::from_iter(arguments.split_whitespace()));
+    assert_eq!(scene.read("nested/a.rs"), "old\nmine\n");
+}
