@@ -73,7 +73,7 @@ impl fmt::Display for Gap {
             ),
             GapReason::Repository => write!(
                 f,
-                "a nested repository is only saved when a command targets it: {files}"
+                "deleting a nested repository can't be undone, because its snapshots are inside it: {files}"
             ),
             GapReason::OutOfTime => write!(f, "there hasn't been time to save {files} yet"),
             GapReason::Failed(error) => write!(f, "{files} couldn't be saved ({error})"),

@@ -185,10 +185,14 @@ impl Restore<'_> {
         };
         let is_at = |version: Option<&Version>| version.is_some_and(|version| version.has_same_content(found));
 
-        // All that a call did to the file is taken back. Without a call, what was left may include later edits.
-        let merge_base = if change.running.is_empty() {
+        let merge_base = if change.kind == ChangeKind::Ordinary {
+            // The next version still had the work. Merging from there would keep whatever has erased it since.
+            file.base.as_ref()
+        } else if change.running.is_empty() {
+            // Without a call, what was left may include later edits.
             file.base.as_ref().or(after)
         } else {
+            // All that a call did to the file is taken back.
             after.or(file.base.as_ref())
         };
 

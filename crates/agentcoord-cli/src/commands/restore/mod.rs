@@ -19,8 +19,10 @@ use crate::output::{Answer, IntoAnswer};
 const AFTER_HELP: &str = "\
 Hooks save uncommitted files before an agent's command or edit could erase them.
 
-A restore merges with later edits. If those conflict, the file stays as it is, the saved version is written next to it \
-as FILE.restored, and the exit code is 12. Every restore prints the command that undoes it.
+A restore undoes everything that a command did to a file, including what it added, and merges with later edits. If \
+those conflict, the file stays as it is, the saved version is written next to it as FILE.restored, and the exit code is \
+12. A version that an ordinary edit has replaced isn't merged, so any later edit conflicts with it. Every restore \
+prints the command that undoes it.
 
 Examples:
   agentcoord restore                      list the work that has vanished

@@ -181,7 +181,10 @@ impl FileView {
         match &self.result {
             Outcome::Restored => (Tone::Plain, format!("{restored} {path}")),
             Outcome::Replaced => (Tone::Plain, format!("{restored} {path}, in place of a newer version")),
-            Outcome::Merged => (Tone::Plain, format!("{restored} {path}, merged with later edits")),
+            Outcome::Merged => (
+                Tone::Plain,
+                format!("{restored} {path} by undoing that whole change, and keeping later edits"),
+            ),
             Outcome::Removed => (Tone::Plain, format!("{} {path}", verb("Removed", "Would remove"))),
             Outcome::Unchanged => (Tone::Plain, format!("Nothing to restore in {path}")),
             Outcome::Beside(copy) => {

@@ -70,7 +70,10 @@ fn nested_repository_is_reported_as_left_out() {
     scene.sh("git init -q prototype; echo idea > prototype/notes.md");
 
     let doctor = scene.terminal.run(&["doctor"]).text();
-    assert!(doctor.contains("a nested repository is only saved"), "{doctor}");
+    assert!(
+        doctor.contains("deleting a nested repository can't be undone"),
+        "{doctor}"
+    );
 }
 
 #[test]

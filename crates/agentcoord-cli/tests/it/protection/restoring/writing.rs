@@ -169,6 +169,23 @@ fn history_has_a_file_that_was_committed_or_ignored_before_it_was_removed() {
 }
 
 #[test]
+fn version_from_the_history_comes_back_whole_or_as_a_conflict() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    scene.sh("seq 20 > a.rs; git commit -qam Numbers; echo mine >> a.rs");
+    let mine = scene.read("a.rs");
+    agent.write("a.rs", &format!("theirs\n{mine}"));
+    let history = scene.terminal.data(&["restore", "--history", "a.rs"]);
+    let id = history["items"][0]["id"].as_str().unwrap();
+    agent.run("git checkout a.rs");
+
+    assert_eq!(scene.terminal.run(&["restore", id]).exit, 12);
+    assert_eq!(scene.read("a.rs.restored"), mine);
+    scene.terminal.data(&["restore", id, "--overwrite"]);
+    assert_eq!(scene.read("a.rs"), mine);
+}
+
+#[test]
 fn overwriting_can_be_undone_and_spares_a_file_that_cannot_be_saved() {
     let scene = Scene::new();
     scene.sh("echo mine > notes");
