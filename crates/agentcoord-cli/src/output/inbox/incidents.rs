@@ -42,7 +42,11 @@ impl IncidentRow {
 }
 
 fn with_step(step: Option<&String>, text: &str) -> String {
-    step.map_or_else(|| text.to_owned(), |step| format!("in `{step}`: {text}"))
+    match step {
+        // An error from Rust already names its step.
+        Some(step) if !text.contains(&format!("`{step}`")) => format!("in `{step}`: {text}"),
+        _ => text.to_owned(),
+    }
 }
 
 fn advise(need: &NeedView) -> String {

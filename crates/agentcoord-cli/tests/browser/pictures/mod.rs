@@ -2,6 +2,7 @@
 //!
 //! They're made in every run of the browser tests, so that the script behind them can't go stale.
 
+mod help_desk;
 mod recording;
 
 use std::path::PathBuf;
@@ -14,12 +15,10 @@ use crate::charts::texts;
 use crate::chromium::Chromium;
 use crate::http::Server;
 use crate::project::Project;
-use crate::terminal::{Repository, Terminal};
+use crate::terminal::Repository;
 
 /// Every version of a picture stays in the repository's history.
 const MAX_PICTURE_BYTES: usize = 300_000;
-
-const MIGRATION: &str = "@@ -4 +4 @@\n-  api_key TEXT\n+  api_key_hash TEXT NOT NULL\n";
 
 /// Commits a plan, a check, and an agent whose first attempt at one task fails that check.
 const TEAM_PROJECT: &str = r#"
@@ -45,68 +44,21 @@ fn save(name: &str, picture: &[u8]) {
     }
 }
 
-/// Creates a project with a few files and tasks, and returns a terminal in it.
-fn create_project(repository: &Repository, tasks: &[&str]) -> Terminal {
-    let root = repository.root().with_file_name("shop");
-    std::fs::rename(repository.root(), &root).unwrap();
-    for file in ["src/api.py", "src/auth.py", "src/cart.py", "schema.sql"] {
-        std::fs::write(root.join(file), "").unwrap();
-    }
-
-    let terminal = repository.terminal().directory(root).variable("LOGNAME", "ada");
-    for title in tasks {
-        terminal.data(&["tasks", "add", title]);
-    }
-    terminal
-}
-
-#[test]
-fn dashboard() {
+#[tokio::test(flavor = "multi_thread")]
+async fn dashboard() {
     let repository = Repository::new();
-    let work = [
-        ("amber", "Hash the API keys", "schema.sql"),
-        ("heron", "Add rate limiting to the API", "src/api.py"),
-        ("finch", "Fix the rounding of cart totals", "src/cart.py"),
-    ];
-    let terminal = create_project(
-        &repository,
-        &[work[0].1, work[1].1, work[2].1, "Paginate the order history"],
-    );
+    let root = repository.root().with_file_name("help-desk");
+    std::fs::rename(repository.root(), &root).unwrap();
+    let mut server = Server::start(&repository.terminal().directory(&root), &[]);
+    let _workers = help_desk::start(&root).await;
 
-    for (name, title, file) in work {
-        terminal.agent(name).data(&["tasks", "claim"]);
-        terminal.agent(name).data(&["locks", "acquire", file, "-m", title]);
-    }
-    terminal.agent("wren").data(&["tasks", "claim"]);
-    let _waiting = terminal
-        .agent("wren")
-        .start(&["locks", "acquire", "src/api.py", "--wait", "10m"]);
-    terminal.until(&["status"], |status| status["locks"]["waiting"] == 1);
-    terminal.agent("finch").data(&[
-        "board",
-        "post",
-        "Round each line, or only the total?",
-        "The tests allow either.",
-        "--to",
-        "@human",
-    ]);
-    std::fs::write(terminal.cwd().join("diff"), MIGRATION).unwrap();
-    let request = [
-        "approvals",
-        "request",
-        "migration",
-        "Replace API keys with hashes",
-        "--diff",
-        "@diff",
-    ];
-    assert_eq!(terminal.agent("amber").run(&request).exit, 6);
-
-    let mut server = Server::start(&terminal, &[]);
-    let browser = Chromium::open_scaled(&mut server, 1040, 720, 2);
-    browser.click("//li/a[contains(., 'Replace API keys')]");
-    browser.find("//li//pre[contains(., 'api_key_hash')]");
-    browser.find("//tr[contains(., 'wren') and contains(., 'src/api.py')]");
-    browser.script("document.activeElement.blur()");
+    let browser = Chromium::open_scaled(&mut server, 1040, 752, 2);
+    browser.find("//h1[.='1 incident and 1 request need you']");
+    browser.find("//li[contains(., 'step send failed') and not(contains(., 'in send'))]");
+    browser.find("//li[contains(., 'Refund $240')]");
+    browser.find("//figcaption[contains(., '184 done')]");
+    browser.find("//tr[td[1]='email']/td[@data-label='dead'][.='3']");
+    browser.find("//tr[td[1]='reply']/td[@data-label='active'][.='8']");
 
     save("dashboard.png", &browser.screenshot());
 }
