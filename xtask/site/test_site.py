@@ -29,6 +29,8 @@ SEARCHES = {
     "delete a schedule": "guides/flow-control.md",
     "tasks not running": "guides/troubleshooting.md",
     "agent deleted my files": "guides/troubleshooting.md",
+    "release lock held by crashed agent": "guides/troubleshooting.md",
+    "database is locked": "guides/troubleshooting.md",
     # A question, a phrase, a synonym, a typo, an unfinished word and two things to look up.
     "how do I stream tokens to the browser?": "guides/workflows.md",
     "run a job every hour": "guides/flow-control.md",
