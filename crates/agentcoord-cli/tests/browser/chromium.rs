@@ -49,7 +49,7 @@ impl Chromium {
             session: String::new(),
         };
         let options = json!({
-            "args": ["--headless=new", "--no-sandbox"],
+            "args": ["--headless=new", "--hide-scrollbars", "--no-sandbox"],
             "mobileEmulation": {"deviceMetrics": {"width": width, "height": height, "pixelRatio": scale}},
         });
         let patience = u64::try_from(TEST_TIMEOUT.as_millis()).unwrap();

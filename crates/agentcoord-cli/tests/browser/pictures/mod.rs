@@ -52,7 +52,7 @@ async fn dashboard() {
     let mut server = Server::start(&repository.terminal().directory(&root), &[]);
     let _workers = help_desk::start(&root).await;
 
-    let browser = Chromium::open_scaled(&mut server, 1040, 752, 2);
+    let browser = Chromium::open_scaled(&mut server, 1040, 748, 2);
     browser.find("//h1[.='1 incident and 1 request need you']");
     browser.find("//li[contains(., 'step send failed') and not(contains(., 'in send'))]");
     browser.find("//li[contains(., 'Refund $240')]");
