@@ -19,7 +19,10 @@ def handle(task):
 async def in_thread(task):
     await asyncio.to_thread(handle, task)
 async def block_loop(task):
-    handle(task)
+    print("started", flush=True)
+    # If a signal arrives just as a system call begins, Python only handles it once that call has returned.
+    while True:
+        time.sleep(0.05)
 async def work(handler, **options):
     async with aio.CoordinationClient.session("worker") as coord:
         await asyncio.gather(coord.work(handler, **options), coord.work(handler, **options))
