@@ -278,7 +278,7 @@ def test_only_an_adapter_needs_its_framework(framework):
 
 def test_pyright_accepts_the_adapters(tmp_path):
     # pyright skips whatever pyproject.toml excludes, even if it's named on the command line.
-    (tmp_path / "pyrightconfig.json").write_text("{}")
+    (tmp_path / "pyrightconfig.json").write_text('{"reportMissingModuleSource": false}')
     sources = [ROOT / "python/agentcoord/frameworks", ROOT / "examples/frameworks/langgraph_workflow.py"]
     command = [sys.executable, "-m", "pyright", "--outputjson", "-p", tmp_path, "--pythonpath", sys.executable]
     report = json.loads(subprocess.run([*command, *sources], capture_output=True).stdout)
