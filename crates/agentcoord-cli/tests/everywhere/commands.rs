@@ -168,7 +168,7 @@ fn doctor_finds_the_command_and_the_hooks_with_crlf_line_endings() {
 
 #[test]
 fn hook_returns_while_its_command_keeps_the_build_slot() {
-    let repository = Repository::new();
+    let repository = Repository::new().without_snapshots();
     let event = repository
         .recorded_event("windows/claude-PreToolUse-PowerShell.json")
         .replace("Set-Content", "cargo test");

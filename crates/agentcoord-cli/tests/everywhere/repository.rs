@@ -14,6 +14,7 @@ pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_agentcoord");
 pub(crate) struct Repository {
     home: TempDir,
     pub(crate) root: PathBuf,
+    takes_snapshots: bool,
 }
 
 impl Repository {
@@ -22,6 +23,7 @@ impl Repository {
         let repository = Self {
             root: home.path().join("my shop"),
             home,
+            takes_snapshots: true,
         };
         repository.write(".git/HEAD", "ref: refs/heads/main\n");
         repository.write("src/a.rs", "fn a() {}\n");
@@ -30,6 +32,12 @@ impl Repository {
         }
 
         repository
+    }
+
+    /// Keeps a command's hook from warning that snapshots need git, which Wine doesn't have.
+    pub(crate) fn without_snapshots(mut self) -> Self {
+        self.takes_snapshots = false;
+        self
     }
 
     pub(crate) fn write(&self, file: &str, text: &str) {
@@ -52,6 +60,9 @@ impl Repository {
         };
         for (name, _) in std::env::vars_os().filter(|(name, _)| is_setting(&name.to_string_lossy())) {
             command.env_remove(name);
+        }
+        if !self.takes_snapshots {
+            command.env("AGENTCOORD_HOOKS_SNAPSHOTS", "off");
         }
 
         let mut path = vec![
