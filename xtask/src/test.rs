@@ -68,14 +68,24 @@ const CLI: &str = "agentcoord-cli";
 /// that those leave out.
 const JOURNEYS: [&str; 2] = ["readme::", "::journey_"];
 
-/// The other kinds of test that it leaves to the check tier: searches for rare failures, and the house rules.
-const SLOW: [&str; 7] = [
+/// The other kinds of test that it leaves to the check tier, along with the [`FUZZERS`] and the [`SIZED`] tests.
+const SLOW: [&str; 13] = [
+    // Searches for rare failures.
     "_model",
-    "crashes::",
     "differential::",
     "fuzz::",
     "oracle::",
     "races::",
+    // Failing processes and servers.
+    "crashes::",
+    "deployments::",
+    "failover::",
+    // Forged votes and audit entries.
+    "key_types::",
+    "signatures::",
+    "tampering::",
+    // Budgets, and the house rules.
+    "costs::",
     "tidy::",
 ];
 
@@ -144,8 +154,9 @@ pub(crate) fn build() -> Result<()> {
 
 /// Runs the first tier's tests, at the quick size unless the environment selects another.
 pub(crate) fn quick() -> Result<()> {
+    let slow = list_slow();
     let mut tests = runner(&[
-        Filter::ALL.except(&SLOW).outside(CLI),
+        Filter::ALL.except(&slow).outside(CLI),
         Filter::only(&JOURNEYS).within(CLI),
     ])?;
     if command::installed(setup::SERVER) && setup::require_redis().is_err() {
@@ -159,10 +170,15 @@ pub(crate) fn quick() -> Result<()> {
 pub(crate) fn slow() -> Result<()> {
     let elsewhere = [&JOURNEYS[..], &LAND_AND_TEAM].concat();
     run_end_to_end(&[
-        Filter::only(&SLOW).except(&MODEL_GUARDS).outside(CLI),
+        Filter::only(&list_slow()).except(&MODEL_GUARDS).outside(CLI),
         Filter::ALL.except(&elsewhere).within(CLI),
         LAND_AND_TEAM_SAMPLE,
     ])
+}
+
+/// Lists the tests outside the CLI that the first tier leaves to the check tier.
+fn list_slow() -> Vec<&'static str> {
+    [&SLOW[..], &FUZZERS, &SIZED].concat()
 }
 
 /// Runs all the end-to-end tests of `land` and `team`.

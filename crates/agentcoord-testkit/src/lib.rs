@@ -10,8 +10,11 @@
 /// How long to wait for something that must happen. It's generous, because a slow machine shouldn't fail a test.
 pub const TEST_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(300);
 
+#[cfg_attr(test, allow(dead_code, unused_imports, reason = "only the cases use some of it"))]
 pub mod actor;
 pub mod authority;
+// The cases take most of this crate's compile time, and its unit tests don't use them.
+#[cfg(not(test))]
 pub mod cases;
 pub mod cleanup_ledger;
 pub mod clock;
@@ -25,6 +28,7 @@ pub mod fault_proxy;
 pub mod git;
 pub mod harness;
 pub mod history;
+#[cfg(not(test))]
 pub mod list;
 pub mod lock_model;
 #[cfg(unix)]
