@@ -31,6 +31,7 @@ SEARCHES = {
     "agent deleted my files": "guides/troubleshooting.md",
     "release lock held by crashed agent": "guides/troubleshooting.md",
     "database is locked": "guides/troubleshooting.md",
+    "how do I switch from sqlite to redis": "guides/redis.md",
     # A question, a phrase, a synonym, a typo, an unfinished word and two things to look up.
     "how do I stream tokens to the browser?": "guides/workflows.md",
     "run a job every hour": "guides/flow-control.md",
