@@ -155,7 +155,8 @@ async fn pruning_events_makes_room_to_return_to_a_private_server() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let session = CoordinationClient::session("worker").dir(repository.root());
-    fill_with_finished_tasks(&server, session.backend(BackendChoice::Fallback), 3_000_000).await;
+    // The abandoned tasks take 2 MB. Redis 8 also counts Lua's garbage, which is anything up to 2 MB.
+    fill_with_finished_tasks(&server, session.backend(BackendChoice::Fallback), 4_500_000).await;
 
     let person = repository
         .on_redis(&server.url())
