@@ -69,13 +69,11 @@ const CLI: &str = "agentcoord-cli";
 const JOURNEYS: [&str; 2] = ["readme::", "::journey_"];
 
 /// The other kinds of test that it leaves to the check tier, along with the [`FUZZERS`] and the [`SIZED`] tests.
-const SLOW: [&str; 13] = [
+const SLOW: [&str; 11] = [
     // Searches for rare failures.
     "_model",
     "differential::",
-    "fuzz::",
     "oracle::",
-    "races::",
     // Failing processes and servers.
     "crashes::",
     "deployments::",
