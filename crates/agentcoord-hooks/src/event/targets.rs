@@ -178,11 +178,11 @@ impl Grouper {
             self.repo_changes(&commit.dir).commits.push(commit);
         }
 
-        // Merely running a program in another repository doesn't make the agent a member there.
+        // Merely running a program creates no state in a repository, which may be a dependency that a build has cloned.
         for dir in effects.work_dirs {
             let state_dir = self.find_workspace(&dir).map(|workspace| workspace.state_dir);
-            if let Some(repo) = self.repos.get_mut(&state_dir) {
-                repo.work_dirs.push(dir);
+            if self.repos.contains_key(&state_dir) || state_dir.is_some_and(|state_dir| state_dir.exists()) {
+                self.repo_changes(&dir).work_dirs.push(dir);
             }
         }
     }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::super::fixture::Scene;
-use super::shown;
+use super::{last_word, shown};
 use crate::conversation::told;
 
 const NOTES: &str = "echo 'Use UTC everywhere' > notes.md";
@@ -124,6 +124,24 @@ fn program_that_runs_in_another_worktree_has_that_saved() {
     scene.claude("one").run("cd ../linked && sh ../tidy.sh");
     scene.restore_latest();
     assert_eq!(scene.read("../linked/notes.md"), "Use UTC everywhere\n");
+}
+
+#[test]
+fn program_that_runs_in_another_repository_has_that_saved_if_agents_have_worked_there() {
+    let scene = Scene::new();
+    scene.sh("echo 'git checkout .' > ../tidy.sh; git clone -q . ../used; git clone -q . ../unused");
+    scene.agent("claude-code", "two", "../used").fire("SessionStart");
+    scene.sh("echo mine >> ../used/a.rs");
+    let agent = scene.claude("one");
+
+    let response = agent.run("cd ../used && sh ../tidy.sh");
+    assert!(shown(&response).contains("used/a.rs vanished"), "{response}");
+    let terminal = scene.terminal.clone().directory("../used");
+    terminal.data(&["restore", last_word(shown(&response))]);
+    assert_eq!(scene.read("../used/a.rs"), "old\nmine\n");
+
+    agent.run("cd ../unused && sh ../tidy.sh");
+    assert!(!scene.path("../unused/.git/agentcoord").exists());
 }
 
 #[test]
