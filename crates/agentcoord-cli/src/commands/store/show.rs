@@ -161,7 +161,9 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         RedisNow::Ready if condition.by_hand => {
             "healthy; to move the workspace back: agentcoord store use redis".to_owned()
         }
-        RedisNow::Ready => format!("healthy; the workspace will move there after {return_after}"),
+        RedisNow::Ready => {
+            format!("healthy; the workspace can move there after {return_after}, or now: agentcoord store use redis")
+        }
         RedisNow::Other(what) | RedisNow::Away(what) => what.clone(),
     };
     let url = (condition.redis != RedisNow::NotAsked).then(|| connection.shown_redis_url());
