@@ -81,6 +81,7 @@ impl Global {
             no_input: self.no_input,
             verbose: self.verbose,
             under_lock: self.under_lock.clone(),
+            directory: self.directory.clone(),
         }
     }
 
@@ -125,6 +126,8 @@ pub(crate) struct Options {
     pub(crate) no_input: bool,
     pub(crate) verbose: u8,
     pub(crate) under_lock: Option<UnderLock>,
+    /// The argument of `-C`, as it was typed.
+    pub(crate) directory: Option<PathBuf>,
 }
 
 fn value_name(value: impl ValueEnum) -> Option<String> {

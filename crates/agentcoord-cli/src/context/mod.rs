@@ -100,6 +100,7 @@ impl Context {
             format: self.options.format,
             colour: self.options.colour,
             agent: self.settings().agent(),
+            directory: self.options.directory.as_deref(),
         }
     }
 

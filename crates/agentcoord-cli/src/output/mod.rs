@@ -27,6 +27,7 @@ mod wrapping;
 
 use std::io::{ErrorKind, IsTerminal, Write};
 use std::ops::ControlFlow;
+use std::path::Path;
 
 use agentcoord::core::op::Actor;
 use agentcoord_system::quote::shell_quote;
@@ -83,6 +84,8 @@ pub(crate) struct RenderOptions<'a> {
     pub(crate) colour: Colour,
     /// The agent that the caller named, for use in the commands that errors suggest.
     pub(crate) agent: Option<&'a str>,
+    /// The directory that the caller gave to `-C`.
+    pub(crate) directory: Option<&'a Path>,
 }
 
 /// How a command's result is displayed. Its serialized form is the `data` field in JSON output.
@@ -213,7 +216,7 @@ pub(crate) fn render(answer: &dyn Answer, meta: &Meta, options: RenderOptions<'_
 
     match options.format {
         Format::Table => {
-            let mut page = Page::for_terminal(options.colour);
+            let mut page = Page::for_terminal(options.colour).with_directory(options.directory);
             answer.table(&mut page);
             Ok(page.finish())
         }

@@ -3,7 +3,9 @@
 //! [`Page::lines`] renders it for a terminal of a given width.
 
 use std::io::IsTerminal;
+use std::path::Path;
 
+use agentcoord_system::quote::shell_quote;
 use agentcoord_util::environment::Environment;
 use agentcoord_util::escape::{escape_block, escape_line};
 use terminal_size::{Height, Width, terminal_size_of};
@@ -58,6 +60,8 @@ pub(crate) struct Page {
     is_terminal: bool,
     /// Maps a command to the key or link that does the same thing. This is `None` on the command line.
     translate_command: Option<fn(&str) -> String>,
+    /// The caller's `-C`, quoted for a shell.
+    directory: Option<String>,
     /// The state of the page's subject, if it has just one. This determines what a person can do with it.
     state: Option<&'static str>,
 }
@@ -72,6 +76,7 @@ impl Page {
             colour: false,
             is_terminal: false,
             translate_command: None,
+            directory: None,
             state: None,
         }
     }
@@ -80,6 +85,14 @@ impl Page {
     pub(crate) fn with_command_hints(self, translate_command: fn(&str) -> String) -> Self {
         Self {
             translate_command: Some(translate_command),
+            ..self
+        }
+    }
+
+    /// Repeats the caller's `-C` in suggested commands, so that they work from the same shell.
+    pub(super) fn with_directory(self, directory: Option<&Path>) -> Self {
+        Self {
+            directory: directory.map(|directory| shell_quote(&directory.to_string_lossy()).to_string()),
             ..self
         }
     }
@@ -174,7 +187,7 @@ impl Page {
     pub(crate) fn hint(&mut self, label: &str, hint: &str) {
         match self.translate_command {
             Some(_) => self.toned(Tone::Faint, hint),
-            None => self.toned(Tone::Faint, format!("{label}: {hint}")),
+            None => self.toned(Tone::Faint, format!("{label}: {}", self.add_directory(hint))),
         }
     }
 
@@ -189,10 +202,17 @@ impl Page {
     pub(super) fn suggest_command(&mut self, fact: &str, command: &str) {
         let action = self
             .translate_command
-            .map_or_else(|| command.to_owned(), |translate| translate(command));
+            .map_or_else(|| self.add_directory(command), |translate| translate(command));
         let words: Vec<&str> = [fact, &action].into_iter().filter(|words| !words.is_empty()).collect();
         if !words.is_empty() {
             self.parts.push(Part::Line(Tone::Faint, words.join("   ")));
+        }
+    }
+
+    fn add_directory(&self, command: &str) -> String {
+        match (&self.directory, command.strip_prefix("agentcoord ")) {
+            (Some(directory), Some(arguments)) => format!("agentcoord -C {directory} {arguments}"),
+            _ => command.to_owned(),
         }
     }
 

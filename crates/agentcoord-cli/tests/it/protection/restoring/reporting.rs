@@ -181,6 +181,10 @@ fn advice_works_for_a_loss_in_another_repository() {
     let (_, arguments) = shown(&response).split_once("To bring it back: agentcoord ").unwrap();
     assert!(told(&response).contains(arguments), "{response}");
 
-    scene.terminal.data(&Vec::from_iter(arguments.split_whitespace()));
+    let run = |arguments: &str| scene.terminal.run(&Vec::from_iter(arguments.split_whitespace()));
+    let restored = run(arguments).expect_success();
     assert_eq!(scene.read("nested/a.rs"), "old\nmine\n");
+
+    run(restored.split_once("undo: agentcoord ").unwrap().1).expect_success();
+    assert_eq!(scene.read("nested/a.rs"), "old\n");
 }
