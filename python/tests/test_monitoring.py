@@ -55,7 +55,7 @@ def take_until(notifications, text):
     return taken
 
 
-def test_drill(service, agentcoord):
+def test_drill(service, agentcoord, monkeypatch):
     service.start_dashboard()
     notifications = service.start_notify()
     workers = break_everything(service)
@@ -74,6 +74,9 @@ def test_drill(service, agentcoord):
     assert "evict agent" in service.page("/?open=billing")
     [download] = data("tasks", "--tag=crawl")["items"]
     assert re.search("seems hung.*Steps and waits.*resolve.*download", service.page(f"/tasks/{download['id']}"), re.S)
+    with monkeypatch.context() as patch:
+        patch.setenv("AGENTCOORD_STUCK_AFTER", "1ms")
+        assert "seems hung" in agentcoord("tasks", "show", download["id"]), "even between two heartbeats"
     assert "requeue" in service.page("/?open=crawl")
     assert "tasks tagged crawl" in agentcoord("agents", "show", "crawl")
 

@@ -59,8 +59,9 @@ pub(super) async fn find_needs(
     Ok(needs)
 }
 
-/// A process that's merely between two heartbeats isn't silent, however short the threshold is.
-fn detect_hang(agent: &Agent, threshold: u64) -> Option<Suspect> {
+/// Like [`Suspect::detect`], except that a process between two heartbeats isn't silent, however short the threshold is.
+#[must_use]
+pub fn detect_hang(agent: &Agent, threshold: u64) -> Option<Suspect> {
     let mut agent = agent.clone();
     if agent.kind == SessionKind::Process && !matches!(agent.state, AgentState::Silent | AgentState::Gone) {
         agent.heartbeat_age = 0;

@@ -20,6 +20,8 @@ use agentcoord_core::{Result, Store, limits};
 use parking_lot::Mutex;
 use serde::Serialize;
 
+#[doc(hidden)]
+pub use self::agents::detect_hang;
 pub use self::causes::{error_matches, identify_cause};
 pub use self::failures::FailureGroup;
 use self::failures::RecentFailures;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use agentcoord::core::agent::Suspect;
+use agentcoord::attention::detect_hang;
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::IdPrefix;
@@ -256,7 +256,7 @@ async fn read_hung_since(store: &Store, task: &Task, threshold: u64) -> Result<O
     let Some(agent) = task.agent.as_ref().filter(|_| task.session.is_some()) else {
         return Ok(None);
     };
-    let Some(suspect) = Suspect::detect(&store.agents().find(agent).await?, threshold) else {
+    let Some(suspect) = detect_hang(&store.agents().find(agent).await?, threshold) else {
         return Ok(None);
     };
     let hung = store.hung_tasks(&suspect, threshold).await?;
