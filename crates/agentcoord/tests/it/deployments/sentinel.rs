@@ -172,7 +172,8 @@ async fn planned_failover_loses_nothing_if_writes_are_paused_first() {
         let mut admin = redis::Client::open(primary.url()).unwrap().get_connection().unwrap();
         wait::until_async("the replica to catch up", async || {
             let (_, sent, replicas): (String, u64, Vec<Vec<String>>) = redis::cmd("ROLE").query(&mut admin).unwrap();
-            replicas[0][2] == sent.to_string()
+            // The primary only lists the replica once it has noticed that the first sync is over.
+            replicas.first().is_some_and(|replica| replica[2] == sent.to_string())
         })
         .await;
         wait::until_async("Sentinel to start a failover", async || {
