@@ -4,6 +4,7 @@ mod blobs;
 mod pages;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use agentcoord_core::engine::{Channel, Engine, EngineKind, WakeSink, Wakes};
 use agentcoord_core::ids::{Csn, Epoch, Id};
@@ -35,6 +36,8 @@ pub struct RedisEngine {
     link: String,
     /// Held while large blobs are on their way.
     large_transfer: Arc<tokio::sync::Mutex<()>>,
+    /// The latest time up to which it has deleted finished tasks' streams.
+    streams_trimmed_at: Arc<AtomicU64>,
 }
 
 /// Returns whether a transfer of this size has to wait for any other large one.
@@ -73,6 +76,7 @@ impl RedisEngine {
             clock,
             link: Id::random().as_str()[..12].to_owned(),
             large_transfer: Arc::default(),
+            streams_trimmed_at: Arc::default(),
         })
     }
 

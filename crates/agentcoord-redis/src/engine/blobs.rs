@@ -81,6 +81,7 @@ impl RedisEngine {
             clock: Arc::clone(&self.clock),
             link: self.link.clone(),
             large_transfer: Arc::clone(&turns),
+            streams_trimmed_at: Arc::clone(&self.streams_trimmed_at),
         });
         keep_polling(async move {
             let _turn = turns.lock().await;

@@ -1,13 +1,20 @@
 //! Keeps the pages of each task's stream in a Redis stream, which expires.
 
+use std::sync::atomic::Ordering;
+
+use agentcoord_core::engine::Engine;
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::stream::{self, NewPage, PageId, PageRange, StoredPage};
-use agentcoord_core::table::{Shape, Table};
+use agentcoord_core::table::{Range, Shape, Table, index};
+use agentcoord_core::time::WallMs;
 use agentcoord_core::{Error, Result, boxed, limits, script};
 use redis::{Cmd, Value};
 
 use super::RedisEngine;
 use crate::wire::convert_reply;
+
+/// How many streams one command deletes.
+const TRIM_BATCH: usize = 500;
 
 /// A stream's entry: its ID, and its only field with the value.
 type Entry = (String, (String, Vec<u8>));
@@ -75,6 +82,41 @@ impl RedisEngine {
             Ok(StoredPage { id, bytes })
         };
         entries.into_iter().map(to_page).collect()
+    }
+
+    /// Deletes the streams of the tasks that finished at `cutoff` or earlier, and returns how many there were.
+    ///
+    /// # Errors
+    /// `Unavailable` if a request fails. It's safe to retry.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn trim_streams(&self, cutoff: WallMs) -> Result<u64> {
+        // Older streams have expired, or this connection has deleted them before.
+        let since = self.streams_trimmed_at.load(Ordering::Relaxed);
+        let since = since.max(cutoff.saturating_sub(limits::STREAM_TTL));
+        let mut unread = Range {
+            from: index::finished(Table::Task, since, "").0,
+            to: index::finished(Table::Task, cutoff + 1, "").0,
+        };
+
+        let mut deleted = 0;
+        while since <= cutoff {
+            let tasks = self.scan(&unread, TRIM_BATCH).await?;
+            let Some(last) = tasks.last() else { break };
+            unread = unread.after(last);
+
+            let mut command = redis::cmd("DEL");
+            command.arg(Vec::from_iter(tasks.iter().map(|task| self.keys.stream(task.key()))));
+            let count: u64 = self
+                .connection
+                .call(&command)
+                .await
+                .and_then(convert_reply)
+                .map_err(self.read_error())?;
+            deleted += count;
+        }
+        self.streams_trimmed_at.fetch_max(cutoff, Ordering::Relaxed);
+        Ok(deleted)
     }
 }
 

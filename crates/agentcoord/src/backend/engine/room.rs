@@ -1,11 +1,14 @@
-//! Makes room on a Redis server that's short of memory, by deleting its oldest events.
+//! Makes room on a Redis server that's short of memory, by deleting its oldest events and finished tasks' streams.
 //!
-//! Only the event log is touched, and only the copy in Redis. If SQLite may take over, it gets the events first.
+//! Only the copy of the event log in Redis is touched. If SQLite may take over, it gets the events first.
 
 use std::sync::Once;
 
 use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::Csn;
+use agentcoord_core::op::decode;
+use agentcoord_core::record::Event;
+use agentcoord_core::time::WallMs;
 use agentcoord_core::{Result, boxed};
 use agentcoord_redis::RedisEngine;
 
@@ -17,6 +20,8 @@ use crate::backend::host::{Host, missing_mode_error};
 const NEARLY_FULL_PERCENT: u64 = 80;
 /// The newest events always stay, so that followers keep working on a server that other data has filled.
 const MIN_KEPT_EVENTS: u64 = 500;
+/// How long readers get to catch up with a finished task's stream, unless the server is refusing writes.
+const STREAM_GRACE_MS: u64 = 60_000;
 
 /// Why the server's memory is being checked.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,7 +38,7 @@ impl Opened {
         redis.is_full().await
     }
 
-    /// Trims the event log if Redis is nearly full, and returns true if that wasn't enough.
+    /// Trims the event log and the streams if Redis is nearly full, and returns true if that wasn't enough.
     #[boxed]
     pub(crate) async fn make_room(&self, host: &Host, occasion: Occasion) -> bool {
         let Some(redis) = &self.redis else { return false };
@@ -54,17 +59,40 @@ async fn trim_until_there_is_room(host: &Host, redis: &RedisEngine, occasion: Oc
     // If a server hides its memory or its limit, its refusal is all that we have to go by.
     let mut needs_room = is_nearly_full(redis).await?.unwrap_or(occasion == Occasion::Refusal);
 
-    while needs_room && trim_oldest_quarter(host, redis).await? > 0 {
+    while needs_room {
+        let events = trim_oldest_quarter(host, redis).await?;
+        let streams = redis
+            .trim_streams(find_stream_cutoff(redis, events > 0, occasion).await?)
+            .await?;
+        if events + streams == 0 {
+            break;
+        }
+
         ANNOUNCEMENT.call_once(|| {
             tracing::warn!(
-                "{} is short of memory, so old events will be deleted as needed; `log` and `report` may not go back \
-                 as far, but tasks and the audit log are not affected",
+                "{} is short of memory, so old events and finished tasks' streams will be deleted as needed; `log` and \
+                 `report` may not go back as far, but tasks and the audit log are not affected",
                 host.redacted_url()
             );
         });
         needs_room = is_nearly_full(redis).await? == Some(true);
     }
     Ok(needs_room)
+}
+
+/// Returns the time by which a task has to have finished for its stream to be deleted. A stream lasts as long as its
+/// task's events, until the log can't get any shorter.
+async fn find_stream_cutoff(redis: &RedisEngine, has_log_shrunk: bool, occasion: Occasion) -> Result<WallMs> {
+    let (oldest, (state, _)) = tokio::try_join!(redis.read_log(Csn(0), 1), redis.state())?;
+    let latest = match occasion {
+        Occasion::Routine => state.clock.wall.saturating_sub(STREAM_GRACE_MS),
+        Occasion::Refusal => state.clock.wall,
+    };
+
+    Ok(match oldest.first() {
+        Some(oldest) if has_log_shrunk => latest.min(decode::<Event>(&oldest.event, "event")?.at),
+        _ => latest,
+    })
 }
 
 /// Returns `None` if there's no way to tell.

@@ -105,3 +105,53 @@ async fn a_full_redis_cuts_the_stream_but_saves_the_step() {
     task.complete(()).await.unwrap();
     assert_eq!(read_rest(stream).await, ["gap last"]);
 }
+
+#[tokio::test]
+async fn a_step_that_redis_has_lost_is_reset_before_it_runs_again() {
+    let mut server = RedisServer::start();
+    let env = TestEnv::shared_at(&server.url());
+    let coord = env.session("writer").patience(TEST_TIMEOUT).await.unwrap();
+    let task = claim_new_task(&coord).await;
+    let mut stream = coord.stream(task.id(), None).await.unwrap();
+
+    say(&task, "greet", &["hello"]).await;
+    server.back_up();
+    say(&task, "draft", &["first"]).await;
+    assert_eq!(read_next(&mut stream).await, "greet: hello");
+    assert_eq!(read_next(&mut stream).await, "draft: first");
+    server.restart_from_backup();
+    say(&task, "sign", &["regards"]).await;
+    assert_eq!(read_next(&mut stream).await, "sign: regards");
+    task.release().await.unwrap();
+
+    let task = claim(&coord).await;
+    for step in ["greet", "draft", "sign"] {
+        say(&task, step, &["second"]).await;
+    }
+    task.complete(()).await.unwrap();
+    assert_eq!(read_rest(stream).await, ["reset draft", "draft: second"]);
+}
+
+#[tokio::test]
+async fn a_redis_that_is_short_of_memory_drops_only_finished_tasks_streams() {
+    let server = RedisServer::start();
+    let env = TestEnv::shared_at(&server.url());
+    let coord = env.session("writer").detection(TEST_TIMEOUT).await.unwrap();
+    let running = claim_new_task(&coord).await;
+    say(&running, "reply", &["kept"]).await;
+
+    // Together, the streams are much larger than the server.
+    drop(server.command(&["CONFIG", "SET", "maxmemory", "6mb"]));
+    let text = "x".repeat(200_000);
+    let mut finished = Vec::new();
+    for _ in 0..60 {
+        let task = claim_new_task(&coord).await;
+        say(&task, "reply", &[&text]).await;
+        task.complete(()).await.unwrap();
+        finished.push(task);
+    }
+
+    assert_eq!(read_all(&coord, &finished[0]).await, ["gap all"]);
+    running.complete(()).await.unwrap();
+    assert_eq!(read_all(&coord, &running).await, ["reply: kept"]);
+}

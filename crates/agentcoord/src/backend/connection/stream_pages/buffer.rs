@@ -33,6 +33,8 @@ pub(crate) struct Buffer {
     inherited: Vec<String>,
     /// The one among them that's saved.
     last_saved: Option<String>,
+    /// The steps that this run has streamed and saved before that one.
+    saved_earlier: Vec<String>,
     unsaved: HashMap<String, Stage>,
     /// What isn't in a page yet.
     pending: VecDeque<(String, Entry)>,
@@ -106,6 +108,7 @@ impl Buffer {
             && let Some(earlier) = self.last_saved.replace(step.to_owned())
         {
             self.inherited.retain(|step| *step != earlier);
+            self.saved_earlier.push(earlier);
         }
     }
 
@@ -123,6 +126,8 @@ impl Buffer {
     /// Like [`Buffer::seal`], at the end of the run. The extra page lets readers notice if the last one is lost.
     pub(crate) fn close(&mut self) {
         self.seal();
+        // Redis may have lost any of this run's steps, along with their pages. The next run has to reset those.
+        self.inherited.append(&mut self.saved_earlier);
         self.add_page(true);
     }
 

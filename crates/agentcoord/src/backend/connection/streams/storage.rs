@@ -9,14 +9,21 @@ use agentcoord_redis::is_out_of_memory;
 use crate::backend::connection::Connection;
 use crate::backend::connection::stream_pages::page::Page;
 use crate::backend::engine::pages::PageStore;
+use crate::backend::engine::room::Occasion;
 
 const PAGES_PER_READ: usize = 256;
 
 impl Connection {
-    /// Tries once to append pages.
+    /// Tries once to append pages, or twice if Redis has to make room for them first.
     #[boxed]
     pub(super) async fn append_pages(&self, pages: Vec<NewPage>) -> Result<()> {
-        self.try_with_pages(|store| store.append(pages)).await
+        match self.try_with_pages(|store| store.append(pages.clone())).await {
+            Err(error) if is_out_of_memory(&error) => {
+                self.opened().await?.make_room(self.host(), Occasion::Refusal).await;
+                self.try_with_pages(|store| store.append(pages)).await
+            }
+            outcome => outcome,
+        }
     }
 
     /// Reads a stream's pages, from `first` to the end.
