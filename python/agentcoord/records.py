@@ -70,7 +70,10 @@ class TaskOutcome:
         if self.is_completed and self.reason is None:
             return self._json
         if not self.is_finished:
-            raise TimeoutError(f"task {self.id} is {self.reason}")
+            error = TimeoutError(f"task {self.id} is {self.reason}")
+            # A worker looks for this, to tell whether the error comes from one of its task's own subtasks.
+            vars(error)["_unfinished_task"] = self.id
+            raise error
 
         summary = f"task {self.id} failed" if self.status == "failed" else f"task {self.id} has no result"
         raise TaskFailed(f"{summary}: {self.reason}", id=self.id, status=self.status, reason=self.reason)

@@ -28,7 +28,8 @@ impl Task {
     /// describes. Returns their outcomes in the same order, including any failures.
     ///
     /// The subtasks are only created once, and every later run gets the same outcomes. Cancelling this task cancels
-    /// them too.
+    /// them too. If you return the error from an outcome's [`result`](TaskOutcome::result), this task fails without a
+    /// retry.
     ///
     /// In a worker, a Tokio timeout around this can't fire. Use its own [`timeout`](SubtasksBuilder::timeout) instead.
     ///

@@ -56,11 +56,14 @@ def find_causes(error: BaseException | None) -> list[str]:
 
 def _identify(error: BaseException) -> list[str]:
     fields = vars(error)
+    # A step may have asked for the subtask's result, and then both are causes.
+    subtask = fields.get("id") if isinstance(error, TaskFailed) else fields.get("_unfinished_task")
+    subtasks = [subtask] if subtask else []
     if MARK in fields:
-        return list(fields[MARK])
+        return [*fields[MARK], *subtasks]
     if isinstance(error, Denied) and error.outcome is not None:
         return [error.outcome.id]
-    return [fields["id"]] if isinstance(error, TaskFailed) and fields.get("id") else []
+    return subtasks
 
 
 def _find_earlier(error: BaseException) -> BaseException | None:

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use agentcoord_core::Error;
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::workflow::FailureSite;
 
@@ -72,6 +73,7 @@ impl Replay {
 
     /// Decides which steps the next try repeats, after an error or a snooze.
     fn end_try(&mut self, failure: Failure) -> Failure {
+        self.headway.has_failed_subtask = self.is_from_subtask(&failure);
         let steps = self.history.escaped_steps(failure.causes());
         let waits = self.find_escaped_waits(&failure);
         self.history.set_ended_by(steps.iter().chain(&waits).cloned().collect());
@@ -98,11 +100,34 @@ impl Replay {
             None => self.advise_about_replay(failed_step.as_deref()),
         };
         self.history.set_advice(advice.clone());
-        match advice {
+        let failure = match advice {
             // The program has chosen any other reason, and may rely on it.
             Some(advice) if failure.is_retry() => Failure::retry(format!("{failure} ({advice})")),
             _ => failure,
+        };
+
+        // Every replay would get the same outcomes. Only a retry by hand runs the subtasks again.
+        if self.headway.has_failed_subtask && failure.is_retry() {
+            return Failure::fatal(failure);
         }
+        failure
+    }
+
+    /// Returns whether a failure is the error from asking one of this task's own subtasks for a result that it lacks.
+    fn is_from_subtask(&self, failure: &Failure) -> bool {
+        let mut incomplete = self
+            .bad_outcomes
+            .iter()
+            .filter(|(_, wait)| self.history.is_subtasks(wait));
+
+        incomplete.any(|(id, _)| {
+            // `?` keeps only the text of a Rust error.
+            let no_result = Error::NoResult {
+                id: id.clone(),
+                reason: String::new(),
+            };
+            failure.causes().contains(id) || failure.reason().contains(&no_result.to_string())
+        })
     }
 
     fn find_undo_mistake(&self, failure: &Failure) -> Option<String> {

@@ -111,6 +111,8 @@ pub(crate) struct Headway {
     pub(crate) has_saved_step: bool,
     /// The step that the attempt was spent on.
     pub(crate) failed_step: Option<String>,
+    /// Whether the run has failed because one of its subtasks had no result.
+    pub(crate) has_failed_subtask: bool,
 }
 
 impl Replay {

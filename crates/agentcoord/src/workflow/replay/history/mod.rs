@@ -295,6 +295,10 @@ impl History {
         self.log.subtask_lists.get(name)
     }
 
+    pub(super) fn is_subtasks(&self, name: &str) -> bool {
+        self.subtask_list(name).is_some() || self.earlier(name).is_some_and(|step| step.kind == StepKind::Subtasks)
+    }
+
     pub(super) fn record_subtask_list(&mut self, name: &str, digest: String) {
         self.log.subtask_lists.insert(name.to_owned(), digest);
         self.changes += 1;
