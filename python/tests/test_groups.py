@@ -1,12 +1,14 @@
 """Groups and pauses."""
 
 import re
+import subprocess
 import threading
 from pathlib import Path
 
 import pytest
-from agentcoord import Fatal, InvalidInput, LockHeld, NewTask, Snooze, aio
+from agentcoord import CoordinationClient, Fatal, InvalidInput, LockHeld, NewTask, Snooze, aio
 from clients import PATIENCE, async_test
+from conftest import start_redis
 
 GUIDE = (Path(__file__).parents[2] / "docs/guides/flow-control.md").read_text()
 
@@ -134,3 +136,30 @@ def test_a_semaphore_for_each_tenant_still_works(coord):
     *_, small = coord.create_tasks(["large"] * 6 + ["small"])
     assert coord.work(handle, concurrency=3, until=is_served).retried == 0
     assert coord.wait_task(small, timeout=0).is_completed
+
+
+def test_listing_a_group_reads_no_other_groups_tasks(home, monkeypatch, tmp_path):
+    server, port = start_redis(tmp_path)
+    monkeypatch.setenv("AGENTCOORD_BACKEND", "redis")
+    monkeypatch.setenv("AGENTCOORD_REDIS_URL", f"redis://127.0.0.1:{port}?namespace=shop")
+
+    def count_commands():
+        stats = subprocess.check_output(["redis-cli", "-p", str(port), "info", "stats"], text=True)
+        return int(re.search(r"total_commands_processed:(\d+)", stats)[1])
+
+    try:
+        with CoordinationClient.session("shop") as coord:
+            coord.create_tasks(NewTask("Index", group=f"tenant/{n % 2}") for n in range(2000))
+            coord.cancel_tasks(group="tenant/0")
+            own = coord.create_tasks(NewTask("Reply", tags=tag, group="chat") for tag in ["a", "b", "b"])
+            coord.cancel_task(own[2])
+
+            before = count_commands()
+            assert len(coord.tasks.list(group="chat")) == 3
+            assert len(coord.tasks.list(group="chat", tags="b")) == 2
+            listed = subprocess.check_output(["agentcoord", "-o", "id", "tasks", "--group=chat", "--all"], text=True)
+            assert sorted(listed.split()) == sorted(own)
+            assert count_commands() - before < 800
+    finally:
+        server.terminate()
+        server.wait()

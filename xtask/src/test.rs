@@ -25,11 +25,12 @@ pub(crate) const OPTIMIZED: [&str; 1] = ["--config=profile.test.package.agentcoo
 const MODELS: &str = "_model::";
 
 /// The tests that feed generated text or data to a library. They take their seeds from `size::seeds`.
-pub(crate) const FUZZERS: [&str; 6] = [
+pub(crate) const FUZZERS: [&str; 7] = [
     "differential::commands_that_only_read",
     "differential::prediction_lists",
     "fuzz::",
     "random_work::",
+    "tenants::random_trouble",
     "ticking::only_the_marks",
     "workflows::oracle::",
 ];

@@ -32,6 +32,8 @@ end
 -- Records the group of a new task, if it has one.
 function groups.enroll(record, options)
     if options.group then
+        groups.start_history(record.seq)
+
         local member = {group = options.group, limit = options.group_limit or 1, seq = record.seq}
         member.replaces = options.replace
         key_table.put(key_kinds.Membership, record.id, member, limits.NEVER)
@@ -147,7 +149,26 @@ function groups.admit(name, group)
     key_table.put(key_kinds.Group, name, group, limits.NEVER)
 end
 
--- A roster lists a group's tasks that are 'outside' its line, or the 'cleanups' that it's waiting for.
+-- A roster lists a group's tasks that are 'outside' its line or 'finished', or the 'cleanups' that it's waiting for.
+
+-- Records that the rosters of finished tasks are complete from this new task on, unless that has been recorded before,
+-- or a process of the last release could still finish it.
+function groups.start_history(seq)
+    if not key_table.get(key_kinds.HistoryStart, '') and not groups.may_have_outdated_process() then
+        local has_earlier_members = key_table.list_all(key_kinds.Membership, 1)[1]
+        key_table.put(key_kinds.HistoryStart, '', {seq = has_earlier_members and seq or 0}, limits.NEVER)
+    end
+end
+
+function groups.may_have_outdated_process()
+    for _, key in ipairs(key_table.list_all(key_kinds.Worker, limits.SEEKS_PER_STEP)) do
+        local worker = key_table.get(key_kinds.Worker, key:sub(#key_kinds.Worker.prefix + 1))
+        if worker and not worker.keeps_group_history then
+            return true
+        end
+    end
+    return false
+end
 
 function groups.roster_folder(roster, name)
     return roster .. '/' .. format_int(#name) .. ':' .. name
@@ -188,6 +209,7 @@ function groups.delete_membership(key, record)
     elseif groups.may_wait_outside(record, member) then
         groups.remove_from_roster('outside', member.group, key)
     end
+    groups.remove_from_roster('finished', member.group, key)
     delete('key', key_kinds.Membership.prefix .. record.id)
 end
 

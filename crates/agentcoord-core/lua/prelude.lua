@@ -23,6 +23,8 @@ local request_number, replay_key
 local state, now, wall
 -- The records that were read, by table and key, and the records that were put or deleted, in order.
 local cache, dirty
+-- The changed records of the `key` table, by folder, once a large transaction needs them. See key_table.lua.
+local changed_folders
 -- The names of the blobs whose records this transaction deletes.
 local deleted_blobs
 -- Index entries, grouped by their first part, each with its net count of additions minus removals.
@@ -70,6 +72,7 @@ local function reset_transaction()
     -- Naming the tables that most transactions use makes room for them.
     cache = {ring = nil, client = nil, pulse = nil, session = nil, task = nil, lock = nil}
     dirty = new_list()
+    changed_folders = nil
     deleted_blobs = {}
     index_delta = {own = nil, status = nil, ready = nil, final = nil}
     is_index_checked = false

@@ -49,13 +49,14 @@ local function changes_between(changes, from, to)
     return added, removed
 end
 
--- Returns up to `limit` index entries in [from, to), in order, including this transaction's changes.
-local function scan_unsplit(from, to, limit)
+-- Returns up to `limit` index entries in [from, to), in order, including this transaction's changes. A caller that
+-- knows which of those may be in the range can pass them.
+local function scan_unsplit(from, to, limit, changes)
     if limit <= 0 then
         return {}
     end
 
-    local changes = index_delta[from:match('^%Z*')]
+    changes = changes or index_delta[from:match('^%Z*')]
     local entries, removed = nil, 0
     if changes then
         entries, removed = changes_between(changes, from, to)

@@ -83,6 +83,7 @@ function task.finish_task(key, record, status)
     end
 
     if member then
+        groups.add_to_roster('finished', member.group, key)
         if member.replaces and task.has_failed(record) then
             groups.add_to_roster('outside', member.group, key)
         elseif groups.may_wait_outside(record, member) then

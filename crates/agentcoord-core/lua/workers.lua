@@ -36,7 +36,7 @@ end
 -- Records a new session. A process's record tells it apart from the processes of earlier releases.
 function workers.register(key, kind)
     if kind == 'process' then
-        key_table.put(key_kinds.Worker, key, {}, limits.NEVER)
+        key_table.put(key_kinds.Worker, key, {keeps_group_history = true}, limits.NEVER)
     else
         workers.add_to_workforce('has_had_shell_agent')
     end

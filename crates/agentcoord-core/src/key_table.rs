@@ -111,6 +111,8 @@ key_kinds! {
     Group = "group/" as crate::task::Group,
     /// `member/TASK_ID` is the group that a task was created in.
     Membership = "member/" as crate::task::Membership,
+    /// `group-history/` says from which task on every group lists its finished tasks.
+    HistoryStart = "group-history/" as crate::task::HistoryStart,
     /// `extras/TASK_ID` has a task's trace context, its cleanups' tag, the latest of those, and when it was requeued.
     Extras = "extras/" as crate::task::TaskExtras,
     /// `ending/TASK_ID` is the ending that a cleanup task was created for.
@@ -154,12 +156,20 @@ impl KeyKind {
 
     /// Like [`KeyKind::entries_under`], for the records that expire at exactly this time.
     pub(crate) fn entries_expiring_at(self, expires: LeaseMs, folder: impl Display) -> Range {
-        let folder = self.key(folder);
-        // `0` is the character after the slash.
-        Range {
-            from: index::idle(expires, Table::Key, &format!("{folder}/")).0,
-            to: index::idle(expires, Table::Key, &format!("{folder}0")).0,
-        }
+        folder_range(expires, &self.key(folder))
+    }
+
+    /// Like [`KeyKind::entries_under`], for all the records of this kind.
+    pub(crate) fn all_entries(self) -> Range {
+        folder_range(NEVER, self.prefix().trim_end_matches('/'))
+    }
+}
+
+fn folder_range(expires: LeaseMs, folder: &str) -> Range {
+    // `0` is the character after the slash.
+    Range {
+        from: index::idle(expires, Table::Key, &format!("{folder}/")).0,
+        to: index::idle(expires, Table::Key, &format!("{folder}0")).0,
     }
 }
 

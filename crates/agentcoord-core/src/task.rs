@@ -43,8 +43,8 @@ pub use edit::EditTask;
 pub(crate) use extras::TaskExtras;
 #[doc(inline)]
 pub use facts::{Hold, StepWait, TaskFacts, WaitCause};
-pub(crate) use group::Roster;
 pub use group::{Group, Membership};
+pub(crate) use group::{HistoryStart, Roster};
 pub use issue::Issue;
 pub use pause::{Pause, PauseTasks, ResumeTasks, SweepTasks, Swept, TaskScope};
 #[doc(hidden)]
@@ -59,6 +59,8 @@ pub use settle::SettleTask;
 pub use spec::{CreateTaskBatch, TaskOptions, TaskSpec};
 pub use status::TaskStatus;
 pub use turn::{EndTask, NextTasks, TurnTasks, Turned};
+#[doc(hidden)]
+pub use turn::{FilteredTurn, SkippedGroup};
 pub use update::UpdateTask;
 pub use wake::WakeTask;
 
@@ -347,7 +349,7 @@ pub trait TaskQueue: Send + Sync {
     /// can be short or even empty and still have a cursor.
     ///
     /// # Behavior
-    /// - `listings_page_and_filter`.
+    /// - `listings_page_and_filter`; `a_groups_listing_has_its_tasks_wherever_they_are`.
     /// - `task_cursor_survives_queue_changes`: a cursor stays valid while tasks come and go.
     /// - `task_without_a_capable_agent_is_stranded`.
     async fn list(&self, filter: &TaskFilter) -> Result<Page<Task>>;

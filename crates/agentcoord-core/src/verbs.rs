@@ -35,7 +35,7 @@ macro_rules! with_all_verbs {
             task/prolong: ProlongTask,
             task/complete: CompleteTask,
             task/fail: FailTask,
-            task/turn: TurnTasks,
+            task/turn: FilteredTurn,
             task/release: ReleaseTask,
             task/snooze: SnoozeTask,
             task/wake: WakeTask,

@@ -149,3 +149,25 @@ fn doctor_reports_a_full_disk() {
         "{text}"
     );
 }
+
+/// The first task fills the disk, which stays full until the worker has noticed.
+const WORKER: &str = r#"
+    mkdir .git/agentcoord && mount -t tmpfs -o size=8m,mode=700 tmpfs .git/agentcoord || exit 9
+    for title in first second third; do "$0" tasks add "$title" > /dev/null; done
+    task='[ -e filled ] || { touch filled; cat /dev/zero > .git/agentcoord/fill; true; }'
+    "$0" --as amber tasks work --until-empty -- sh -c "$task" > log 2>&1 &
+    until grep -q 'disk is full' log || ! kill -0 $!; do sleep 0.1; done
+    rm .git/agentcoord/fill
+    wait $! || { cat log; exit 1; }
+    "$0" -o id tasks --status completed | wc -l
+"#;
+
+#[test]
+fn worker_waits_out_a_full_disk() {
+    let repository = Repository::new();
+    let program = env!("CARGO_BIN_EXE_agentcoord");
+    let mut command = repository.terminal().program("unshare");
+    command.args(["--mount", "--map-root-user", "sh", "-c", WORKER, program]);
+
+    assert_eq!(String::from_utf8(command.output().unwrap().stdout).unwrap(), "3\n");
+}

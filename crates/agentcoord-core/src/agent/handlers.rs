@@ -22,6 +22,7 @@ use crate::{check, limits};
 /// - `only_a_lost_worker_leaves_its_tasks_unserved`; `a_successor_closes_a_vacancy`.
 /// - `a_clean_exit_says_whether_the_worker_was_a_service`; `workers_sample_the_backlog_when_it_changes`.
 /// - `worker_says_what_holds_it_back`.
+/// - `another_crash_only_counts_once_a_worker_has_restarted_the_task`, if it has said that it marks restarts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -135,6 +136,9 @@ pub struct WorkerReport {
     /// Milliseconds since any handler started, ended or made progress.
     pub quiet_for: u64,
     pub backoffs: Vec<BackoffReport>,
+    /// Whether the session marks a task that has lost a worker as started before it runs that task again.
+    #[serde(default)]
+    pub marks_restarts: bool,
 }
 
 /// A worker is backing off, because its tasks keep failing.
@@ -142,7 +146,7 @@ pub struct WorkerReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct BackoffReport {
-    /// [`ANY_TAG`] stands for all its tags.
+    /// The tag of the tasks that it holds back, which may be a group's. [`ANY_TAG`] stands for all of them.
     pub tag: String,
     /// Milliseconds since its first pause began.
     pub lasted: u64,

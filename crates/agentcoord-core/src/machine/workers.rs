@@ -13,7 +13,11 @@ use crate::time::NEVER;
 /// doesn't belong to any one release.
 pub(super) fn register(txn: &mut Transaction<'_>, key: &str, session: &SessionRecord) -> TransactionResult<()> {
     if session.kind == SessionKind::Process {
-        txn.put_typed(key, &WorkerRecord::default(), NEVER)
+        let worker = WorkerRecord {
+            keeps_group_history: true,
+            ..WorkerRecord::default()
+        };
+        txn.put_typed(key, &worker, NEVER)
     } else {
         add_to_workforce(txn, |workforce| &mut workforce.has_had_shell_agent)
     }

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::{try_join, try_join_all, try_join5};
 
 use super::{Store, record_keys};
-use crate::agent::{ANY_TAG, FullPulseRecord, HandlerPulse, WorkerPulse};
+use crate::agent::{FullPulseRecord, HandlerPulse, WorkerPulse};
 use crate::boxed;
 use crate::error::Result;
 use crate::lock::LockPath;
 use crate::record::{ApprovalRecord, LockRecord, LockTicketRecord, TaskRecord};
 use crate::table::{Entry, Keyed, Range, Table};
+use crate::task::TaskScope;
 use crate::time::{LeaseMs, WallMs};
 
 /// A running handler and its task.
@@ -79,9 +80,10 @@ impl Holdings {
             waits.push(with_duration(format!("limiter {name}"), now.saturating_sub(since)));
         }
         for backoff in worker.iter().flat_map(|worker| &worker.report.backoffs) {
-            let wait = match backoff.tag.as_str() {
-                ANY_TAG => "a backoff after failures".to_owned(),
-                tag => format!("a backoff after failures in {tag}"),
+            let wait = match TaskScope::from_tag(&backoff.tag) {
+                TaskScope::All => "a backoff after failures".to_owned(),
+                TaskScope::Tag(tag) => format!("a backoff after failures in {tag}"),
+                TaskScope::Group(name) => format!("a backoff after failures in group {name}"),
             };
             waits.push(with_duration(wait, backoff.lasted));
         }

@@ -2,6 +2,8 @@
 //!
 //! Each state has its own list, and they're read one after another. A task that moves meanwhile can be met twice, or
 //! not at all. So a page remembers what it has, and then looks in the event log for what it has missed.
+//!
+//! A group's tasks are read from the group's own lists instead, and then sorted in the same way.
 
 use std::collections::{HashMap, HashSet};
 
@@ -15,10 +17,14 @@ use crate::ids::Csn;
 use crate::op::decode;
 use crate::page::{Page, decode_cursor, encode_cursor, invalid_cursor};
 use crate::record::TaskRecord;
-use crate::table::{Range, Table, index};
+use crate::table::{Counts, Range, Table, index};
+use crate::task::facts::flow::parse_group_tag;
 use crate::task::{Task, TaskFilter, TaskStatus};
 use crate::time::LeaseClock;
 use crate::{boxed, limits};
+
+/// A group has a large share of the tasks if it has at least one in this many.
+const LARGE_SHARE_DIVISOR: usize = 10;
 
 /// Where a task comes in a listing.
 type Place = (TaskStatus, Position);
@@ -158,9 +164,9 @@ impl Listing<'_> {
         is_new
     }
 
-    /// Adds the tasks that have moved onto the page while it was being read.
-    fn add_moved(&mut self, changed: HashMap<String, TaskRecord>) {
-        for (key, record) in changed {
+    /// Adds those of some tasks that belong on the page, and ends the page earlier if there are too many.
+    fn merge(&mut self, tasks: HashMap<String, TaskRecord>) {
+        for (key, record) in tasks {
             let place = (record.status, (record.order(), key));
             let is_on_page = self.start.as_ref().is_none_or(|start| place > *start)
                 && self.end.as_ref().is_none_or(|end| place <= *end);
@@ -222,16 +228,21 @@ impl Store {
             listed: HashSet::new(),
             budget: limits::TASKS_PER_LOOK,
         };
-        for &status in &statuses {
-            listing.add_tasks(self, status).await?;
-            if listing.end.is_some() {
-                break;
+        if let Some(mut members) = self.read_members(filter, &statuses, state.counts).await? {
+            members.extend(self.read_changed_tasks(state.csn).await?);
+            listing.merge(members);
+        } else {
+            for &status in &statuses {
+                listing.add_tasks(self, status).await?;
+                if listing.end.is_some() {
+                    break;
+                }
             }
-        }
 
-        // A task that leaves the only state no longer matches, and finished tasks aren't live.
-        if statuses.len() > 1 && !statuses.iter().all(|status| status.is_final()) {
-            listing.add_moved(self.read_changed_tasks(state.csn).await?);
+            // A task that leaves the only state no longer matches, and finished tasks aren't live.
+            if statuses.len() > 1 && !statuses.iter().all(|status| status.is_final()) {
+                listing.merge(self.read_changed_tasks(state.csn).await?);
+            }
         }
 
         let mut items = Vec::from_iter(listing.items.into_iter().map(|(_, task)| task));
@@ -240,6 +251,35 @@ impl Store {
             items,
             cursor: listing.end.map(encode_task_cursor),
         })
+    }
+
+    /// Reads the tasks that may be in the group that a filter names. Returns `None` if it doesn't name just one group, or
+    /// if it's cheaper to go through the states' lists.
+    #[boxed]
+    async fn read_members<'a>(
+        &'a self,
+        filter: &'a TaskFilter,
+        statuses: &'a [TaskStatus],
+        mut counts: Counts,
+    ) -> Result<Option<HashMap<String, TaskRecord>>> {
+        let [tag] = &filter.tags[..] else { return Ok(None) };
+        let Some(name) = parse_group_tag(tag) else {
+            return Ok(None);
+        };
+        let Some(keys) = self.find_members(name, statuses).await? else {
+            return Ok(None);
+        };
+
+        // Each page has to read the whole group. If that has a large share of the tasks, a page soon fills up anyway.
+        let total: i64 = statuses.iter().map(|status| *status.counter(&mut counts)).sum();
+        if keys.len() > FETCH_PAGE_SIZE && keys.len() * LARGE_SHARE_DIVISOR >= usize::try_from(total).unwrap_or(0) {
+            return Ok(None);
+        }
+
+        let keys = Vec::from_iter(keys);
+        let records = self.get_all::<TaskRecord>(&keys).await?;
+        let stored = keys.into_iter().zip(records);
+        Ok(Some(stored.filter_map(|(key, record)| Some((key, record?))).collect()))
     }
 
     /// Returns the tasks that have changed since an event, as they are now.

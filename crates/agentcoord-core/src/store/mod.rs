@@ -21,6 +21,7 @@ mod inbox;
 mod limiter;
 mod listing;
 mod lock;
+mod members;
 mod pending;
 mod ready;
 mod repeats;

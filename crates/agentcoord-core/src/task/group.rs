@@ -36,6 +36,15 @@ pub(crate) enum Roster {
     Outside,
     /// The cleanups that have to finish before it admits another task.
     Cleanups,
+    /// Its tasks that have finished, until they're deleted. Some may have been retried since. See [`HistoryStart`].
+    Finished,
+}
+
+/// Says from which task on the groups' [`Roster::Finished`] is complete. An earlier release doesn't add to it.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct HistoryStart {
+    /// Tasks with a lower sequence number may be missing.
+    pub(crate) seq: u64,
 }
 
 impl Roster {
@@ -43,6 +52,7 @@ impl Roster {
         let kind = match self {
             Self::Outside => "outside",
             Self::Cleanups => "cleanups",
+            Self::Finished => "finished",
         };
         // Without the length, the folder for `chat` would contain the one for `chat/42`.
         format!("{kind}/{}:{group}", group.len())

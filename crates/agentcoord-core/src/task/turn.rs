@@ -58,6 +58,13 @@ impl EndTask {
             Self::Fail(_) => 0,
         }
     }
+
+    fn blobs(&self) -> Vec<Blob> {
+        match self {
+            Self::Complete(body) => body.blobs(),
+            Self::Fail(body) => body.blobs(),
+        }
+    }
 }
 
 /// A request to claim several of the best matching tasks.
@@ -88,24 +95,83 @@ impl Verb for TurnTasks {
     type Reply = Turned;
 
     fn validate(&self) -> Result<()> {
-        check::range("ends", self.ends.len() as u64, 0, limits::TURN as u64)?;
-        self.ends.iter().try_for_each(EndTask::validate)?;
-
-        let Some(claim) = &self.claim else { return Ok(()) };
-        check::range("most", claim.most as u64, 1, limits::TURN as u64)?;
-        check_claim_options(&claim.tags, claim.lease, None)
+        check_turn(&self.ends, self.claim.as_ref())
     }
 
     fn blobs(&self) -> Vec<Blob> {
-        let blobs = |end: &EndTask| match end {
-            EndTask::Complete(body) => body.blobs(),
-            EndTask::Fail(body) => body.blobs(),
-        };
-        self.ends.iter().flat_map(blobs).collect()
+        self.ends.iter().flat_map(EndTask::blobs).collect()
     }
 
     fn attach(reply: &mut Turned, more: &[u8]) -> Result<()> {
         ClaimedTask::attach(&mut reply.claims, more)
+    }
+}
+
+fn check_turn(ends: &[EndTask], claim: Option<&NextTasks>) -> Result<()> {
+    check::range("ends", ends.len() as u64, 0, limits::TURN as u64)?;
+    ends.iter().try_for_each(EndTask::validate)?;
+
+    let Some(claim) = claim else { return Ok(()) };
+    check::range("most", claim.most as u64, 1, limits::TURN as u64)?;
+    check_claim_options(&claim.tags, claim.lease, None)
+}
+
+/// Finishes a batch of tasks and claims the next ones, as [`TurnTasks`] does, but can leave out some groups.
+///
+/// # Behavior
+/// - `a_turn_skips_a_group_only_for_the_given_tag`, and leaves its tasks for other claims.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FilteredTurn {
+    /// As in [`TurnTasks`].
+    pub ends: Vec<EndTask>,
+    /// As in [`TurnTasks`].
+    pub claim: Option<NextTasks>,
+    /// The groups whose tasks aren't claimed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<SkippedGroup>,
+}
+
+/// A group that a claim leaves out when it looks for tasks with one of its tags.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SkippedGroup {
+    pub(crate) tag: String,
+    pub(crate) group: String,
+}
+
+impl SkippedGroup {
+    /// `tag` is [`ANY_TAG`](crate::agent::ANY_TAG) for a claim without tags.
+    #[must_use]
+    pub fn new(tag: &str, group: &str) -> Self {
+        Self {
+            tag: tag.to_owned(),
+            group: group.to_owned(),
+        }
+    }
+}
+
+impl From<TurnTasks> for FilteredTurn {
+    fn from(TurnTasks { ends, claim }: TurnTasks) -> Self {
+        let skipped = Vec::new();
+        Self { ends, claim, skipped }
+    }
+}
+
+impl Verb for FilteredTurn {
+    const NAME: &'static str = TurnTasks::NAME;
+    type Reply = Turned;
+
+    fn validate(&self) -> Result<()> {
+        check::range("skipped", self.skipped.len() as u64, 0, limits::SKIPPED_GROUPS as u64)?;
+        check_turn(&self.ends, self.claim.as_ref())
+    }
+
+    fn blobs(&self) -> Vec<Blob> {
+        self.ends.iter().flat_map(EndTask::blobs).collect()
+    }
+
+    fn attach(reply: &mut Turned, more: &[u8]) -> Result<()> {
+        TurnTasks::attach(reply, more)
     }
 }
 

@@ -47,19 +47,24 @@ impl Tasks {
     ) -> PyResult<Call> {
         let client = self.session.get().client(py)?;
         let work = async move {
+            // A group has its own lists, so it's the better one to filter by.
+            let (listed_tags, other_tags) = match group {
+                Some(name) => (vec![TaskScope::Group(name).to_tag()?], tags),
+                None => (tags, Vec::new()),
+            };
+            let has_other_tag =
+                &|task: &Task| other_tags.is_empty() || other_tags.iter().any(|tag| task.tags.contains(tag));
+
             let filter = &TaskFilter {
                 statuses: statuses
                     .iter()
                     .map(|word| TaskStatus::parse(word))
                     .collect::<Result<_, _>>()?,
-                tags,
+                tags: listed_tags,
                 claimed_by,
                 text,
                 ..TaskFilter::default()
             };
-
-            let group_tag = group.map(|name| TaskScope::Group(name).to_tag()).transpose()?;
-            let is_in_group = &|task: &Task| group_tag.as_ref().is_none_or(|tag| task.tags.contains(tag));
 
             let store = &client.store().await?;
             let read_page = |cursor, limit| async move {
@@ -68,7 +73,7 @@ impl Tasks {
                     cursor,
                     ..filter.clone()
                 };
-                store.list_tasks_where(&filter, is_in_group).await
+                store.list_tasks_where(&filter, has_other_tag).await
             };
             Ok(collect_pages(limit, read_page).await?)
         };

@@ -1,6 +1,6 @@
 //! Groups: only so many of their tasks are ready or running at once.
 
-use agentcoord_core::task::{CreateTaskBatch, EditTask, Hold, NewTask, SettleTask, TaskSpec, TaskStatus};
+use agentcoord_core::task::{CreateTaskBatch, EditTask, Hold, NewTask, SettleTask, TaskFilter, TaskSpec, TaskStatus};
 use agentcoord_core::workflow::{Awaited, SpawnBatch, StepKind};
 use agentcoord_core::{Error, limits};
 
@@ -195,4 +195,53 @@ pub async fn a_parent_waits_for_subtasks_that_wait_their_turn(scene: Scene) {
 
     expected.push(parent.key().to_owned());
     assert_eq!(ada.drain().await, expected);
+}
+
+/// Checks that a group's listing has the same tasks and the same order as any other, page by page.
+pub async fn a_groups_listing_has_its_tasks_wherever_they_are(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let keys = ada.create_copies(page(3, 2), 8).await;
+    ada.create(page(5, 2)).await;
+    ada.create(
+        NewTask::titled("Later")
+            .depends_on(&keys[7])
+            .group("acme")
+            .group_limit(2),
+    )
+    .await;
+    ada.complete(&ada.claim().await).await.expect("claimed");
+    ada.fail(&ada.claim().await, "for good", false).await.expect("claimed");
+    ada.fail(&ada.claim().await, "for now", true).await.expect("claimed");
+    ada.cancel(&keys[6], None).await.expect("in line");
+    ada.claim().await;
+    ada.create_copies(NewTask::titled("Index").group("acme/2"), 3).await;
+
+    let list = async |tags: &[&str], statuses: &[TaskStatus]| {
+        let mut filter = TaskFilter {
+            tags: strings(tags),
+            statuses: statuses.to_vec(),
+            limit: 3,
+            ..TaskFilter::default()
+        };
+        let mut listed = Vec::new();
+        loop {
+            let page = scene.store().tasks().list(&filter).await.expect("readable");
+            listed.extend(page.items.into_iter().map(|task| task.key));
+            filter.cursor = page.cursor;
+            if filter.cursor.is_none() {
+                return listed;
+            }
+        }
+    };
+
+    assert_eq!(list(&["in-group:acme"], &[]).await.len(), 10);
+    for statuses in [
+        &[][..],
+        &[TaskStatus::Blocked],
+        &[TaskStatus::Failed, TaskStatus::Pending],
+    ] {
+        // With a second tag, the listing goes through every task.
+        let expected = list(&["in-group:acme", "unused"], statuses).await;
+        assert_eq!(list(&["in-group:acme"], statuses).await, expected);
+    }
 }

@@ -2,7 +2,8 @@
 
 use agentcoord_core::error::{Noun, Refusal};
 use agentcoord_core::task::{
-    Backoff, ClaimRef, CompleteTask, EndTask, FailTask, NewTask, NextTasks, TaskStatus, TurnTasks, Turned,
+    Backoff, ClaimRef, CompleteTask, EndTask, FailTask, FilteredTurn, NewTask, NextTasks, SkippedGroup, TaskStatus,
+    TurnTasks, Turned,
 };
 use agentcoord_core::{Error, limits};
 
@@ -283,4 +284,25 @@ pub async fn failed_task_goes_to_a_waiting_agent_first(scene: Scene) {
         []
     );
     assert_eq!(expect_claimed(bob.confirm_task(&ticket).await).attempt, 3);
+}
+
+/// Checks that a turn gets past a skipped group's tasks, however many of them are ahead, and that it still takes those
+/// that have another of its tags.
+pub async fn a_turn_skips_a_group_only_for_the_given_tag(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let task = |tag: &str, group: &str| NewTask::titled("Work").tag(tag).group(group).group_limit(100);
+    let skipped_tasks = ada.create_copies(task("embed", "acme"), 70).await;
+    let chat = ada.create(task("chat", "acme")).await;
+    let other = ada.create(task("embed", "acme/2")).await;
+
+    let claim = async |tags: &[&str], skipped_tag: &str| {
+        let mut turn = FilteredTurn::default();
+        turn.claim = next_tasks(tags, 3);
+        turn.skipped.push(SkippedGroup::new(skipped_tag, "acme"));
+        ada.run(turn).await.expect("a live session")
+    };
+    assert_eq!(claimed_keys(&claim(&["chat", "embed"], "embed").await), [&chat, &other]);
+    assert!(claim(&[], "").await.claims.is_empty());
+
+    assert_eq!(ada.claim().await.key, skipped_tasks[0]);
 }

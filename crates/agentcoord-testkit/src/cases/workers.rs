@@ -2,7 +2,7 @@
 
 use agentcoord_core::agent::{ANY_TAG, BackoffReport, HandlerReport, SendHeartbeat, WorkerReport};
 use agentcoord_core::limits;
-use agentcoord_core::task::NewTask;
+use agentcoord_core::task::{NewTask, StartTask};
 
 use super::history::{PRUNE_ALL, prune};
 use crate::actor::{Scene, TestClient, expect_claimed, strings};
@@ -197,4 +197,37 @@ pub async fn worker_says_what_holds_it_back(scene: Scene) {
     request.worker = Some(WorkerReport::default());
     worker.run(request).await.expect("live");
     assert_eq!(read_waits().await, None);
+}
+
+/// Checks that the first crash always counts, and so does any crash of an agent that doesn't mark its restarts.
+pub async fn another_crash_only_counts_once_a_worker_has_restarted_the_task(scene: Scene) {
+    let key = scene.agent("ada").await.create_titled("suspect").await;
+
+    // Whether the agent marks restarts, whether it starts the task, and the crashes after it has died.
+    let rows = [
+        (true, false, 1),
+        (true, false, 1),
+        (true, true, 2),
+        (true, false, 2),
+        (false, false, 3),
+    ];
+    for (marks_restarts, starts, crashes) in rows {
+        let worker = scene.agent("worker").await;
+        let mut report = WorkerReport::default();
+        report.marks_restarts = marks_restarts;
+        let mut heartbeat = SendHeartbeat::default();
+        heartbeat.worker = Some(report);
+        worker.run(heartbeat).await.expect("live");
+
+        let token = worker.claim().await.token;
+        if starts {
+            let key = key.clone();
+            worker.run(StartTask { key, token }).await.expect("claimed");
+        }
+        scene.expire_sessions().await;
+        scene.settle().await;
+
+        let task = scene.task(&key).await;
+        assert_eq!((task.crashes, task.failed_attempts), (crashes, Some(crashes)));
+    }
 }

@@ -13,9 +13,11 @@ use agentcoord_core::record::{
     Event, Image, MessageRecord, RingRecord, State, TaskRecord, TaskTicketRecord, ThreadRecord,
 };
 use agentcoord_core::snapshot::Derived;
+use agentcoord_core::store::Store;
 use agentcoord_core::table::{Entry, Range, Table};
-use agentcoord_core::task::TaskStatus;
+use agentcoord_core::task::{TaskFilter, TaskStatus};
 
+use super::flow::GROUPS;
 use crate::describe::describe;
 
 /// How many entries, records or blobs are requested at once.
@@ -78,6 +80,8 @@ impl Comparison {
 
     /// Compares every index entry, record and blob.
     pub(super) async fn compare_all(&mut self) -> Result<(), String> {
+        self.check_group_listings().await?;
+
         let entries = self.all_entries().await?;
         let expected = self.oracle.dump();
         if expected.entries != entries {
@@ -163,6 +167,22 @@ impl Comparison {
             for ((name, expected), actual) in page.iter().zip(expected).zip(actual) {
                 check_equal(&format!("blob {name}"), &expected, &actual)?;
             }
+        }
+        Ok(())
+    }
+
+    /// Checks that each group's own lists have all its tasks. With a second tag, a listing reads every task instead.
+    async fn check_group_listings(&self) -> Result<(), String> {
+        let store = Store::new(Arc::clone(&self.engine));
+        for group in GROUPS {
+            let mut filter = TaskFilter::default();
+            let mut listings = Vec::new();
+            for tag in [format!("in-group:{group}"), "unused".to_owned()] {
+                filter.tags.push(tag);
+                let tasks = check_read(store.tasks().list(&filter).await)?.items;
+                listings.push(Vec::from_iter(tasks.into_iter().map(|task| task.key)));
+            }
+            check_equal("a group's listing", &listings[1], &listings[0])?;
         }
         Ok(())
     }

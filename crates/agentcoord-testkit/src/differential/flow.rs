@@ -4,7 +4,7 @@ use agentcoord_core::task::{CreateTaskBatch, NewTask, PauseTasks, ResumeTasks, S
 
 use super::operations::{Generator, Request, TAGS};
 
-const GROUPS: [&str; 3] = ["chat", "chat/1", "\"ü\" & co"];
+pub(super) const GROUPS: [&str; 3] = ["chat", "chat/1", "\"ü\" & co"];
 
 pub(super) const CLEANUP_TAG: &str = "job.cleanup";
 

@@ -5,11 +5,12 @@ use agentcoord_core::limits;
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{
     AssignTask, Backoff, CancelTask, CancelTasks, ClaimTask, CompleteTask, ConfirmTask, DelegateTask, EditTask,
-    EndTask, ExtendTask, FailTask, Issue, NewTask, NextTasks, ProgressTask, ProlongTask, RedriveTask, ReleaseTask,
-    SettleTask, SnoozeTask, StartTask, TurnTasks, UpdateTask, WakeTask, WithdrawTask,
+    EndTask, ExtendTask, FailTask, FilteredTurn, Issue, NewTask, NextTasks, ProgressTask, ProlongTask, RedriveTask,
+    ReleaseTask, SettleTask, SkippedGroup, SnoozeTask, StartTask, TurnTasks, UpdateTask, WakeTask, WithdrawTask,
 };
 
 use super::flow::CLEANUP_TAG;
+use super::flow::GROUPS;
 use super::known::PendingRequest;
 use super::operations::{CAPABILITIES, Generator, PATHS, Request, TAGS};
 
@@ -203,7 +204,12 @@ impl Generator {
         };
         let claim = if self.random.one_in(4) { None } else { Some(claim) };
 
-        self.encode(actor, TurnTasks { ends, claim })
+        let mut turn = FilteredTurn::from(TurnTasks { ends, claim });
+        for _ in 0..self.random.below(4) {
+            let tag = self.pick_claim_tags().pop().unwrap_or_default();
+            turn.skipped.push(SkippedGroup::new(&tag, self.pick(&GROUPS).as_ref()));
+        }
+        self.encode(actor, turn)
     }
 
     /// Returns a change to a task, sometimes with another task's ID.

@@ -12,7 +12,6 @@ use futures_util::future::try_join;
 use crate::monitoring::attention::{error_matches, identify_cause};
 
 const FAILED_STATUSES: [TaskStatus; 2] = [TaskStatus::Failed, TaskStatus::Dead];
-const PAGE_SIZE: usize = 1_000;
 
 /// The tasks for [`cancel_tasks`](crate::CoordinationClient::cancel_tasks) or
 /// [`redrive_tasks`](crate::CoordinationClient::redrive_tasks). Start from a [`TaskScope`].
@@ -140,7 +139,8 @@ impl TaskSelection {
         let mut filter = TaskFilter {
             statuses: Vec::from_iter(statuses.iter().copied().filter(|status| self.has_status(*status))),
             tags: self.scopes.iter().map(TaskScope::to_tag).collect::<Result<_>>()?,
-            limit: PAGE_SIZE,
+            // Each page of a group's listing reads the whole group, so they should be as long as possible.
+            limit: 0,
             ..TaskFilter::default()
         };
         // The filter would take that to mean any status.

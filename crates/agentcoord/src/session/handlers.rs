@@ -127,6 +127,10 @@ impl Handlers {
         *workers = Some(Workers { all, last_change });
     }
 
+    pub(crate) fn has_had_worker(&self) -> bool {
+        self.workers.lock().is_some()
+    }
+
     /// Finds the calling handler: the one working on `claim`, or else the one that the current Tokio task is running.
     pub(super) fn find_caller(self: &Arc<Self>, claim: Option<Token>) -> Option<Handler> {
         match claim {
@@ -187,7 +191,7 @@ impl Handlers {
         heartbeat
     }
 
-    fn report_workers(&self, handlers: &[HandlerReport], now: Instant) -> Option<WorkerReport> {
+    pub(super) fn report_workers(&self, handlers: &[HandlerReport], now: Instant) -> Option<WorkerReport> {
         let (all, last_change) = {
             let workers = self.workers.lock();
             let workers = workers.as_ref()?;
@@ -195,6 +199,7 @@ impl Handlers {
         };
 
         let mut report = WorkerReport::default();
+        report.marks_restarts = true;
         let quiet_times = handlers.iter().map(|handler| handler.quiet_for);
         report.quiet_for = quiet_times.fold(millis(now - last_change), u64::min);
 
@@ -257,7 +262,7 @@ impl RunningHandler {
     }
 
     /// Returns for how long its waits have stopped that clock.
-    pub(crate) fn time_in_limiters(&self) -> Duration {
+    pub(crate) fn time_stopped(&self) -> Duration {
         self.0
             .with_lease_clock(|clock| clock.time_stopped())
             .unwrap_or_default()

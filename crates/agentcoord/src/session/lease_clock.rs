@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout};
 use super::standing::Standing;
 use crate::backend::connection::Connection;
 
-/// A wait that's shorter than this is like any other round trip, and isn't worth a request.
+/// Less time than this isn't worth a request, so it's kept until there's more.
 const SHORTEST_WAIT: Duration = Duration::from_millis(100);
 
 /// Stops a lease's clock until it's dropped. Concurrent waits share one, so that their time only counts once.
@@ -26,15 +26,53 @@ pub(crate) type StoppedLease = Arc<Stop>;
 /// One period in which a clock stands still.
 #[derive(Debug)]
 pub(crate) struct Stop {
-    since: Instant,
-    total: Arc<Mutex<Duration>>,
+    ledger: Arc<Mutex<Ledger>>,
     /// Dropping this ends the background task.
     _resume: oneshot::Sender<()>,
 }
 
 impl Drop for Stop {
     fn drop(&mut self) {
-        *self.total.lock() += self.since.elapsed();
+        self.ledger.lock().end_stop();
+    }
+}
+
+/// For how long a clock has stood still, and how much of that the lease has got back.
+#[derive(Debug, Default)]
+struct Ledger {
+    past_stops: Duration,
+    stopped_since: Option<Instant>,
+    /// Briefly more than one, if a stop begins while another thread is dropping the last.
+    stops: usize,
+    returned: Duration,
+}
+
+impl Ledger {
+    fn begin_stop(&mut self) {
+        self.stops += 1;
+        self.stopped_since.get_or_insert_with(Instant::now);
+    }
+
+    fn end_stop(&mut self) {
+        self.stops -= 1;
+        if self.stops == 0 {
+            self.past_stops = self.time_stopped();
+            self.stopped_since = None;
+        }
+    }
+
+    fn time_stopped(&self) -> Duration {
+        self.past_stops + self.stopped_since.map_or(Duration::ZERO, |since| since.elapsed())
+    }
+
+    /// Returns the milliseconds to add to the lease, if there are enough, and counts them as added.
+    fn take_owed(&mut self) -> Option<u64> {
+        let owed = self.time_stopped().saturating_sub(self.returned);
+        if owed < SHORTEST_WAIT {
+            return None;
+        }
+        self.returned += Duration::from_millis(millis(owed));
+        Some(millis(owed))
     }
 }
 
@@ -43,8 +81,7 @@ pub(super) struct LeaseClock {
     task: String,
     token: Token,
     stopped: Weak<Stop>,
-    /// The length of all the stops that are over.
-    total: Arc<Mutex<Duration>>,
+    ledger: Arc<Mutex<Ledger>>,
 }
 
 impl LeaseClock {
@@ -53,14 +90,12 @@ impl LeaseClock {
             task,
             token,
             stopped: Weak::new(),
-            total: Arc::default(),
+            ledger: Arc::default(),
         }
     }
 
     pub(super) fn time_stopped(&self) -> Duration {
-        let current = self.stopped.upgrade();
-        let total = *self.total.lock();
-        total + current.as_ref().map_or(Duration::ZERO, |stop| stop.since.elapsed())
+        self.ledger.lock().time_stopped()
     }
 
     pub(super) fn stop(
@@ -73,22 +108,24 @@ impl LeaseClock {
             return stopped;
         }
 
+        self.ledger.lock().begin_stop();
+        let ledger = Arc::clone(&self.ledger);
         let (resume, resumed) = oneshot::channel();
         let actor = actor.clone();
         let request = ProlongTask::new(&self.task, self.token, 0);
         // This can't fail while the session's heartbeats keep the thread running.
         drop(connection.spawn_background(|connection| {
+            let connection = connection.waiting_until(None).waiting_for_disk_space();
             Box::pin(async move {
                 tokio::select! {
-                    () = keep_prolonging(connection.waiting_until(None), actor, request, resumed) => {}
+                    () = keep_prolonging(connection, actor, request, ledger, resumed) => {}
                     _ = standing.wait_for(|standing| *standing == Standing::Ended) => {}
                 }
             })
         }));
 
         let stopped = Arc::new(Stop {
-            since: Instant::now(),
-            total: Arc::clone(&self.total),
+            ledger: Arc::clone(&self.ledger),
             _resume: resume,
         });
         self.stopped = Arc::downgrade(&stopped);
@@ -100,26 +137,27 @@ async fn keep_prolonging(
     connection: Connection,
     actor: Actor,
     mut request: ProlongTask,
+    ledger: Arc<Mutex<Ledger>>,
     mut resumed: oneshot::Receiver<()>,
 ) {
-    let mut counted_until = Instant::now();
-    if timeout(SHORTEST_WAIT, &mut resumed).await.is_ok() {
-        return;
-    }
-
-    let mut is_stopped = true;
+    let mut pause = SHORTEST_WAIT;
     loop {
-        request.by = millis(counted_until.elapsed());
-        counted_until += Duration::from_millis(request.by);
+        let has_resumed = timeout(pause, &mut resumed).await.is_ok();
 
-        // An error means that the claim is over, and whoever watches the claim reports that.
-        let reply = connection.run(&actor, request.clone()).await;
-        let left = reply.map_or(0, |reply| reply.left);
-        if left == 0 || !is_stopped {
-            return;
+        let owed = ledger.lock().take_owed();
+        if let Some(owed) = owed {
+            request.by = owed;
+            // An error means that the claim is over, and whoever watches the claim reports that.
+            let reply = connection.run(&actor, request.clone()).await;
+            let left = reply.map_or(0, |reply| reply.left);
+            if left == 0 {
+                return;
+            }
+            pause = (Duration::from_millis(left) / 3).max(SHORTEST_WAIT);
         }
 
-        let pause = (Duration::from_millis(left) / 3).max(SHORTEST_WAIT);
-        is_stopped = timeout(pause, &mut resumed).await.is_err();
+        if has_resumed {
+            return;
+        }
     }
 }

@@ -365,7 +365,7 @@ impl CoordinationClient {
     /// Returns a client that waits indefinitely for an unreachable backend. See [`Connection::waiting_until`].
     pub(crate) fn retrying_forever(&self) -> Self {
         Self {
-            connection: self.connection.waiting_until(None),
+            connection: self.connection.waiting_until(None).waiting_for_disk_space(),
             session: Arc::clone(&self.session),
             claim: self.claim,
         }
@@ -437,6 +437,9 @@ impl CoordinationClient {
         }
 
         if !request.tags.is_empty() {
+            // The backend has to know that this is a worker before its first claim.
+            request.worker = self.handlers().report_workers(&[], Instant::now());
+
             // Like the claim that follows, this outlasts an outage for as long as the caller is willing to wait.
             let deadline = wait.map(|wait| Instant::now() + Duration::from_millis(wait));
             self.connection

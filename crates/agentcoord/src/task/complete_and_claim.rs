@@ -122,7 +122,7 @@ impl CompleteAndClaimBuilder<'_> {
                     claim: Some(next),
                 };
 
-                let (replies, mut claims) = connection.finish_and_claim(client.actor(), batch).await?;
+                let (replies, mut claims) = connection.finish_and_claim(client.actor(), batch.into()).await?;
                 // If the batch's only outcome was refused, it won't have claimed anything.
                 for reply in replies {
                     reply?;

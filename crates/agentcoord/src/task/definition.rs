@@ -109,8 +109,8 @@ impl<P, R> Definition<P, R> {
         self.settings.name
     }
 
-    /// Limits each run of the handler. One that takes longer is dropped, and counts as a failed attempt. Durable waits
-    /// and time in a [limiter](crate::flow) don't count.
+    /// Limits each run of the handler. One that takes longer is dropped, and counts as a failed attempt. Durable waits,
+    /// time in a [limiter](crate::flow) and the backend's outages don't count.
     #[must_use]
     pub const fn timeout(mut self, timeout: Duration) -> Self {
         self.settings.timeout = Some(timeout);

@@ -7,6 +7,7 @@
 //! [`CoordinationClient::wait_tasks`] returns each task's [`TaskOutcome`]. To list tasks, use the [`TaskQueue`].
 
 pub(crate) mod claim_check;
+mod claiming;
 mod cleanup;
 mod complete_and_claim;
 mod creation;
@@ -37,6 +38,7 @@ use agentcoord_core::time::millis;
 use agentcoord_core::workflow::ParkTask;
 use agentcoord_core::{Error, Result, limits};
 use claim_check::ClaimCheck;
+pub(crate) use claiming::{claim, claim_for_worker};
 pub use complete_and_claim::CompleteAndClaimBuilder;
 pub(crate) use complete_and_claim::EndRequest;
 pub use definition::Definition;
@@ -47,7 +49,6 @@ pub(crate) use fate::ClaimStatus;
 pub use fate::Fate;
 pub use outcome::{OutcomeKind, TaskOutcome};
 pub use queue::ClaimBuilder;
-pub(crate) use queue::claim;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 pub use stream::TaskStream;
@@ -118,7 +119,7 @@ impl Drop for Task {
 
 impl Task {
     /// Fetches a newly claimed task. If that fails, the task is returned to the queue.
-    pub(crate) async fn read(client: CoordinationClient, claimed: UnreadClaim) -> Result<Self> {
+    pub(crate) async fn read_unstarted(client: CoordinationClient, claimed: UnreadClaim) -> Result<Self> {
         let detail = claimed.read().await?;
         let claim = claimed.keep();
 

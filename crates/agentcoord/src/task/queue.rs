@@ -1,20 +1,18 @@
 //! Creating, changing and claiming the tasks in the queue.
 
 use std::future::IntoFuture;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use agentcoord_core::ids::IdPrefix;
-use agentcoord_core::op::Verb;
 use agentcoord_core::task::{
-    CancelTask, Claim, ClaimTask, CreateTaskBatch, CreatedTask, EditTask, NewTask, RedriveTask, SettleTask, TaskDetail,
+    CancelTask, ClaimTask, CreateTaskBatch, CreatedTask, EditTask, NewTask, RedriveTask, SettleTask, TaskDetail,
     TaskSpec, TaskStatus,
 };
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::RestartTask;
-use agentcoord_core::{Error, Result, boxed};
+use agentcoord_core::{Error, Result};
 
-use super::{Tags, Task};
-use crate::backend::connection::UnreadClaim;
+use super::{Tags, Task, claim};
 use crate::paths::lock_paths::lock_paths;
 use crate::session::{BuilderFuture, CoordinationClient, timeout_millis};
 
@@ -320,29 +318,5 @@ impl<'a> IntoFuture for ClaimBuilder<'a> {
         // With a time limit, the program can find the queue empty, and stop.
         let is_service = self.request.wait.is_none();
         Box::pin(async move { claim(self.client, self.request, is_service).await })
-    }
-}
-
-/// Claims a task. `is_service` says that the program will keep doing so until it's told to stop.
-#[boxed]
-pub(crate) async fn claim(
-    client: &CoordinationClient,
-    mut request: ClaimTask,
-    is_service: bool,
-) -> Result<Option<Task>> {
-    let _call = client.begin_call();
-    if request.id.is_none() {
-        request.validate()?;
-        let started = Instant::now();
-        client.enlist(&request.tags, request.wait, is_service).await?;
-        request.wait = request.wait.map(|wait| wait.saturating_sub(millis(started.elapsed())));
-    }
-
-    match client.connection().claim(client.actor(), request).await? {
-        Claim::Claimed(claim) => {
-            let claimed = UnreadClaim::new(client.connection().clone(), client.actor().clone(), claim);
-            Task::read(client.clone(), claimed).await.map(Some)
-        }
-        Claim::Queued { .. } | Claim::Nothing { .. } | Claim::Lapsed { .. } => Ok(None),
     }
 }

@@ -7,14 +7,15 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use agentcoord_core::agent::{ANY_TAG, BackoffReport};
+use agentcoord_core::task::TaskScope;
 use agentcoord_core::time::millis;
 use agentcoord_util::duration::format_short;
 use tokio::time::Instant;
 
 use crate::workflow::replay::Headway;
 
-/// How many different tasks have to fail in a row before the worker backs off.
-const MIN_FAILED_TASKS: usize = 5;
+/// How many different suspects have to fail in a row before the worker backs off.
+const MIN_SUSPECTS: usize = 5;
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
 /// Limits on how long a worker pauses.
@@ -38,13 +39,22 @@ impl PauseLimits {
     };
 }
 
+/// What a failure is blamed on. However many of a group's tasks fail, that says nothing about other groups.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Suspect {
+    Task(String),
+    Group(String),
+}
+
 /// A worker's latest run of failed attempts.
 pub(super) struct Backoff {
     limits: PauseLimits,
     /// The tag that it's for, unless it's for all the worker's tasks.
     tag: Option<String>,
-    /// The tasks that have failed, up to [`MIN_FAILED_TASKS`] of them.
-    failed: BTreeSet<String>,
+    /// The group that it's for, if it's only for one.
+    group: Option<String>,
+    /// What has failed, up to [`MIN_SUSPECTS`] of them.
+    failed: BTreeSet<Suspect>,
     /// The names of the last few steps that failed.
     failed_steps: VecDeque<String>,
     /// The sum of all pauses.
@@ -62,6 +72,7 @@ impl Backoff {
         Self {
             limits,
             tag,
+            group: None,
             failed: BTreeSet::new(),
             failed_steps: VecDeque::new(),
             total_paused: Duration::ZERO,
@@ -72,6 +83,23 @@ impl Backoff {
         }
     }
 
+    /// Narrows it to one group's tasks.
+    pub(super) fn for_group(self, name: &str) -> Self {
+        Self {
+            group: Some(name.to_owned()),
+            ..self
+        }
+    }
+
+    pub(super) fn group(&self) -> Option<&str> {
+        self.group.as_deref()
+    }
+
+    /// Returns whether its pause ended long ago, and no task has started since.
+    pub(super) fn is_stale(&self, now: Instant) -> bool {
+        self.resume_at.is_some_and(|at| at + self.limits.max_pause < now)
+    }
+
     /// Returns when the next task may start, or `None` if the worker isn't backing off.
     pub(super) fn resume_at(&self) -> Option<Instant> {
         self.resume_at
@@ -80,13 +108,16 @@ impl Backoff {
     /// Describes it for a heartbeat, if the worker is backing off.
     pub(super) fn report(&self, now: Instant) -> Option<BackoffReport> {
         let began_at = self.resume_at.and(self.began_at)?;
-        let tag = self.tag.as_deref().unwrap_or(ANY_TAG);
-        Some(BackoffReport::new(tag.to_owned(), millis(now - began_at)))
+        let tag = match &self.group {
+            Some(name) => TaskScope::group(name).to_tag().ok()?,
+            None => self.tag.as_deref().unwrap_or(ANY_TAG).to_owned(),
+        };
+        Some(BackoffReport::new(tag, millis(now - began_at)))
     }
 
-    /// Returns whether enough different tasks have failed in a row.
+    /// Returns whether enough different suspects have failed in a row.
     pub(super) fn suspects_outage(&self) -> bool {
-        self.failed.len() >= MIN_FAILED_TASKS
+        self.failed.len() >= MIN_SUSPECTS
     }
 
     /// Returns whether it has paused for long enough to blame the tasks instead.
@@ -96,9 +127,11 @@ impl Backoff {
 
     /// Returns what the log's messages end with.
     fn scope(&self) -> String {
-        match &self.tag {
-            Some(tag) => format!(" (only for the tag `{tag}`)"),
-            None => String::new(),
+        match (&self.tag, &self.group) {
+            (Some(tag), Some(group)) => format!(" (only for the tag `{tag}` in the group `{group}`)"),
+            (Some(tag), None) => format!(" (only for the tag `{tag}`)"),
+            (None, Some(group)) => format!(" (only for the group `{group}`)"),
+            (None, None) => String::new(),
         }
     }
 
@@ -121,7 +154,10 @@ impl Backoff {
     }
 
     pub(super) fn forget(&mut self) {
-        *self = Self::new(self.limits, self.tag.take());
+        *self = Self {
+            group: self.group.take(),
+            ..Self::new(self.limits, self.tag.take())
+        };
     }
 
     /// Counts a newly saved step as a success, unless the run then failed at the same step as others. During an outage,
@@ -138,16 +174,16 @@ impl Backoff {
 
         if let Some(step) = &headway.failed_step {
             failed_steps.push_front(step.clone());
-            failed_steps.truncate(MIN_FAILED_TASKS);
+            failed_steps.truncate(MIN_SUSPECTS);
         }
         self.failed_steps = failed_steps;
     }
 
     /// Records a failed attempt, and returns whether it starts a pause. A task that was claimed before the last
     /// pause, or at an unknown time, says nothing about whether that pause helped.
-    pub(super) fn record_failure(&mut self, task: &str, claimed_at: Option<Instant>, now: Instant) -> bool {
+    pub(super) fn record_failure(&mut self, suspect: &Suspect, claimed_at: Option<Instant>, now: Instant) -> bool {
         if !self.suspects_outage() {
-            self.failed.insert(task.to_owned());
+            self.failed.insert(suspect.clone());
         }
         if !self.suspects_outage() {
             return false;
@@ -176,7 +212,7 @@ impl Backoff {
         self.paused_at = Some(now);
         self.resume_at = Some(now + self.pause);
         tracing::warn!(
-            "at least {MIN_FAILED_TASKS} different tasks have failed in a row; backing off for {} in case it's an \
+            "at least {MIN_SUSPECTS} different tasks have failed in a row; backing off for {} in case it's an \
              outage{}",
             format_short(millis(self.pause)),
             self.scope()
@@ -193,7 +229,7 @@ mod tests {
     fn collect_pauses(backoff: &mut Backoff, tasks: impl IntoIterator<Item = u32>) -> Vec<u64> {
         let now = Instant::now();
         let fail = |task: u32| {
-            backoff.record_failure(&task.to_string(), Some(now), now);
+            backoff.record_failure(&Suspect::Task(task.to_string()), Some(now), now);
             Some((backoff.resume_at()? - now).as_secs())
         };
         tasks.into_iter().filter_map(fail).collect()
@@ -216,6 +252,7 @@ mod tests {
                 backoff.record_headway(&Headway {
                     has_saved_step: true,
                     failed_step: Some((task % steps).to_string()),
+                    ..Headway::default()
                 });
                 collect_pauses(&mut backoff, [task]);
             }
@@ -234,7 +271,7 @@ mod tests {
         let mut backoff = Backoff::new(PauseLimits::BATCH, None);
         assert_eq!(collect_pauses(&mut backoff, 0..5), [1]);
 
-        assert!(!backoff.record_failure("5", None, Instant::now()));
+        assert!(!backoff.record_failure(&Suspect::Task("5".to_owned()), None, Instant::now()));
         assert_eq!(collect_pauses(&mut backoff, [6]), [2]);
     }
 }

@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use agentcoord_core::task::{EndTask, NextTasks, TurnTasks};
+use agentcoord_core::task::{EndTask, FilteredTurn, NextTasks};
 use agentcoord_core::{Error, Result, limits};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -213,23 +213,21 @@ impl Batch {
         own_reply.ok_or_else(|| Error::unavailable("the backend did not confirm the task's outcome"))
     }
 
-    fn to_request(&self) -> TurnTasks {
-        let ends = self.entries.iter().map(|entry| entry.end.clone()).collect();
+    fn to_request(&self) -> FilteredTurn {
+        let mut request = FilteredTurn::default();
+        request.ends = self.entries.iter().map(|entry| entry.end.clone()).collect();
 
         let wanted = self.entries.iter().filter(|entry| entry.takes_next).count();
-        let tags = match self.batcher.pace.healthy_tags() {
-            Some(tags) if wanted > 0 => tags,
-            _ => return TurnTasks { ends, claim: None },
-        };
-
-        let claim = NextTasks {
-            lease: self.batcher.lease,
-            ..NextTasks::new(tags, wanted)
-        };
-        TurnTasks {
-            ends,
-            claim: Some(claim),
+        if wanted > 0
+            && let Some((tags, skipped)) = self.batcher.pace.healthy_tasks()
+        {
+            request.skipped = skipped;
+            request.claim = Some(NextTasks {
+                lease: self.batcher.lease,
+                ..NextTasks::new(tags, wanted)
+            });
         }
+        request
     }
 
     /// Tells another slot what to do about its entry, after the whole batch has failed with `error`.

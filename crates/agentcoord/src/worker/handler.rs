@@ -130,15 +130,21 @@ impl Handler {
         }
     }
 
-    /// Waits until a run has taken too long, and returns its failure. As with a lease, time in a limiter doesn't count.
+    /// Waits until a run has taken too long, and returns its failure. Our own delays don't count: the backend's outages,
+    /// and the waits that stop a lease's clock.
     async fn wait_for_timeout(&self, task: &Task, tracked: &RunningHandler) -> Failure {
         let tags = &task.detail().task.tags;
         let Some(&(_, timeout)) = self.timeouts.iter().find(|(tag, _)| tags.contains(tag)) else {
             return std::future::pending().await;
         };
 
-        let started = Instant::now();
-        while let Some(left) = timeout.checked_sub(started.elapsed().saturating_sub(tracked.time_in_limiters())) {
+        let connection = task.client().connection();
+        let (started, earlier_outages) = (Instant::now(), connection.time_in_outages());
+        let time_used = || {
+            let outages = connection.time_in_outages().saturating_sub(earlier_outages);
+            started.elapsed().saturating_sub(outages + tracked.time_stopped())
+        };
+        while let Some(left) = timeout.checked_sub(time_used()) {
             tokio::time::sleep(left.max(TIMEOUT_RESOLUTION)).await;
         }
 

@@ -6,6 +6,7 @@
 mod backoff;
 mod batch;
 mod claim_guard;
+mod group_backoffs;
 mod handler;
 mod isolation;
 mod pace;
@@ -108,7 +109,7 @@ impl ReopeningClient {
 ///   thread, the slot logs a warning and moves on without it.
 /// - Tasks that finish together are reported in one request, with at most two such requests in flight.
 /// - If five different tasks fail in a row, the worker suspects an outage. It logs a warning and backs off, trying one
-///   task after each pause until one succeeds. If they have the same one of its tags, the other tags carry on.
+///   task after each pause until one succeeds. If they share a group or one of its tags, the others carry on.
 /// - During a Redis outage, the worker waits for the backend to come back, as do calls such as [`Task::progress`].
 /// - If the session ends, the worker drops all handlers, since other workers may now have their tasks, and returns
 ///   `Stale`. To continue after an expiry, get the worker from a [`ReopeningClient`].

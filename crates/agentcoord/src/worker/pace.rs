@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::agent::BackoffReport;
+use agentcoord_core::task::SkippedGroup;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -76,6 +77,10 @@ impl State {
 
         if !self.backoffs.has_open_tag(now) {
             return Gate::Closed(self.backoffs.next_resume_at(now));
+        }
+
+        if own_permits == 0 && self.backoffs.is_claim_taken() {
+            return Gate::Closed(None);
         }
 
         // While a task is isolated, only one slot may have a permit.
@@ -201,9 +206,16 @@ impl Pace {
         self.state.lock().expect_return(delay);
     }
 
-    /// Returns the tags that a slot may claim by while it records an outcome, or `None` if they're all backing off.
-    pub(super) fn healthy_tags(&self) -> Option<Vec<String>> {
-        self.state.lock().backoffs.healthy_tags()
+    /// Returns the tags that a slot may claim by while it records an outcome, and the groups that it has to skip. Returns
+    /// `None` if all the tags are backing off.
+    pub(super) fn healthy_tasks(&self) -> Option<(Vec<String>, Vec<SkippedGroup>)> {
+        let backoffs = &self.state.lock().backoffs;
+        Some((backoffs.healthy_tags()?, backoffs.unhealthy_groups()))
+    }
+
+    /// Lists the groups that an idle slot has to skip.
+    pub(super) fn paused_groups(&self) -> Vec<SkippedGroup> {
+        self.state.lock().backoffs.paused_groups(Instant::now())
     }
 
     /// Keeps the worker from being idle while it follows one of its tasks without a slot.
@@ -214,7 +226,8 @@ impl Pace {
 
     /// Updates the state for a claim that's over. `claimed_at` is when the slot began to claim the task.
     fn record_fate(&self, state: &mut State, task: &Task, fate: &Fate, claimed_at: Option<Instant>) {
-        let tags = &task.detail().task.tags;
+        let record = &task.detail().task;
+        let headway = task.headway();
         let now = Instant::now();
         let was_throttled = state.is_throttled(now);
 
@@ -223,19 +236,22 @@ impl Pace {
         {
             state.expect_return(*delay);
         }
-        state.backoffs.record_headway(tags, &task.headway());
         match fate {
-            // A fatal failure is the task's own fault, and a snooze doesn't use up an attempt.
-            Fate::Completed | Fate::Failed(_) | Fate::Released(_) => state.backoffs.record_success(tags),
-            Fate::Lost { .. } => state.lost_claims.add(task),
             Fate::Retried(..) | Fate::Dead(_) => {
-                let starts_pause = state.backoffs.record_failure(task.id(), tags, claimed_at, now);
+                let starts_pause = state.backoffs.record_failure(record, &headway, claimed_at, now);
                 if starts_pause {
                     self.interruptions.send_replace(());
                 }
             }
-            // Neither says whether the cause of the failures has gone.
-            Fate::Waiting(_) | Fate::Delegated => {}
+            // In an outage, tasks fail because their subtasks have.
+            Fate::Failed(_) if headway.has_failed_subtask => {}
+            // A fatal failure is the task's own fault, and a snooze doesn't use up an attempt.
+            Fate::Completed | Fate::Failed(_) | Fate::Released(_) => state.backoffs.record_success(record),
+            // These don't say whether the cause of the failures has gone, but the run's steps may.
+            Fate::Lost { .. } | Fate::Waiting(_) | Fate::Delegated => state.backoffs.record_headway(record, &headway),
+        }
+        if let Fate::Lost { .. } = fate {
+            state.lost_claims.add(task);
         }
 
         if was_throttled {
@@ -343,7 +359,7 @@ impl<'a> ClaimPermit<'a> {
         }
 
         state.backoffs.release(&mut self.selection);
-        state.backoffs.record_start(&task.detail().task.tags, now);
+        state.backoffs.record_start(&task.detail().task, now);
         state.claiming -= 1;
         state.started += 1;
         state.running += 1;
@@ -363,7 +379,7 @@ impl<'a> ClaimPermit<'a> {
         let now = Instant::now();
         let mut state = self.pace.state.lock();
 
-        // Such a claim only asks for healthy tags, so a busy worker would never try the others again.
+        // Such a claim only asks for healthy tags and groups, so a busy worker would never try the others again.
         let is_allowed = matches!(state.gate(1, now), Gate::Open) && !state.backoffs.needs_probe(now);
         if !self.is_claiming && is_allowed {
             state.claiming += 1;

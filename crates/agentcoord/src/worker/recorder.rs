@@ -134,9 +134,11 @@ impl Recorder {
                 next: None,
             });
         };
-        let next = Task::read(self.client.clone(), claimed).await.inspect_err(|error| {
-            tracing::warn!(%error, "could not read the next task; returning it to the queue");
-        });
+        let next = Task::read_unstarted(self.client.clone(), claimed)
+            .await
+            .inspect_err(|error| {
+                tracing::warn!(%error, "could not read the next task; returning it to the queue");
+            });
         Ok(Receipt {
             is_recorded,
             next: next.ok().map(ClaimGuard::new),

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord_core::task::ClaimTask;
+use agentcoord_core::task::{ClaimTask, SkippedGroup};
 use agentcoord_core::{Error, Noun, Result, boxed};
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -26,6 +26,9 @@ use crate::task::{self, Fate, Task};
 
 /// How long a task waits for its earlier run to end. There has to be a limit, because that run may be waiting for it.
 const EARLIER_RUN_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How often a slot looks for a task while it has to skip a group.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 const POSTPONED_NOTE: &str = "it has lost two workers, so it's waiting for an idle one";
 
@@ -68,6 +71,14 @@ impl SlotConfig {
             phases.clone(),
         )
     }
+}
+
+/// How a claim looks for a task.
+enum Search {
+    Waiting,
+    Immediate,
+    /// Immediately, and outside these groups.
+    Skipping(Vec<SkippedGroup>),
 }
 
 /// How a slot's attempt to claim a task ended.
@@ -223,11 +234,14 @@ impl Slots {
             let tags = permit.tags();
             let is_partial = permit.is_partial();
             let claim = async {
+                if let Some(guard) = self.poll_while_groups_are_paused(&tags).await? {
+                    return Ok(Some(guard));
+                }
                 match self.config.until {
-                    Until::Stopped => self.claim(tags, None).await,
-                    _ if !is_idle_waiter => self.claim(tags, Some(0)).await,
+                    Until::Stopped => self.claim(tags, Search::Waiting).await,
+                    _ if !is_idle_waiter => self.claim(tags, Search::Immediate).await,
                     // The tags that are backing off may still have tasks.
-                    _ if is_partial => self.claim(tags, None).await,
+                    _ if is_partial => self.claim(tags, Search::Waiting).await,
                     _ => self.claim_unless_finished(tags).await,
                 }
             };
@@ -244,9 +258,28 @@ impl Slots {
         }
     }
 
-    /// Claims a task, waiting for up to `wait` milliseconds.
+    /// Looks for a task outside the groups that are paused, until there are no such groups. This has to poll, because a
+    /// claim that waits would be handed their tasks too. Only one slot does so at a time.
+    async fn poll_while_groups_are_paused(&self, tags: &[String]) -> Result<Option<ClaimGuard>> {
+        loop {
+            let groups = self.pace.paused_groups();
+            if groups.is_empty() {
+                return Ok(None);
+            }
+            if let Some(guard) = self.claim(tags.to_vec(), Search::Skipping(groups)).await? {
+                return Ok(Some(guard));
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
     #[boxed]
-    async fn claim(&self, tags: Vec<String>, wait: Option<u64>) -> Result<Option<ClaimGuard>> {
+    async fn claim(&self, tags: Vec<String>, search: Search) -> Result<Option<ClaimGuard>> {
+        let (wait, skipped) = match search {
+            Search::Waiting => (None, Vec::new()),
+            Search::Immediate => (Some(0), Vec::new()),
+            Search::Skipping(groups) => (Some(0), groups),
+        };
         let request = ClaimTask {
             tags,
             wait,
@@ -260,7 +293,7 @@ impl Slots {
             // this fails, the claim deals with the outage, and the slot still checks on its task periodically.
             drop(client.connection().subscribe_to_tickets().await);
 
-            match task::claim(&client, request.clone(), self.config.is_service()).await {
+            match task::claim_for_worker(&client, request.clone(), skipped.clone(), self.config.is_service()).await {
                 // The worker either switches to another session, or stops its slots.
                 Err(error) if client.notice_end(&error) => drop(switches.changed().await),
                 // Redis lost the task before it could be read.
@@ -276,12 +309,12 @@ impl Slots {
         let started = tokio::select! {
             biased;
             started = self.wait_until_finished() => started?,
-            claimed = self.claim(tags.clone(), None) => return claimed,
+            claimed = self.claim(tags.clone(), Search::Waiting) => return claimed,
         };
 
         // The last task to finish may have unblocked another, which was offered to the claim that we just dropped.
         self.wait_until_withdrawn().await;
-        let claimed = self.claim(tags, Some(0)).await?;
+        let claimed = self.claim(tags, Search::Immediate).await?;
         if claimed.is_none() {
             self.pace.stop_if_still_idle(started);
         }
@@ -353,6 +386,11 @@ impl Slots {
 
         let recorder = self.recorder();
         let _running = RunningGuard::new(&self.running, task);
+        tokio::select! {
+            biased;
+            marked = task.mark_restart() => marked?,
+            () = self.phases.wait_for(Phase::Releasing) => return Ok(None),
+        }
 
         let (fate, next) = match self.handler.run(task, &self.phases).await {
             HandlerExit::ClaimEnded(fate) => (fate, None),

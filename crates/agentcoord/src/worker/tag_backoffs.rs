@@ -2,11 +2,16 @@
 //!
 //! An outage may also fail a few tasks of many tags. So failures count towards a backoff of the whole worker too, until
 //! their own tag has enough of them to explain them.
+//!
+//! Within a tag, each group backs off by itself too. For the tag and the worker, a group's failures only count as one.
 
-use agentcoord_core::agent::BackoffReport;
+use agentcoord_core::agent::{ANY_TAG, BackoffReport};
+use agentcoord_core::limits;
+use agentcoord_core::task::{SkippedGroup, TaskRecord};
 use tokio::time::Instant;
 
-use super::backoff::{Backoff, PauseLimits};
+use super::backoff::{Backoff, PauseLimits, Suspect};
+use super::group_backoffs::GroupBackoffs;
 use crate::workflow::replay::Headway;
 
 pub(super) struct TagBackoffs {
@@ -14,10 +19,13 @@ pub(super) struct TagBackoffs {
     tags: Vec<String>,
     kinds: Vec<Kind>,
     pub(super) overall: Backoff,
+    /// Whether a slot is making the one claim that's allowed at a time while any group is backing off.
+    has_lone_claim: bool,
 }
 
 struct Kind {
     backoff: Backoff,
+    groups: GroupBackoffs,
     /// Whether a slot is claiming the one task that may start after a pause.
     is_probed: bool,
 }
@@ -41,6 +49,7 @@ impl Kind {
 pub(super) struct Selection {
     skipped: Vec<usize>,
     probed: Vec<usize>,
+    is_lone_claim: bool,
 }
 
 impl Selection {
@@ -53,6 +62,7 @@ impl TagBackoffs {
     pub(super) fn new(tags: Vec<String>, limits: PauseLimits) -> Self {
         let new_kind = |tag: Option<&String>| Kind {
             backoff: Backoff::new(limits, tag.cloned()),
+            groups: GroupBackoffs::new(limits, tag.cloned()),
             is_probed: false,
         };
         let kinds = match tags.len() {
@@ -64,16 +74,53 @@ impl TagBackoffs {
             tags,
             kinds,
             overall: Backoff::new(limits, None),
+            has_lone_claim: false,
         }
     }
 
     pub(super) fn is_backing_off(&self) -> bool {
-        self.overall.resume_at().is_some() || !self.kinds.iter().all(Kind::is_healthy)
+        self.overall.resume_at().is_some() || !self.kinds.iter().all(Kind::is_healthy) || self.has_failing_group()
+    }
+
+    fn failing_groups(&self) -> impl Iterator<Item = &Backoff> {
+        self.kinds.iter().flat_map(|kind| kind.groups.active())
+    }
+
+    fn has_failing_group(&self) -> bool {
+        self.failing_groups().next().is_some()
+    }
+
+    /// Returns whether an idle slot has to wait for another one's claim. Otherwise, they could all get tasks from a group
+    /// whose pause has just ended.
+    pub(super) fn is_claim_taken(&self) -> bool {
+        self.has_lone_claim && self.has_failing_group()
+    }
+
+    /// Lists the groups whose pauses haven't ended, which an idle slot's claim skips.
+    pub(super) fn paused_groups(&self, now: Instant) -> Vec<SkippedGroup> {
+        self.list_groups(|backoff| backoff.resume_at().is_some_and(|at| at > now))
+    }
+
+    /// Lists all the groups that are backing off, for a claim that probes nothing.
+    pub(super) fn unhealthy_groups(&self) -> Vec<SkippedGroup> {
+        self.list_groups(|_| true)
+    }
+
+    fn list_groups(&self, is_skipped: impl Fn(&Backoff) -> bool) -> Vec<SkippedGroup> {
+        let mut skipped = Vec::new();
+        for (position, kind) in self.kinds.iter().enumerate() {
+            let tag = self.tags.get(position).map_or(ANY_TAG, String::as_str);
+            let backoffs = kind.groups.active().filter(|backoff| is_skipped(backoff));
+            skipped.extend(backoffs.filter_map(|backoff| Some(SkippedGroup::new(tag, backoff.group()?))));
+        }
+        skipped.truncate(limits::SKIPPED_GROUPS);
+        skipped
     }
 
     pub(super) fn report(&self, now: Instant) -> Vec<BackoffReport> {
         let all = self.kinds.iter().map(|kind| &kind.backoff).chain([&self.overall]);
-        all.filter_map(|backoff| backoff.report(now)).collect()
+        let groups = self.failing_groups().filter(|backoff| !backoff.is_stale(now));
+        all.chain(groups).filter_map(|backoff| backoff.report(now)).collect()
     }
 
     /// Returns whether there's any tag that a new claim may ask for.
@@ -82,7 +129,9 @@ impl TagBackoffs {
     }
 
     pub(super) fn needs_probe(&self, now: Instant) -> bool {
-        self.kinds.iter().any(|kind| kind.needs_probe(now))
+        let is_pause_over = |backoff: &Backoff| backoff.resume_at().is_some_and(|at| at <= now);
+        let has_due_group = !self.has_lone_claim && self.failing_groups().any(is_pause_over);
+        has_due_group || self.kinds.iter().any(|kind| kind.needs_probe(now))
     }
 
     /// Returns when the next of the tags' pauses ends.
@@ -93,7 +142,12 @@ impl TagBackoffs {
 
     /// Chooses the tags of a claim. Until it's [released](Self::release), no other claim gets those that it probes.
     pub(super) fn select(&mut self, now: Instant) -> Selection {
-        let mut selection = Selection::default();
+        let mut selection = Selection {
+            is_lone_claim: !self.has_lone_claim && self.has_failing_group(),
+            ..Selection::default()
+        };
+        self.has_lone_claim |= selection.is_lone_claim;
+
         for (position, kind) in self.kinds.iter_mut().enumerate() {
             if kind.needs_probe(now) {
                 kind.is_probed = true;
@@ -106,6 +160,9 @@ impl TagBackoffs {
     }
 
     pub(super) fn release(&mut self, selection: &mut Selection) {
+        if selection.is_lone_claim {
+            self.has_lone_claim = false;
+        }
         for position in std::mem::take(selection).probed {
             self.kinds[position].is_probed = false;
         }
@@ -136,46 +193,75 @@ impl TagBackoffs {
         wanted.map(|(_, tag)| tag.clone()).collect()
     }
 
-    /// Returns the backoffs of the tags that a task could have been claimed by.
-    fn of_task<'a>(&'a mut self, task_tags: &'a [String]) -> impl Iterator<Item = &'a mut Backoff> {
+    /// Returns the tags that a task could have been claimed by.
+    fn of_task<'a>(&'a mut self, task: &'a TaskRecord) -> impl Iterator<Item = &'a mut Kind> {
         let tags = &self.tags;
-        let matches = move |position: usize| tags.get(position).is_none_or(|tag| task_tags.contains(tag));
+        let matches = move |position: usize| tags.get(position).is_none_or(|tag| task.tags.contains(tag));
         let kinds = self.kinds.iter_mut().enumerate();
-        kinds.filter_map(move |(position, kind)| matches(position).then_some(&mut kind.backoff))
+        kinds.filter_map(move |(position, kind)| matches(position).then_some(kind))
     }
 
-    pub(super) fn record_start(&mut self, task_tags: &[String], now: Instant) {
-        self.overall.record_start(now);
-        self.of_task(task_tags).for_each(|backoff| backoff.record_start(now));
+    /// Updates each backoff that applies to a task.
+    fn update(&mut self, task: &TaskRecord, change: impl Fn(&mut Backoff)) {
+        change(&mut self.overall);
+        for kind in self.of_task(task) {
+            change(&mut kind.backoff);
+            if let Some(backoff) = task.facts().group().and_then(|group| kind.groups.find(group)) {
+                change(backoff);
+            }
+        }
     }
 
-    pub(super) fn record_headway(&mut self, task_tags: &[String], headway: &Headway) {
-        self.overall.record_headway(headway);
-        self.of_task(task_tags)
-            .for_each(|backoff| backoff.record_headway(headway));
+    pub(super) fn record_start(&mut self, task: &TaskRecord, now: Instant) {
+        self.update(task, |backoff| backoff.record_start(now));
+        for kind in &mut self.kinds {
+            kind.groups.forget_stale(now);
+        }
+    }
+
+    pub(super) fn record_headway(&mut self, task: &TaskRecord, headway: &Headway) {
+        self.update(task, |backoff| backoff.record_headway(headway));
     }
 
     /// Records any outcome that's no sign of an outage.
-    pub(super) fn record_success(&mut self, task_tags: &[String]) {
-        self.overall.reset();
-        self.of_task(task_tags).for_each(Backoff::reset);
+    pub(super) fn record_success(&mut self, task: &TaskRecord) {
+        self.update(task, Backoff::reset);
+        if let Some(group) = task.facts().group() {
+            self.of_task(task).for_each(|kind| drop(kind.groups.remove(group)));
+        }
     }
 
     /// Records a failed attempt, and returns whether it starts a pause. See [`Backoff::record_failure`].
     pub(super) fn record_failure(
         &mut self,
-        task: &str,
-        task_tags: &[String],
+        task: &TaskRecord,
+        headway: &Headway,
         claimed_at: Option<Instant>,
         now: Instant,
     ) -> bool {
+        let group = task.facts().group();
+        let own_suspect = Suspect::Task(task.id.to_string());
+        let suspect = group.map_or_else(|| own_suspect.clone(), |group| Suspect::Group(group.to_owned()));
+
+        if let Some(group) = group {
+            self.of_task(task).for_each(|kind| kind.groups.track(group));
+        }
+        self.record_headway(task, headway);
+
         let mut starts_pause = false;
         let mut is_explained = false;
         let mut has_given_up = false;
-        for backoff in self.of_task(task_tags) {
-            starts_pause |= backoff.record_failure(task, claimed_at, now);
-            is_explained |= backoff.suspects_outage();
-            has_given_up |= backoff.has_given_up();
+        for kind in self.of_task(task) {
+            starts_pause |= kind.backoff.record_failure(&suspect, claimed_at, now);
+            is_explained |= kind.backoff.suspects_outage();
+
+            if kind.backoff.has_given_up() {
+                has_given_up = true;
+                // The tasks are to blame, so there's no point in starting over for each group.
+                kind.groups.forget_all();
+            } else if let Some(backoff) = group.and_then(|group| kind.groups.find(group)) {
+                starts_pause |= backoff.record_failure(&own_suspect, claimed_at, now);
+            }
         }
 
         // Failures that are explained don't lengthen the worker's pause, so nothing else would ever end it.
@@ -187,73 +273,13 @@ impl TagBackoffs {
             self.overall.forget();
         }
         if !is_explained {
-            starts_pause |= self.overall.record_failure(task, claimed_at, now);
+            starts_pause |= self.overall.record_failure(&suspect, claimed_at, now);
         }
         starts_pause
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::*;
-
-    fn words(text: &str) -> Vec<String> {
-        text.split_whitespace().map(str::to_owned).collect()
-    }
-
-    /// Fails one task for each of the tags in `failures`.
-    fn after_failures(tags: &str, failures: &str, now: Instant) -> TagBackoffs {
-        let mut backoffs = TagBackoffs::new(words(tags), PauseLimits::BATCH);
-        for (task, tag) in words(failures).into_iter().enumerate() {
-            backoffs.record_failure(&task.to_string(), &[tag], Some(now), now);
-        }
-        backoffs
-    }
-
-    #[test]
-    fn failures_pause_their_own_tag_or_else_the_whole_worker() {
-        // The worker's tags, the failures, the tags that are still healthy, and whether the whole worker pauses.
-        let rows = [
-            ("a b", "a a a a", Some("a b"), false),
-            ("a b", "a a a a a", Some("b"), false),
-            ("a b c", "a b c a b", Some("a b c"), true),
-            ("a b c", "a a a a a b a a a", Some("b c"), false),
-            ("a", "a a a a a", None, false),
-            ("", "a b c d e", None, false),
-        ];
-
-        for (tags, failures, healthy, pauses_all) in rows {
-            let backoffs = after_failures(tags, failures, Instant::now());
-            assert_eq!(backoffs.healthy_tags(), healthy.map(words), "{failures}");
-            assert_eq!(backoffs.overall.resume_at().is_some(), pauses_all, "{failures}");
-        }
-    }
-
-    #[test]
-    fn one_claim_at_a_time_probes_a_tag_after_its_pause() {
-        let now = Instant::now();
-        let mut backoffs = after_failures("a b", "a a a a a", now);
-        backoffs.record_success(&words("b"));
-        let early = backoffs.select(now);
-        assert_eq!(backoffs.selected_tags(&early), ["b"]);
-
-        let later = now + Duration::from_secs(1);
-        assert_eq!(backoffs.next_resume_at(now), Some(later));
-        let mut probe = backoffs.select(later);
-        assert_eq!(backoffs.selected_tags(&probe), ["a", "b"]);
-        assert!(!backoffs.can_widen(&early, later));
-
-        // The probe has been given a task of the other tag.
-        backoffs.release(&mut probe);
-        backoffs.record_start(&words("b"), later);
-        assert!(backoffs.can_widen(&early, later));
-    }
-
-    #[test]
-    fn a_queue_of_bad_tasks_drains_whatever_their_tags() {
-        let backoffs = after_failures("a b", &"a b ".repeat(100), Instant::now());
-        assert!(!backoffs.is_backing_off());
-    }
-}
+mod simulation;
+#[cfg(test)]
+mod tests;

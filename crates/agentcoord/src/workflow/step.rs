@@ -200,6 +200,8 @@ impl Task {
                 Fault::Error { reason, policy, .. } => return Ok(Some(Replay::Error(policy.to_failure(&reason)))),
                 Fault::Exception(exception) => return Ok(Some(Replay::Exception(exception))),
                 Fault::Cancelled { after_ms } => {
+                    // The run that first waited for this timeout has already paid for it.
+                    let _stopped = self.client().stop_lease();
                     let limit = 2 * Duration::from_millis(after_ms) + CANCELLATION_MARGIN;
                     let draining = self.run().wait_until(|replay| replay.stage() == Stage::Draining);
                     if tokio::time::timeout(limit, draining).await.is_ok() {

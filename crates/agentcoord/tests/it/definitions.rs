@@ -17,6 +17,7 @@ on_both_backends!(
     a_newer_push_replaces_a_running_review_once_that_is_cleaned_up,
     a_timeout_is_a_failed_attempt_that_keeps_saved_steps,
     time_in_a_limiter_does_not_count_towards_a_timeout,
+    replayed_timeouts_do_not_count_towards_a_timeout,
 );
 
 #[derive(Serialize, Deserialize)]
@@ -148,6 +149,26 @@ async fn time_in_a_limiter_does_not_count_towards_a_timeout(env: &TestEnv) {
         let limiter = task.client().limiter("model", Duration::from_millis(1_500)).requests(1);
         limiter.take(0).await?;
         limiter.take(0).await.map(drop)
+    });
+    let summary = coord.worker([]).until_empty().run_routes(routes).await.unwrap();
+    assert_eq!(summary.completed, 1);
+}
+
+async fn replayed_timeouts_do_not_count_towards_a_timeout(env: &TestEnv) {
+    const CHAT: Definition = Definition::new("chat")
+        .timeout(Duration::from_millis(1_900))
+        .max_attempts(1);
+    let coord = env.session("chatter").await.unwrap();
+    coord.create_task(CHAT.task(()).unwrap()).await.unwrap();
+
+    // The last run waits out all three timeouts again.
+    let routes = Routes::new().route(CHAT, async |task, ()| {
+        for turn in 0..3 {
+            let slow = task.step(format!("ask-{turn}"), std::future::pending::<anyhow::Result<()>>);
+            assert!(tokio::time::timeout(Duration::from_millis(700), slow).await.is_err());
+            task.sleep(format!("rest-{turn}"), Duration::from_millis(50)).await?;
+        }
+        anyhow::Ok(())
     });
     let summary = coord.worker([]).until_empty().run_routes(routes).await.unwrap();
     assert_eq!(summary.completed, 1);

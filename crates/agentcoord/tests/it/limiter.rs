@@ -22,6 +22,7 @@ on_both_backends!(
     dropped_callers_cost_nothing_and_are_forgotten,
     callers_that_are_not_polled_hold_nobody_up,
     waiting_is_added_to_a_handlers_lease_once,
+    short_waits_add_up,
 );
 
 /// Returns a limiter that earns one token an hour.
@@ -158,6 +159,31 @@ async fn waiting_is_added_to_a_handlers_lease_once(env: &TestEnv) {
     })
     .await;
     assert!(read_addition().await <= started.elapsed() + Duration::from_millis(100));
+    working.abort();
+}
+
+async fn short_waits_add_up(env: &TestEnv) {
+    let client = env.session("worker").await.unwrap();
+    let limiter = client.limiter("model", Duration::from_secs(1)).requests(40);
+    let key = client.create_task("Ask many times").await.unwrap().key;
+
+    let (report, mut reports) = tokio::sync::mpsc::channel(1);
+    let working = tokio::spawn(client.worker([]).lease(HOUR).serve(async move |_| {
+        let started = Instant::now();
+        for _ in 0..40 {
+            limiter.take(0).await?;
+        }
+        report.send(started.elapsed()).await?;
+        std::future::pending::<anyhow::Result<()>>().await
+    }));
+
+    let waited = reports.recv().await.unwrap();
+    wait::until_async("the waits to count", async || {
+        let task = client.task(&key).await.unwrap().task;
+        let lease = task.deadline_at.unwrap() - task.claimed_at.unwrap();
+        Duration::from_millis(lease) >= HOUR + waited * 3 / 4
+    })
+    .await;
     working.abort();
 }
 

@@ -32,6 +32,7 @@ mod edits;
 mod events;
 mod examples;
 mod failover;
+mod group_costs;
 mod hung;
 #[path = "../../../../compat/rust/imports.rs"]
 mod imports;
@@ -55,6 +56,7 @@ mod support;
 mod tampering;
 mod task_lifecycle;
 mod task_waits;
+mod tenants;
 mod test_env;
 mod unpolled;
 mod upgrades;

@@ -4,9 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use agentcoord::core::agent::Deregister;
 use agentcoord::core::limits;
+use agentcoord::core::op::Actor;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::{Failure, NewTask};
+use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
+use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 use tokio::sync::Barrier;
 
@@ -27,6 +31,7 @@ on_both_backends!(
     task_that_has_to_run_alone_waits_without_idling_other_slots,
     task_that_kills_its_worker_takes_no_other_task_with_it,
     one_tags_outage_does_not_hold_up_another,
+    crashes_still_count_for_a_plain_claim_beside_a_worker,
     task_that_timed_out_under_another_worker_does_not_run_alone,
 );
 
@@ -190,7 +195,8 @@ async fn task_that_has_to_run_alone_waits_without_idling_other_slots(env: &TestE
                 client.wait_task(&other.key).await?;
             }
             if task.title() == "suspect" {
-                assert_eq!(client.store().await?.now().await?.0.claimed, 1);
+                let (counts, _) = client.store().await?.now().await?;
+                assert_eq!(counts.claimed + counts.in_progress, 1);
             }
             Ok(())
         }
@@ -320,4 +326,50 @@ async fn one_tags_outage_does_not_hold_up_another(env: &TestEnv) {
     let summary = summary.unwrap();
     assert!(summary.failed < 15, "{summary:?}");
     assert_eq!(summary.completed + summary.failed, 50);
+}
+
+/// Has a session end while it holds a task, which is a crash to the backend.
+async fn crash_once(env: &TestEnv, key: &str) {
+    let crashing = env.session("crashing").await.unwrap();
+    crashing.claim_task_by_id(key).await.unwrap();
+    crashing.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn crash_does_not_count_against_a_task_that_was_about_to_be_put_back() {
+    let server = RedisServer::start();
+    let env = TestEnv::shared_at(&server.url());
+    let lead = env.session("lead").await.unwrap();
+    let suspect = create_tasks(&lead, &["suspect"]).await.remove(0);
+    crash_once(&env, &suspect).await;
+
+    // With a second slot that's claiming too, the worker has to put the task back first.
+    let proxy = FaultProxy::start(server.port());
+    proxy.hold_requests(Requests::containing("task/release"));
+    let host = TestEnv::shared_at(&proxy.url());
+    let agent = host.session("worker").await.unwrap();
+    let working = tokio::spawn(agent.worker([]).concurrency(2).run(|_| async { Ok(()) }));
+    wait::until_async("the worker to put the task back", async || proxy.held() > 0).await;
+
+    let die = Deregister { reason: None };
+    let actor = Actor::Session(agent.session_id().clone());
+    lead.connection().run(&actor, die).await.unwrap();
+
+    let task = show_task(&lead, &suspect).await.task;
+    assert_eq!((task.status, task.crashes), (TaskStatus::Pending, 1));
+    working.abort();
+}
+
+async fn crashes_still_count_for_a_plain_claim_beside_a_worker(env: &TestEnv) {
+    let lead = env.session("lead").await.unwrap();
+    let suspect = create_tasks(&lead, &["suspect"]).await.remove(0);
+    crash_once(env, &suspect).await;
+
+    let agent = env.session("both").await.unwrap();
+    let worker = agent.worker("other").until_empty();
+    worker.run(|_| async { Ok(()) }).await.unwrap();
+    agent.claim_task([]).await.unwrap().unwrap();
+    agent.close().await.unwrap();
+
+    assert_eq!(show_task(&lead, &suspect).await.task.crashes, 2);
 }

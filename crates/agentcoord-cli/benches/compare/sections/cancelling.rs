@@ -41,7 +41,7 @@ pub(super) async fn measure(bench: &mut Bench) {
 }
 
 /// A process that's killed on drop.
-struct Worker(Child);
+pub(super) struct Worker(pub(super) Child);
 
 impl Drop for Worker {
     fn drop(&mut self) {
@@ -90,6 +90,6 @@ async fn count_late_starts(place: &Place, backend: EngineKind, workspace: &str) 
     Ok(count_bytes(&starts) - before)
 }
 
-fn count_bytes(path: &Path) -> u64 {
+pub(super) fn count_bytes(path: &Path) -> u64 {
     path.metadata().map_or(0, |metadata| metadata.len())
 }

@@ -13,6 +13,7 @@ mod queue;
 mod scale;
 mod service;
 mod streams;
+mod tenants;
 mod waiting;
 mod workflows;
 
@@ -29,6 +30,7 @@ pub(crate) async fn measure(bench: &mut Bench) {
     workflows::measure(bench).await;
     groups::measure(bench).await;
     cancelling::measure(bench).await;
+    tenants::measure(bench).await;
     scale::measure(bench).await;
     memory::measure(bench).await;
     service::measure(bench).await;

@@ -20,8 +20,27 @@ use crate::machine::lock;
 use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
 use crate::record::TaskRecord;
 use crate::table::{Entry, Range, split_words};
-use crate::task::TaskStatus;
 use crate::task::facts::cleanup::{CLEANUP_CAPABILITY, names_a_cleanup};
+use crate::task::facts::flow::group_tag;
+use crate::task::{SkippedGroup, TaskStatus};
+
+/// The tasks that a claim may take. Each has at least one of the tags, and requires only these capabilities.
+#[derive(Clone, Copy)]
+pub(super) struct Wanted<'a> {
+    pub(super) tags: &'a [String],
+    pub(super) capabilities: &'a [String],
+    pub(super) skipped_groups: &'a [SkippedGroup],
+}
+
+impl<'a> Wanted<'a> {
+    pub(super) fn new(tags: &'a [String], capabilities: &'a [String]) -> Self {
+        Self {
+            tags,
+            capabilities,
+            skipped_groups: &[],
+        }
+    }
+}
 
 /// The tasks that a claim takes.
 #[derive(Default)]
@@ -32,20 +51,18 @@ pub(super) struct Choice {
     pub(super) is_partial: bool,
 }
 
-/// Chooses up to `limit` ready tasks for a claim. Each has at least one of the tags and requires only these
-/// capabilities.
+/// Chooses up to `limit` ready tasks for a claim.
 pub(super) fn choose_tasks(
     txn: &mut Transaction<'_>,
     actor: &SessionActor,
-    tags: &[String],
-    capabilities: &[String],
+    wanted: Wanted<'_>,
     limit: usize,
 ) -> TransactionResult<Choice> {
     let Candidates {
         keys,
         uncontended,
         skipped,
-    } = compare_candidates(txn, actor, tags, capabilities, limit)?;
+    } = compare_candidates(txn, actor, wanted, limit)?;
 
     // Only count a skip if the task is really left behind. With too few free tasks, the claim takes it after all.
     if uncontended.len() == limit
@@ -90,11 +107,10 @@ struct Candidates {
 fn compare_candidates(
     txn: &mut Transaction<'_>,
     actor: &SessionActor,
-    tags: &[String],
-    capabilities: &[String],
+    wanted: Wanted<'_>,
     limit: usize,
 ) -> TransactionResult<Candidates> {
-    let mut keys = find_best_tasks(txn, tags, capabilities, limit)?;
+    let mut keys = find_best_tasks(txn, wanted, limit)?;
     let mut uncontended = Vec::new();
     let mut skipped = Vec::new();
     let mut reserved = None;
@@ -123,7 +139,7 @@ fn compare_candidates(
         // Most claims take the first task, so only read more after the first skip. The longer list starts with the same
         // tasks, so existing positions stay valid.
         if skipped.is_empty() {
-            match find_best_tasks(txn, tags, capabilities, limit.max(limits::TASKS_COMPARED)) {
+            match find_best_tasks(txn, wanted, limit.max(limits::TASKS_COMPARED)) {
                 Ok(longer) => keys = longer,
                 // Having more to choose from is optional, so make do with the shorter list.
                 Err(error) if error.is_too_complex() => {}
@@ -231,8 +247,7 @@ pub(super) fn has_capability(sorted: &[String], word: &str) -> bool {
     sorted.binary_search_by(|other| other.as_str().cmp(word)).is_ok()
 }
 
-/// Returns, in order, the keys of the first `limit` ready tasks that have at least one of the tags and require only
-/// these capabilities.
+/// Returns, in order, the keys of the first `limit` ready tasks that a claim may take.
 ///
 /// The `ready` index groups each tag's tasks by the *combination* of capabilities that they require, which is a sorted
 /// list such as `gpu linux`. The search reads the best tasks of each combination that the agent satisfies, and seeks
@@ -242,12 +257,8 @@ pub(super) fn has_capability(sorted: &[String], word: &str) -> bool {
 /// of these capabilities that some task requires, or that's a prefix of a required one. Other capabilities cost
 /// nothing. When more than one task is wanted, the rest of each combination is read in one scan, and each entry counts
 /// as a seek.
-fn find_best_tasks(
-    txn: &mut Transaction<'_>,
-    tags: &[String],
-    capabilities: &[String],
-    limit: usize,
-) -> TransactionResult<Vec<String>> {
+fn find_best_tasks(txn: &mut Transaction<'_>, wanted: Wanted<'_>, limit: usize) -> TransactionResult<Vec<String>> {
+    let Wanted { tags, capabilities, .. } = wanted;
     // The index lists every ready task under the empty tag.
     let any_tag = [String::new()];
     let tags = if tags.is_empty() { &any_tag } else { tags };
@@ -257,6 +268,7 @@ fn find_best_tasks(
     let mut seeks_left = limits::SEEKS_PER_STEP;
 
     for tag in tags {
+        let excluded = list_excluded(txn, tag, wanted.skipped_groups)?;
         let mut range = Range::under(&["ready", tag]);
         while let Some(entry) = txn.scan(&range, 1)?.pop() {
             let [_, _, required, _, _] = entry.parts()[..] else {
@@ -271,9 +283,12 @@ fn find_best_tasks(
                 };
                 next
             } else {
-                let rest = scan_rest_of_combination(txn, tag, required, &entry, limit)?;
-                seeks_left = seeks_left.checked_sub(rest.len()).ok_or(Policy::TooComplex)?;
-                found.extend(rest.iter().chain([&entry]).filter_map(sort_key));
+                let rest = scan_rest_of_combination(txn, tag, required, &entry, limit + excluded.len())?;
+                let entries = std::iter::once(&entry).chain(&rest);
+                let best = Vec::from_iter(entries.filter(|entry| !excluded.contains(entry.key())).take(limit));
+                let extra_seeks = best.len().saturating_sub(1);
+                seeks_left = seeks_left.checked_sub(extra_seeks).ok_or(Policy::TooComplex)?;
+                found.extend(best.into_iter().filter_map(sort_key));
 
                 // No other combination can match if the agent has no capabilities, or if no task requires any.
                 if capabilities.is_empty() || txn.state.counts.demanding == 0 {
@@ -289,6 +304,21 @@ fn find_best_tasks(
     }
 
     Ok(found.into_iter().take(limit).map(|(_, key)| key).collect())
+}
+
+/// Lists the ready tasks of the groups that a claim skips for a tag. There are few, because the rest wait in line.
+fn list_excluded(
+    txn: &mut Transaction<'_>,
+    tag: &str,
+    skipped_groups: &[SkippedGroup],
+) -> TransactionResult<BTreeSet<String>> {
+    let mut keys = BTreeSet::new();
+    for skipped in skipped_groups.iter().filter(|skipped| skipped.tag == tag) {
+        let ready = Range::under(&["ready", &group_tag(&skipped.group)]);
+        let entries = txn.scan(&ready, limits::GROUP_LIMIT as usize)?;
+        keys.extend(entries.iter().map(|entry| entry.key().to_owned()));
+    }
+    Ok(keys)
 }
 
 /// Reads the entries that follow `first` and require the same capabilities, until there are `limit` including `first`.

@@ -11,7 +11,7 @@
 //! ([`hand_over_task`]).
 
 use super::cancel_lists::is_being_cancelled;
-use super::choice::{Choice, capabilities_for, choose_tasks, has_capability};
+use super::choice::{Choice, Wanted, capabilities_for, choose_tasks, has_capability};
 use super::claimed::{end_claim, holder_name, require_status, wrong_state};
 use super::paused::{find_pause, set_aside};
 use crate::error::{Noun, Policy, Refusal};
@@ -21,7 +21,8 @@ use crate::op::{Answer, decode};
 use crate::record::{TaskRecord, TaskTicketRecord};
 use crate::table::{Range, split_words};
 use crate::task::{
-    Claim, ClaimRef, ClaimTask, ConfirmTask, Hold, NextTasks, TaskExtras, TaskStatus, WithdrawTask, Withdrawn,
+    Claim, ClaimRef, ClaimTask, ConfirmTask, Hold, NextTasks, SkippedGroup, TaskExtras, TaskStatus, WithdrawTask,
+    Withdrawn,
 };
 use crate::time::NEVER;
 
@@ -90,7 +91,8 @@ fn require_not_held(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord) -> 
 /// Claims the best matching task, or else waits for one.
 fn claim_next(txn: &mut Transaction<'_>, actor: SessionActor, request: ClaimTask) -> TransactionResult<Claim> {
     let capabilities = capabilities_for(&actor, &request.tags);
-    let Choice { mut tasks, is_partial } = choose_tasks(txn, &actor, &request.tags, &capabilities, 1)?;
+    let wanted = Wanted::new(&request.tags, &capabilities);
+    let Choice { mut tasks, is_partial } = choose_tasks(txn, &actor, wanted, 1)?;
     if let Some((key, task)) = tasks.pop() {
         return assign_to_actor(txn, &actor, key, task, request.lease, request.fallback).map(Claim::Claimed);
     }
@@ -132,9 +134,14 @@ pub(super) fn claim_best(
     txn: &mut Transaction<'_>,
     actor: &SessionActor,
     filter: &NextTasks,
+    skipped_groups: &[SkippedGroup],
 ) -> TransactionResult<Vec<ClaimRef>> {
     let capabilities = capabilities_for(actor, &filter.tags);
-    let tasks = match choose_tasks(txn, actor, &filter.tags, &capabilities, filter.most) {
+    let wanted = Wanted {
+        skipped_groups,
+        ..Wanted::new(&filter.tags, &capabilities)
+    };
+    let tasks = match choose_tasks(txn, actor, wanted, filter.most) {
         Err(error) if error.is_too_complex() => Vec::new(),
         result => result?.tasks,
     };
@@ -449,7 +456,8 @@ pub(in crate::machine) fn confirm(txn: &mut Transaction<'_>, request: ConfirmTas
         (key.clone(), task)
     } else {
         // The offered task went elsewhere, and tasks that became ready in the meantime weren't offered to this claim.
-        let Choice { mut tasks, is_partial } = choose_tasks(txn, &actor, &waiter.tags, &waiter.capabilities, 1)?;
+        let wanted = Wanted::new(&waiter.tags, &waiter.capabilities);
+        let Choice { mut tasks, is_partial } = choose_tasks(txn, &actor, wanted, 1)?;
         if is_partial {
             remove_waiter(txn, ticket.as_str())?;
             return Ok(Claim::Lapsed { ticket });

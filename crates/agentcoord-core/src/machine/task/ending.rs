@@ -49,6 +49,7 @@ pub(super) fn finish_task(
     }
 
     let Some(member) = &member else { return Ok(()) };
+    Roster::Finished.add(txn, &member.group, key)?;
     if member.replaces && status.has_failed() {
         Roster::Outside.add(txn, &member.group, key)?;
     } else if group::may_wait_outside(&task, member) {

@@ -1,10 +1,11 @@
 //! Groups. Only `limit` of a group's tasks have a *place* at once, which they need in order to be ready or running. The
 //! others wait in the group's line. When a place becomes free, the first of them joins the back of the queue.
 //!
-//! That one rule limits a group, keeps it in order, and makes groups take turns. Claims know nothing about it.
+//! That one rule limits a group, keeps it in order, and makes groups take turns.
 
 use super::dispatch::make_ready;
 use super::line::{Line, sweep_later};
+use super::roster::start_history;
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
@@ -19,6 +20,8 @@ pub(super) fn enroll(txn: &mut Transaction<'_>, task: &TaskRecord, options: &Tas
     let Some(group) = options.group.clone() else {
         return Ok(());
     };
+    start_history(txn, task.seq)?;
+
     let member = Membership {
         group,
         limit: options.group_limit.unwrap_or(1),
@@ -136,6 +139,7 @@ pub(in crate::machine) fn delete_membership(
     if may_wait_outside(task, &member) {
         Roster::Outside.remove(txn, &member.group, key)?;
     }
+    Roster::Finished.remove(txn, &member.group, key)?;
     txn.delete::<KeyRecord>(&KeyKind::Membership.key(&task.id))
 }
 

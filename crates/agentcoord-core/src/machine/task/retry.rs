@@ -6,6 +6,7 @@ use super::dependency::{drop_deleted_dependencies, update_dependents};
 use super::dispatch::make_ready;
 use super::ending::finish_task;
 use super::placement::enqueue;
+use crate::agent::FullPulseRecord;
 use crate::error::Noun;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
@@ -57,8 +58,8 @@ pub(super) fn record_failure(
 /// Handles a task that has lost its worker. It goes straight back to its place in the queue, or becomes dead if this
 /// has happened too often.
 ///
-/// An unconfirmed offer doesn't count as a crash, because no worker was lost. Neither does an eviction by a person,
-/// which says nothing about the task.
+/// It doesn't count as a crash if the task can't have been running. Neither does an eviction by a person, which says
+/// nothing about the task.
 pub(in crate::machine) fn handle_crash(
     txn: &mut Transaction<'_>,
     key: &str,
@@ -69,7 +70,8 @@ pub(in crate::machine) fn handle_crash(
         return Ok(());
     };
 
-    if task.offer.is_none() {
+    let may_have_run = may_have_run(txn, &task)?;
+    if may_have_run {
         record_failure(txn, key, &mut task, reason, true)?;
         task.crashes += u32::from(!evicted);
     }
@@ -77,7 +79,7 @@ pub(in crate::machine) fn handle_crash(
     task.attempt = task.attempt.saturating_sub(1);
 
     // Otherwise, a task that kills its workers would pass from one to the next forever.
-    if task.offer.is_some() || task.crashes < limits::MAX_CRASHES {
+    if !may_have_run || task.crashes < limits::MAX_CRASHES {
         end_claim(txn, key, &mut task)?;
         return make_ready(txn, key, task).map(drop);
     }
@@ -87,6 +89,20 @@ pub(in crate::machine) fn handle_crash(
         _ => format!("lost {} workers", task.crashes),
     });
     finish_task(txn, key, task, TaskStatus::Dead)
+}
+
+/// An offer that hasn't been confirmed never runs. And a worker may claim a task that has crashed before only to put it
+/// back until it can run alone, so it says when it really starts one.
+fn may_have_run(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<bool> {
+    match &task.session {
+        _ if task.offer.is_some() => Ok(false),
+        Some(session) if task.crashes > 0 && task.status == TaskStatus::Claimed => {
+            let pulse = txn.get::<FullPulseRecord>(session.as_str())?;
+            let worker = pulse.and_then(|pulse| pulse.worker);
+            Ok(!worker.is_some_and(|worker| worker.report.marks_restarts))
+        }
+        _ => Ok(true),
+    }
 }
 
 pub(in crate::machine) fn redrive(txn: &mut Transaction<'_>, request: RedriveTask) -> TransactionResult<TaskChanged> {

@@ -35,6 +35,7 @@ impl Generator {
 
         let mut worker = WorkerReport::default();
         worker.quiet_for = self.random.number() % 60_000;
+        worker.marks_restarts = self.random.one_in(2);
         let backoff = BackoffReport::new("mail".to_owned(), worker.quiet_for);
         worker.backoffs.extend(self.random.one_in(2).then_some(backoff));
         body.worker = self.random.one_in(2).then_some(worker);

@@ -3,7 +3,7 @@
 use agentcoord_core::error::Refusal;
 use agentcoord_core::lock::{Acquire, AcquireLock, WaitLock};
 use agentcoord_core::op::Actor;
-use agentcoord_core::task::{Claim, ClaimRef, ClaimTask, ReleaseTask, TaskChanged, TaskDetail, TurnTasks, Turned};
+use agentcoord_core::task::{Claim, ClaimRef, ClaimTask, FilteredTurn, ReleaseTask, TaskChanged, TaskDetail, Turned};
 use agentcoord_core::{Error, Result, boxed};
 
 use super::cancellations::{InFlight, is_definite};
@@ -95,7 +95,7 @@ impl Connection {
     pub(crate) async fn finish_and_claim(
         &self,
         actor: &Actor,
-        body: TurnTasks,
+        body: FilteredTurn,
     ) -> Result<(Vec<FinishResult>, Vec<UnreadClaim>)> {
         let request = self.reserve_request_number().await;
         let number = request.number;

@@ -116,6 +116,7 @@ impl Link {
     /// Reports the reply to a mutation.
     pub(super) fn report_reply(&self, opened: &Opened, verb: &str) {
         self.progress.record_reply(opened);
+        self.progress.record_write();
         self.engine.report_reply(opened, verb);
     }
 

@@ -84,6 +84,8 @@ pub struct Connection {
     retries_until: Option<Instant>,
     /// Whether a shared server that's full counts as an outage, and is waited for.
     waits_for_room: bool,
+    /// Whether a full disk does too. For most callers, waiting would only delay the error.
+    waits_for_disk_space: bool,
 }
 
 impl fmt::Debug for Connection {
@@ -209,6 +211,7 @@ impl Connection {
             // This is in the past by the first call, so only the configured patience applies.
             retries_until: Some(Instant::now()),
             waits_for_room: true,
+            waits_for_disk_space: false,
         }
     }
 

@@ -1,4 +1,5 @@
-//! When Redis last replied, so that time spent in a busy connection's queue isn't mistaken for an outage.
+//! When the backend last replied, so that time spent in a busy connection's queue isn't mistaken for an outage, and
+//! an outage isn't mistaken for a slow handler.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,6 +12,9 @@ use crate::backend::engine::Opened;
 /// How often to check on a call that's taking longer than the patience.
 const SLOW_CALL_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
+/// A shorter wait for a reply is an ordinary round trip.
+const SHORTEST_OUTAGE: Duration = Duration::from_secs(1);
+
 /// The latest outcomes of a link's calls. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Progress(Arc<Mutex<Latest>>);
@@ -21,6 +25,10 @@ struct Latest {
     failure: Option<Instant>,
     /// Each mutation that Redis has yet to answer holds a clone, so the reference count says whether there are any.
     in_flight: Arc<()>,
+    /// When the first write was attempted since the last one that got through.
+    blocked_since: Option<Instant>,
+    /// The length of all the outages that are over.
+    past_outages: Duration,
 }
 
 impl Latest {
@@ -45,6 +53,27 @@ impl Progress {
         if opened.serving.engine == EngineKind::Redis {
             self.0.lock().reply = Some(Instant::now());
         }
+    }
+
+    pub(super) fn record_write_attempt(&self) {
+        self.0.lock().blocked_since.get_or_insert_with(Instant::now);
+    }
+
+    pub(super) fn record_write(&self) {
+        let mut latest = self.0.lock();
+        let blocked_for = latest
+            .blocked_since
+            .take()
+            .map_or(Duration::ZERO, |since| since.elapsed());
+        if blocked_for >= SHORTEST_OUTAGE {
+            latest.past_outages += blocked_for;
+        }
+    }
+
+    /// This includes the wait for a write that has yet to get through, until that turns out to be short.
+    pub(super) fn time_in_outages(&self) -> Duration {
+        let latest = self.0.lock();
+        latest.past_outages + latest.blocked_since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     pub(super) fn record_failure(&self) {

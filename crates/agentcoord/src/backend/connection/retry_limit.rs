@@ -15,11 +15,24 @@ const LONG_OUTAGE_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 impl Connection {
     pub(crate) fn retry_limit(&self) -> RetryLimit {
-        RetryLimit::new(
-            self.inner.link.progress.clone(),
-            self.config().patience,
-            self.retries_until,
-        )
+        let progress = self.inner.link.progress.clone();
+        RetryLimit {
+            waits_for_disk_space: self.waits_for_disk_space,
+            ..RetryLimit::new(progress, self.config().patience, self.retries_until)
+        }
+    }
+
+    /// Returns a connection that treats a full disk as any other outage.
+    pub(crate) fn waiting_for_disk_space(self) -> Self {
+        Self {
+            waits_for_disk_space: true,
+            ..self
+        }
+    }
+
+    /// Returns for how long the backend has kept writes waiting, in all, since this process first used it.
+    pub(crate) fn time_in_outages(&self) -> Duration {
+        self.inner.link.progress.time_in_outages()
     }
 
     /// Resolves once the backend has made no progress for the configured patience. Use it to limit a wait for other
@@ -37,6 +50,7 @@ pub(crate) struct RetryLimit {
     patience: Duration,
     /// Retries continue at least until this time, or forever if it's `None`.
     until: Option<Instant>,
+    waits_for_disk_space: bool,
     started: Instant,
     /// When the outage began, or `None` before the first failure.
     outage_since: Option<Instant>,
@@ -50,6 +64,7 @@ impl RetryLimit {
             progress,
             patience,
             until,
+            waits_for_disk_space: false,
             started: Instant::now(),
             outage_since: None,
             pause: Duration::ZERO,
@@ -76,8 +91,8 @@ impl RetryLimit {
         let is_long_outage = outage_since.elapsed() >= self.patience;
         let is_time_up = is_long_outage && self.until.is_some_and(|until| until <= Instant::now());
 
-        // A full disk counts as unavailable, but waiting for space would only delay the error.
-        let is_hopeless = error.disposition() == Disposition::Permanent || is_disk_full(&error);
+        let lacks_space = is_disk_full(&error) && !self.waits_for_disk_space;
+        let is_hopeless = error.disposition() == Disposition::Permanent || lacks_space;
         if is_hopeless || is_time_up {
             return Err(error);
         }

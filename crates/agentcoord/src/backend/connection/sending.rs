@@ -151,6 +151,7 @@ impl Connection {
     }
 
     pub(super) async fn send_once(&self, call: &Call) -> Result<Vec<u8>> {
+        self.inner.link.progress.record_write_attempt();
         if !is_tidying(call.verb) {
             self.begin_writing().await?;
         }

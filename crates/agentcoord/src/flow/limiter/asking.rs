@@ -190,7 +190,9 @@ impl Asker {
     /// Fails the callers that can't wait for the backend to recover. Returns when to ask again.
     fn handle_failure(&mut self, batch: &Batch, error: Error) -> Instant {
         let now = Instant::now();
-        if error.disposition() == Disposition::Permanent || is_disk_full(&error) {
+        // Only a worker waits out a full disk.
+        let lacks_space = is_disk_full(&error) && !self.shared.line.lock().is_first_a_handler(batch);
+        if error.disposition() == Disposition::Permanent || lacks_space {
             self.shared.line.lock().fail_first(batch, error);
             return now;
         }

@@ -12,6 +12,7 @@ mod partial;
 mod shared;
 mod streams;
 mod task_waits;
+mod timeouts;
 mod trims;
 mod workflows;
 

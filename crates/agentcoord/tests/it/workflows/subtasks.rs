@@ -6,12 +6,16 @@ use std::time::Duration;
 use agentcoord::core::task::CreateTasks;
 use agentcoord::core::workflow::{SaveStep, SpawnSubtasks};
 use agentcoord::{Failure, NewTask, StepKind, Task, TaskStatus};
+use anyhow::Context;
 
 use super::run_once;
+use crate::log::Log;
 use crate::test_env::TestEnv;
 
 on_both_backends!(
     retry_repeats_only_the_failed_subtasks,
+    subtasks_failure_fails_its_parent_at_once_and_says_nothing_about_an_outage,
+    other_errors_after_a_failed_subtask_are_retried,
     outcomes_stay_as_they_were_at_the_timeout,
     interrupted_fan_out_is_finished_and_can_be_cancelled,
     subtask_that_would_deadlock_on_an_ancestors_group_is_refused,
@@ -59,6 +63,90 @@ async fn retry_repeats_only_the_failed_subtasks(env: &TestEnv) {
         agent.task(&id).await.unwrap().result.unwrap(),
         r#""good flaky dependent""#
     );
+}
+
+async fn subtasks_failure_fails_its_parent_at_once_and_says_nothing_about_an_outage(env: &TestEnv) {
+    async fn handle(task: Arc<Task>) -> anyhow::Result<()> {
+        anyhow::ensure!(task.title() != "down", "503");
+        let outcomes = task.subtasks("parts", [NewTask::titled("part").tag("part")]).await?;
+        if task.title() == "in a step" {
+            return Ok(task.step("read", async || outcomes[0].result()).await?);
+        }
+        outcomes[0].result().context("the upload is unusable")
+    }
+
+    let mut log = Log::open();
+    let agent = env.session("worker").await.unwrap();
+    let create = async |title| {
+        let task = NewTask::titled(title)
+            .tag("job")
+            .max_attempts(if title == "down" { 1 } else { 3 });
+        agent.create_task(task).await.unwrap().key
+    };
+    let run = async |count| agent.worker("job").limit(count).serve(handle).await.unwrap();
+    let parents = [create("plain").await, create("in a step").await];
+    run(2).await;
+
+    // The parents fail between the fourth and the fifth failure of an outage.
+    for priority in [5, 5, 5, 5, 1] {
+        agent
+            .edit_task(&create("down").await, |task| task.priority(priority))
+            .await
+            .unwrap();
+    }
+    while let Some(part) = agent.claim_task("part").await.unwrap() {
+        part.fail(Failure::fatal("corrupt")).await.unwrap();
+    }
+    run(6).await;
+    assert!(!log.take_lines().concat().contains("backing off"));
+    for id in &parents {
+        let task = agent.task(id).await.unwrap().task;
+        assert_eq!((task.status, task.attempt), (TaskStatus::Failed, 1), "{:?}", task.error);
+        agent.redrive_task(id).await.unwrap();
+    }
+
+    // A retry by hand runs the subtasks again. This time, one worker sees all five failures.
+    run(2).await;
+    for _ in 0..4 {
+        agent
+            .edit_task(&create("down").await, |task| task.priority(5))
+            .await
+            .unwrap();
+    }
+    for _ in &parents {
+        let part = agent.claim_task("part").await.unwrap().unwrap();
+        part.fail(Failure::fatal("still corrupt")).await.unwrap();
+    }
+    run(7).await;
+    log.wait_for_line("backing off for 1s").await;
+}
+
+async fn other_errors_after_a_failed_subtask_are_retried(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let stranger = agent.create_task("stranger").await.unwrap().key;
+    agent.cancel_task(&stranger, None).await.unwrap();
+    let job = |title| NewTask::titled(title).max_attempts(2).backoff(Duration::ZERO);
+    let created = agent.create_tasks(vec![job("notify"), job("wait")]).await.unwrap();
+
+    let worker = agent.worker([]).until_empty().serve(async move |task| {
+        if task.title() == "part" {
+            return Err(Failure::fatal("corrupt"));
+        }
+        let outcomes = task.subtasks("parts", ["part"]).await?;
+        if task.title() == "notify" {
+            return Err(Failure::retry(format!(
+                "could not report that task {} failed",
+                outcomes[0].id
+            )));
+        }
+        Ok(task.client().wait_task(&stranger).await?.result::<()>()?)
+    });
+    worker.await.unwrap();
+
+    for job in created {
+        let task = agent.task(job.id()).await.unwrap().task;
+        assert_eq!((task.status, task.attempt), (TaskStatus::Dead, 2));
+    }
 }
 
 async fn outcomes_stay_as_they_were_at_the_timeout(env: &TestEnv) {

@@ -11,9 +11,10 @@ use agentcoord::core::boxed;
 use agentcoord::core::limits::TASKS_PER_LOOK;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use agentcoord::core::time::WallMs;
-use agentcoord::{Error, Result, Store, TaskScope};
+use agentcoord::{Error, Result, Store};
 
 pub(crate) use self::criteria::{Criteria, StateFilter};
+use super::scope::select_tags;
 
 /// The order in which unfinished tasks are read, with what a cursor starts with in each part.
 const UNFINISHED_PARTS: [(&str, &[TaskStatus]); 4] = [
@@ -27,6 +28,8 @@ const FINISHED_PREFIX: &str = "finished.";
 /// How many finished tasks are listed at first, which fills a page unless few match, and then at a time.
 const FIRST_BATCH: usize = 200;
 const LATER_BATCH: usize = 2_500;
+/// A group with fewer finished tasks than this is read whole.
+const SMALL_GROUP: usize = 1_000;
 
 /// When a task finished, and its ID.
 type Ending = (WallMs, String);
@@ -87,10 +90,7 @@ impl Search<'_> {
             None => (0, None),
         };
         // Ready tasks are indexed by these.
-        let tags = match &self.criteria.group {
-            Some(name) => vec![TaskScope::group(name).to_tag()?],
-            None => self.criteria.tags.clone(),
-        };
+        let tags = select_tags(self.criteria.tags.clone(), self.criteria.group.clone())?;
 
         let mut found = Found::default();
         for (prefix, statuses) in &UNFINISHED_PARTS[first_part..] {
@@ -142,13 +142,21 @@ impl Search<'_> {
             return Ok(Found::default());
         }
 
-        // Failures can be few and far between, so it's better to read them all than to look among the completed tasks.
+        // Failures and a group's tasks can be few and far between, so it's better to read them all than to look among
+        // the other tasks.
         let (mut counts, _) = self.store.now().await?;
         let number: i64 = statuses.iter().map(|status| *status.counter(&mut counts)).sum();
-        let mut found = if !statuses.contains(&TaskStatus::Completed) && number < TASKS_PER_LOOK as i64 {
-            self.read_all_with(statuses, before).await?
+        let has_few_failures = !statuses.contains(&TaskStatus::Completed) && number < TASKS_PER_LOOK as i64;
+        let all = if has_few_failures {
+            self.read_all_with(statuses, before.as_ref(), TASKS_PER_LOOK).await?
+        } else if self.criteria.group.is_some() {
+            self.read_all_with(statuses, before.as_ref(), SMALL_GROUP).await?
         } else {
-            self.read_latest(before, limit + 1).await?
+            None
+        };
+        let mut found = match all {
+            Some(found) => found,
+            None => self.read_latest(before, limit + 1).await?,
         };
 
         if found.tasks.len() > limit {
@@ -159,21 +167,33 @@ impl Search<'_> {
         Ok(found)
     }
 
-    async fn read_all_with(&self, statuses: Vec<TaskStatus>, before: Option<Ending>) -> Result<Found> {
+    /// Returns `None` if there may be more than `limit`.
+    async fn read_all_with(
+        &self,
+        statuses: Vec<TaskStatus>,
+        before: Option<&Ending>,
+        limit: usize,
+    ) -> Result<Option<Found>> {
         let filter = TaskFilter {
             statuses,
-            limit: TASKS_PER_LOOK,
+            tags: select_tags(Vec::new(), self.criteria.group.clone())?,
+            limit,
             ..TaskFilter::default()
         };
         let is_wanted =
-            |task: &Task| self.criteria.matches(task) && before.as_ref().is_none_or(|before| to_ending(task) < *before);
+            |task: &Task| self.criteria.matches(task) && before.is_none_or(|before| to_ending(task) < *before);
 
-        let mut tasks = self.store.list_tasks_where(&filter, &is_wanted).await?.items;
+        let page = self.store.list_tasks_where(&filter, &is_wanted).await?;
+        if page.cursor.is_some() {
+            return Ok(None);
+        }
+
+        let mut tasks = page.items;
         tasks.sort_by_cached_key(|task| Reverse(to_ending(task)));
-        Ok(Found {
+        Ok(Some(Found {
             tasks,
             ..Found::default()
-        })
+        }))
     }
 
     /// Reads finished tasks until at least `wanted` have matched. Only sets the cursor if it stops early.

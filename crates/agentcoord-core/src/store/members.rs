@@ -1,0 +1,63 @@
+//! Finds a group's tasks without reading those of other groups.
+
+use std::collections::BTreeSet;
+
+use futures_util::future::{try_join, try_join_all};
+
+use super::{Store, record_keys};
+use crate::key_table::KeyKind;
+use crate::table::{Range, index};
+use crate::task::{HistoryStart, Hold, Roster, TaskRecord, TaskStatus};
+use crate::{Result, boxed};
+
+impl Store {
+    /// Returns short IDs that include all of a group's tasks in these states, or `None` if any task could be among them.
+    ///
+    /// A task that changes meanwhile may be left out.
+    #[boxed]
+    pub(super) async fn find_members(&self, name: &str, statuses: &[TaskStatus]) -> Result<Option<BTreeSet<String>>> {
+        let start = self.get_typed::<HistoryStart>(vec![KeyKind::HistoryStart.key("")]);
+        let (mut start, group) = try_join(start, self.group(name)).await?;
+        let Some(start) = start.pop().flatten() else {
+            return Ok(None);
+        };
+
+        let mut lists = vec![
+            KeyKind::Position.entries_under(Hold::Group.folder(name)),
+            Roster::Outside.entries(name),
+        ];
+        if statuses.iter().any(|status| status.is_final()) {
+            lists.push(Roster::Finished.entries(name));
+        }
+        let (listed, earlier) = try_join(
+            try_join_all(lists.into_iter().map(|list| self.scan_all(list))),
+            try_join_all(ranges_before(start.seq, statuses).map(|range| self.scan_all(range))),
+        )
+        .await?;
+
+        let mut keys = BTreeSet::from_iter(group.unwrap_or_default().admitted);
+        keys.extend(listed.iter().flatten().map(Roster::parse_task));
+        keys.extend(record_keys(&earlier.concat()));
+        Ok(Some(keys))
+    }
+}
+
+/// Returns the parts of the states' lists that have the tasks with a lower sequence number: one for each priority.
+fn ranges_before(seq: u64, statuses: &[TaskStatus]) -> impl Iterator<Item = Range> {
+    let statuses = if seq == 0 { &[] } else { statuses };
+    let bound = |status: &TaskStatus, priority, seq| {
+        let task = TaskRecord {
+            priority,
+            seq,
+            ..TaskRecord::default()
+        };
+        index::status(status.word(), &task.order(), "").0
+    };
+
+    statuses.iter().flat_map(move |status| {
+        (1..=5).map(move |priority| Range {
+            from: bound(status, priority, 0),
+            to: bound(status, priority, seq),
+        })
+    })
+}

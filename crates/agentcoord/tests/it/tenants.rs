@@ -1,0 +1,189 @@
+//! One tenant's trouble leaves the others alone.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use agentcoord::{Failure, NewTask, Task, TaskScope, TaskSpec, TaskStatus};
+use agentcoord_testkit::random::Random;
+use agentcoord_testkit::{size, wait};
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::log::Log;
+use crate::support::find_task;
+use crate::test_env::TestEnv;
+
+const SLOTS: usize = 8;
+
+on_both_backends!(
+    a_failing_tenant_backs_off_alone_and_recovers,
+    a_persons_pause_outlasts_a_groups_backoff,
+);
+
+fn tenants_task(tenant: &str, title: &str, limit: usize) -> TaskSpec {
+    NewTask::titled(title).group(tenant).group_limit(limit as u32)
+}
+
+async fn a_failing_tenant_backs_off_alone_and_recovers(env: &TestEnv) {
+    let mut log = Log::open();
+    let agent = env.session("worker").await.unwrap();
+    let tasks = (0..40).map(|_| tenants_task("acme", "Reply", SLOTS));
+    agent.create_task_specs(tasks.collect()).await.unwrap();
+
+    let is_revoked = Arc::new(AtomicBool::new(true));
+    let key = Arc::clone(&is_revoked);
+    let worker = agent
+        .worker([])
+        .concurrency(SLOTS)
+        .until_empty()
+        .serve(async move |task| {
+            anyhow::ensure!(task.group() != Some("acme") || !key.load(Ordering::Relaxed), "401");
+            Ok(())
+        });
+
+    let neighbor = async {
+        let line = log.wait_for_line("backing off for 1s").await;
+        assert!(line.contains("only for the group `acme`"), "{line}");
+        // These come last in the queue, and their successes say nothing about the other tenant.
+        for _ in 0..3 {
+            let tasks = (0..20).map(|_| tenants_task("zenith", "Reply", SLOTS));
+            let created = agent.create_task_specs(tasks.collect()).await.unwrap();
+            agent.wait_tasks(&created).await.unwrap();
+        }
+        is_revoked.store(false, Ordering::Relaxed);
+    };
+    let (summary, ()) = wait::for_future("the tasks", async { tokio::join!(worker, neighbor) }).await;
+
+    let summary = summary.unwrap();
+    assert!(summary.retried < 25, "{summary:?}");
+    assert_eq!(summary.completed + summary.failed, 100);
+}
+
+async fn a_persons_pause_outlasts_a_groups_backoff(env: &TestEnv) {
+    let mut log = Log::open();
+    let agent = env.session("worker").await.unwrap();
+    let task = || NewTask::titled("Reply").max_attempts(1).group("acme");
+    let created = agent.create_task_specs((0..6).map(|_| task()).collect()).await.unwrap();
+
+    let failures = Arc::new(AtomicUsize::new(0));
+    let worker = agent.worker([]).until_empty().serve(async move |task| {
+        if failures.fetch_add(1, Ordering::Relaxed) == 4 {
+            task.client().pause_tasks(TaskScope::group("acme"), None).await?;
+        }
+        Err::<(), _>(Failure::retry("401"))
+    });
+    assert_eq!(wait::for_future("the worker", worker).await.unwrap().failed, 5);
+
+    log.wait_for_line("only for the group `acme`").await;
+    assert_eq!(find_task(&agent, created[5].id()).await.note.as_deref(), Some("paused"));
+}
+
+/// What the handlers of a random run share.
+struct Service {
+    /// How many runs have started, of any tenant.
+    starts: AtomicUsize,
+    /// That number at each task's first start.
+    first_starts: Mutex<HashMap<String, usize>>,
+    is_over: watch::Sender<bool>,
+}
+
+async fn handle(task: Arc<Task>, service: Arc<Service>) -> Result<(), Failure> {
+    let starts = service.starts.fetch_add(1, Ordering::Relaxed);
+    service
+        .first_starts
+        .lock()
+        .entry(task.id().to_owned())
+        .or_insert(starts);
+
+    let part = match task.title() {
+        "error" => return Err(Failure::retry("401")),
+        "corrupt file" => return Err(Failure::fatal("the file is corrupt")),
+        "hang" => {
+            return Ok(service
+                .is_over
+                .subscribe()
+                .wait_for(|is_over| *is_over)
+                .await
+                .map(drop)?);
+        }
+        "corrupt part" => NewTask::titled("corrupt file").into(),
+        "failing part" => NewTask::titled("error")
+            .max_attempts(1)
+            .group("troubled")
+            .group_limit(4),
+        _ => {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+            return Ok(());
+        }
+    };
+    Ok(task.subtasks("parts", [part]).await?[0].result()?)
+}
+
+/// Waits are counted in the runs that start meanwhile, since the machine may be slow. A worker that stood still instead
+/// would say so in its log.
+#[tokio::test]
+async fn random_trouble_of_one_tenant_leaves_the_others_alone() {
+    const TROUBLES: [&str; 5] = ["error", "corrupt part", "failing part", "hang", "flood"];
+
+    for seed in size::seeds(5, 40) {
+        let mut random = Random::new(seed);
+        let trouble = TROUBLES[seed as usize % TROUBLES.len()];
+        let env = if random.one_in(2) {
+            TestEnv::sqlite()
+        } else {
+            TestEnv::redis()
+        };
+        let mut log = Log::open();
+        let agent = env.session("worker").await.unwrap();
+
+        let backlog = if trouble == "flood" {
+            1_000
+        } else {
+            20 + random.below(100)
+        };
+        let tasks = (0..backlog).map(|_| tenants_task("troubled", trouble, SLOTS / 2));
+        agent.create_task_specs(tasks.collect()).await.unwrap();
+
+        let service = Arc::new(Service {
+            starts: AtomicUsize::new(0),
+            first_starts: Mutex::default(),
+            is_over: watch::Sender::new(false),
+        });
+        let shared = Arc::clone(&service);
+        let mut is_over = service.is_over.subscribe();
+        let stop = async move { drop(is_over.wait_for(|is_over| *is_over).await) };
+        let worker = agent.worker([]).concurrency(SLOTS).until(stop);
+        let working = worker.run(move |task| handle(task, Arc::clone(&shared)));
+
+        let others = async {
+            for _ in 0..8 {
+                let mut tasks = Vec::new();
+                for _ in 0..=random.below(SLOTS / 2) {
+                    tasks.push(tenants_task(
+                        &format!("tenant-{}", random.below(3)),
+                        "healthy",
+                        SLOTS / 2,
+                    ));
+                }
+                let created = agent.create_task_specs(tasks).await.unwrap();
+                let starts = service.starts.load(Ordering::Relaxed);
+
+                for outcome in agent.wait_tasks(&created).await.unwrap() {
+                    assert_eq!(find_task(&agent, &outcome.id).await.status, TaskStatus::Completed);
+                    let overtaken_by = service.first_starts.lock()[&outcome.id].saturating_sub(starts);
+                    assert!(overtaken_by <= 3 * SLOTS, "seed {seed}: {overtaken_by} runs went first");
+                }
+                tokio::time::sleep(Duration::from_millis(random.below(100) as u64)).await;
+            }
+            service.is_over.send_replace(true);
+        };
+        let (summary, ()) = wait::for_future(trouble, async { tokio::join!(working, others) }).await;
+        summary.unwrap();
+
+        for line in log.take_lines().iter().filter(|line| line.contains("backing off")) {
+            assert!(line.contains("only for the group `troubled`"), "seed {seed}: {line}");
+        }
+    }
+}
