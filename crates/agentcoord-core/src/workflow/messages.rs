@@ -10,7 +10,7 @@ use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::record::{SavedStep, StepKind};
+use super::record::SavedStep;
 use crate::error::Result;
 use crate::ids::Id;
 use crate::op::{Blob, Verb};
@@ -107,10 +107,10 @@ pub(crate) fn letter_name(task: &Id, number: u32) -> String {
 }
 
 impl SavedStep {
-    /// Returns whether this is a wait for a message. Its `kind` is then [`StepKind::Sleep`].
+    /// Returns whether this is a wait for a message. Its `kind` is then [`Sleep`](super::StepKind::Sleep).
     #[must_use]
     pub fn is_receive(&self) -> bool {
-        self.kind == StepKind::Sleep && self.total > 0
+        self.message_number().is_some()
     }
 
     /// Returns the name of the method that was called.
@@ -132,6 +132,6 @@ impl SavedStep {
     #[must_use]
     pub fn list_read_messages(steps: &[Self]) -> HashSet<u32> {
         let received = steps.iter().filter(|step| step.message().is_some());
-        received.map(|step| step.total).collect()
+        received.filter_map(Self::message_number).collect()
     }
 }

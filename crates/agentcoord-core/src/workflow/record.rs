@@ -124,7 +124,8 @@ pub struct SavedStep {
     pub value: Option<String>,
     /// The short IDs of the approval or the subtasks that it waits for.
     pub targets: Vec<String>,
-    /// How many subtasks it has once they've all been created. For other calls, see [`SaveStep::total`](super::SaveStep).
+    /// A number whose meaning depends on the kind of step. Read it through [`SavedStep::order`],
+    /// [`SavedStep::message_number`] or [`SavedStep::subtask_count`].
     pub total: u32,
     /// When a sleep ends or a wait times out, on the [lease clock](crate::time). [`NEVER`] means that there's no limit.
     pub until: LeaseMs,
@@ -157,5 +158,46 @@ impl SavedStep {
     #[must_use]
     pub fn saved_at(&self) -> SystemTime {
         system_time(self.saved_at)
+    }
+
+    /// Returns the number that a replay uses to put concurrent results in order, if this is a function's result.
+    #[must_use]
+    pub fn order(&self) -> Option<u32> {
+        (self.kind == StepKind::Step).then_some(self.total)
+    }
+
+    /// Returns the number of the message that it waits for or has received, if this is a wait for a message. A task's
+    /// messages are numbered from 1.
+    #[must_use]
+    pub fn message_number(&self) -> Option<u32> {
+        (self.kind == StepKind::Sleep && self.total > 0).then_some(self.total)
+    }
+
+    /// Returns how many subtasks it has once they've all been created, if this is a wait for subtasks.
+    #[must_use]
+    pub fn subtask_count(&self) -> Option<u32> {
+        (self.kind == StepKind::Subtasks).then_some(self.total)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_accessor_only_reads_its_own_kind_of_step() {
+        for (kind, total, expected) in [
+            (StepKind::Step, 3, [Some(3), None, None]),
+            (StepKind::Step, 0, [Some(0), None, None]),
+            (StepKind::Sleep, 3, [None, Some(3), None]),
+            (StepKind::Sleep, 0, [None, None, None]),
+            (StepKind::Subtasks, 3, [None, None, Some(3)]),
+            (StepKind::Subtasks, 0, [None, None, Some(0)]),
+            (StepKind::Approval, 0, [None, None, None]),
+        ] {
+            let step = SavedStep::sample("call", kind, total, None);
+            let numbers = [step.order(), step.message_number(), step.subtask_count()];
+            assert_eq!(numbers, expected, "{kind:?} with {total}");
+        }
     }
 }

@@ -128,7 +128,7 @@ impl Task {
         };
 
         let mut until = match saved {
-            Some(saved) if saved.total == number && saved.retried_at.is_none() => saved.deadline,
+            Some(saved) if saved.message_number() == Some(number) && saved.retried_at.is_none() => saved.deadline,
             // It's new, or a retry has reopened it, or a wait that a deploy has added has taken its message.
             _ => client
                 .run(SaveStep {

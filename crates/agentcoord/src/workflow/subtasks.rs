@@ -143,7 +143,7 @@ impl Task {
         let client = self.creating_client();
         let saved = saved.filter(|saved| !saved.targets.is_empty());
         let mut keys = saved.map(|saved| saved.targets.clone()).unwrap_or_default();
-        let total = saved.map_or(count(tasks.len()), |saved| saved.total);
+        let total = saved.and_then(SavedStep::subtask_count).unwrap_or(count(tasks.len()));
 
         let batches = if count(keys.len()) == total {
             Vec::new()

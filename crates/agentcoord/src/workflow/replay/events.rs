@@ -181,7 +181,8 @@ impl Replay {
         };
 
         // An earlier release has only saved the length.
-        if saved.total == count && self.history.subtask_list(name).is_none_or(|earlier| *earlier == digest) {
+        let has_same_length = saved.subtask_count() == Some(count);
+        if has_same_length && self.history.subtask_list(name).is_none_or(|earlier| *earlier == digest) {
             return Ok(());
         }
         let mistake = format!(

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use agentcoord_core::workflow::{SavedStep, StepKind};
+use agentcoord_core::workflow::StepKind;
 
 use super::History;
 use crate::workflow::replay::log::Outcome;
@@ -12,7 +12,7 @@ impl History {
     /// Call this once, when the steps and the log have been read.
     pub(super) fn load_order(&mut self, has_log: bool) {
         let stored = self.log.order.take();
-        let numbers = || self.earlier.values().filter_map(|step| number_of(step));
+        let numbers = || self.earlier.values().filter_map(|step| step.order());
         let last_promise = numbers().max().unwrap_or_default();
         // Only an earlier release leaves out the order, or saves a step without a number.
         let is_older = stored.is_none() && (has_log || numbers().any(|number| number == UNNUMBERED));
@@ -44,7 +44,7 @@ impl History {
             while let Some((_, failure)) = failures.next_if(|(saved_before, _)| *saved_before <= place) {
                 implied.push((highest, failure));
             }
-            let number = match number_of(&self.earlier[name]) {
+            let number = match self.earlier[name].order() {
                 _ if self.log.unpromised.contains(name) || !self.is_replayed(name) => continue,
                 Some(ALONE | UNPROMISED) => continue,
                 None | Some(UNNUMBERED) if self.log.unreached.contains(name) => continue,
@@ -64,7 +64,7 @@ impl History {
     /// Returns whether a saved call has to wait for its turn. Any other returns at once.
     pub(in crate::workflow::replay) fn had_rivals(&self, scope: Option<&str>, name: &str) -> bool {
         self.earlier.get(name).is_some_and(|step| {
-            number_of(step) > Some(ALONE)
+            step.order() > Some(ALONE)
                 || self.log.unpromised.contains(name)
                 || self.order.knows(scope, &Outcome::Result(name.to_owned()))
         })
@@ -87,9 +87,4 @@ impl History {
         let step = self.earlier.get(name);
         step.is_some_and(|step| step.value.is_some() && (step.kind == StepKind::Step || step.retried_at.is_none()))
     }
-}
-
-/// Returns the number that a step's result was saved with, or `None` for a wait.
-fn number_of(step: &SavedStep) -> Option<u32> {
-    (step.kind == StepKind::Step).then_some(step.total)
 }
