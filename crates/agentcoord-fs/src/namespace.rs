@@ -17,7 +17,7 @@ use crate::open;
 use crate::sqlite::connection::Durability;
 use crate::sqlite::database::Database;
 use crate::sqlite::reads::Reader;
-use crate::sqlite::{copies, rows, snapshot};
+use crate::sqlite::{copies, rows, schema, snapshot};
 use crate::state_dir::StateDir;
 
 /// An open namespace. Clones share one read connection.
@@ -125,12 +125,21 @@ impl Namespace {
     }
 
     /// Returns the mode row, or `None` if no backend has been chosen yet.
+    ///
+    /// # Errors
+    /// `Refused` if a newer version has raised the schema number. That comes with a new epoch, so a running process
+    /// gets here before it can write again.
     pub fn mode_row(&self) -> Result<Option<ModeRow>> {
         self.database().check_not_replaced()?;
         if !self.database().exists()? {
             return Ok(None);
         }
-        self.database().reader()?.mode()
+
+        let reader = self.database().reader()?;
+        let row = reader.mode();
+        // Checking this first could pair the old number with the new epoch.
+        schema::check_version(&reader)?;
+        row
     }
 
     /// Returns the last event in the database, whether SQLite is the active backend or a replica of Redis.

@@ -37,9 +37,19 @@ pub(super) fn open(path: &Path) -> Result<Option<Reader>> {
     };
 
     let (version, reader) = opened?;
+    Ok(has_tables(version)?.then_some(reader))
+}
+
+/// Refuses an open database if a newer version has raised its schema number since it was opened.
+pub(crate) fn check_version(reader: &Reader) -> Result<()> {
+    has_tables(read_version(&reader.conn)?).map(drop)
+}
+
+/// Returns whether a database with this schema version has tables, or an error if the version is unknown.
+fn has_tables(version: u32) -> Result<bool> {
     match version {
-        0 | PLACEHOLDER_VERSION => Ok(None),
-        SCHEMA..=SCHEMA_AFTER_FIRST => Ok(Some(reader)),
+        0 | PLACEHOLDER_VERSION => Ok(false),
+        SCHEMA..=SCHEMA_AFTER_FIRST => Ok(true),
         newer if newer > SCHEMA_AFTER_FIRST => Err(Error::Refused {
             policy: "newer_schema",
             reason: format!(

@@ -41,6 +41,7 @@ mod limiter;
 mod listings;
 mod liveness;
 mod log;
+mod newer_schema;
 mod owners;
 mod races;
 mod reopening;
