@@ -85,15 +85,28 @@ async def reopen(task: aio.Task) -> None:
         raise
 
 
+async def converse(task: aio.Task) -> None:
+    """A section reads a message as a type."""
+
+    async def take_turn() -> None:
+        await task.receive_as(int, "order")
+
+    await task.section("turn", take_turn)
+    await task.receive("end")
+
+
 async def main() -> None:
     async with aio.CoordinationClient.session("worker") as coord:
         ids = {}
-        for workflow in (recover, branch, time_out, escape, use_unsaved, reopen):
+        for workflow in (recover, branch, time_out, escape, use_unsaved, reopen, converse):
             ids[workflow] = await coord.create_task(workflow.__name__, tags=workflow.__name__, backoff=HOUR)
             await coord.work(workflow, workflow.__name__, limit=1)
 
         await coord.send_to_task(ids[use_unsaved], "Continue")
         await coord.work(use_unsaved, "use_unsaved", limit=1)
+
+        await coord.send_to_task(ids[converse], 42)
+        await coord.work(converse, "converse", limit=1)
 
         [request] = await coord.approvals.list()
         await coord.approvals.vote(request.id, "reject", by="ada", note="too much")

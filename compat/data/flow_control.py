@@ -56,7 +56,7 @@ def measure_line(limiter: Limiter) -> int:
 
 def line_up_callers(coord: CoordinationClient) -> None:
     """The quotas are per day, so that the time that a test takes makes no difference."""
-    # One caller has had its turn, and three have reserved the next three days.
+    # One caller has had its turn, and three are in line for the next three days.
     search = coord.limiter("search", per=DAY, requests=1)
     search.take()
     for _ in range(3):

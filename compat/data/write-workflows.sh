@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Records what Python programs leave unfinished with a release, on each backend.
 #
-# Usage: write-workflows.sh PYTHON DIRECTORY, where PYTHON has that release's package (16cd14c2 or later), anthropic and
+# Usage: write-workflows.sh PYTHON DIRECTORY, where PYTHON has that release's package (0e3c8a75 or later), anthropic and
 # both agent frameworks. It needs Redis and sqlite3. For each program that's listed at the end, it writes agentcoord.db
 # and dump.rdb in a folder of DIRECTORY. It also writes DIRECTORY/call-logs.json.
 set -euo pipefail
@@ -43,6 +43,8 @@ record() {
 
     redis-cli -s redis.sock FLUSHALL >/dev/null
     start "$1" AGENTCOORD_BACKEND=redis AGENTCOORD_REDIS_URL="unix://$work/redis.sock"
+    # A stream expires after a day, and Redis would then drop it while loading the sample.
+    redis-cli -s redis.sock --scan --pattern '*:stream/*' | xargs -r -n 1 redis-cli -s redis.sock PERSIST >/dev/null
     redis-cli -s redis.sock SAVE >/dev/null
     cp dump.rdb "$out/$2"
 }
@@ -60,5 +62,11 @@ SQL
 record waiting_workflows.py workflows
 record typed_workflows.py typed-workflows
 record flow_control.py flow-control
+record defined_tasks.py definitions
+record grouped_tasks.py groups
+record streamed_steps.py streams
+record chat_sections.py sections
+record shaped_values.py shapes
 record waiting_agents.py agents
+record finished_agents.py agent-outputs
 record_call_logs

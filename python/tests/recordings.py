@@ -13,9 +13,11 @@ from clients import PATIENCE
 
 COMPAT = Path(__file__).parents[2] / "compat"
 BACKENDS = ["sqlite", "redis"]
-# The first release only has the sample called `workflows`.
-RELEASES = ["6c188831", "16cd14c2"]
-RELEASES_WITH_ALL_SAMPLES = RELEASES[1:]
+RELEASES = ["6c188831", "16cd14c2", "0e3c8a75"]
+# These also have `typed-workflows`, `flow-control` and `agents`. The first release only has `workflows`.
+RELEASES_SINCE_FLOW_CONTROL = RELEASES[1:]
+# These have every sample.
+RELEASES_SINCE_DEFINITIONS = RELEASES[2:]
 
 
 @contextmanager

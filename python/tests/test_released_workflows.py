@@ -1,7 +1,15 @@
 """Workflows that a release left waiting resume and finish, without repeating a call or a request."""
 
 import pytest
-from recordings import BACKENDS, RELEASES, RELEASES_WITH_ALL_SAMPLES, approve_all, finish, restore
+from recordings import (
+    BACKENDS,
+    RELEASES,
+    RELEASES_SINCE_DEFINITIONS,
+    RELEASES_SINCE_FLOW_CONTROL,
+    approve_all,
+    finish,
+    restore,
+)
 
 pytestmark = pytest.mark.parametrize("backend", BACKENDS)
 
@@ -26,7 +34,7 @@ def test_waiting_workflows_finish(release, backend, home, monkeypatch):
         }
 
 
-@pytest.mark.parametrize("release", RELEASES_WITH_ALL_SAMPLES)
+@pytest.mark.parametrize("release", RELEASES_SINCE_FLOW_CONTROL)
 def test_results_exceptions_and_messages_keep_their_types(release, backend, home, monkeypatch):
     with restore(release, "typed-workflows", backend, home, monkeypatch) as coord:
         tasks = {task.title: coord.tasks.get(task.id) for task in coord.tasks.list()}
@@ -46,3 +54,61 @@ def test_results_exceptions_and_messages_keep_their_types(release, backend, home
         for title, task in tasks.items():
             assert coord.wait_task(task.id, timeout=0).result() == title
         assert len(coord.approvals.list()) == 3
+
+
+@pytest.mark.parametrize("release", RELEASES_SINCE_DEFINITIONS)
+def test_a_finished_section_is_skipped_and_an_unfinished_one_continues(release, backend, home, monkeypatch):
+    with restore(release, "sections", backend, home, monkeypatch) as coord:
+        [chat] = coord.tasks.list()
+        coord.send_to_task(chat.id, "Goodbye")
+
+        assert finish("data/chat_sections.py") == ["answer-1", "turn-1"]
+        assert coord.wait_task(chat.id, timeout=0).result() == [
+            ["prompt-0 at start", "Hello", "answer-0 at start"],
+            ["prompt-1 at start", "Goodbye", "answer-1 at finish"],
+        ]
+
+
+@pytest.mark.parametrize("release", RELEASES_SINCE_DEFINITIONS)
+def test_a_retry_from_a_section_repeats_the_calls_inside_it(release, backend, home, monkeypatch):
+    with restore(release, "sections", backend, home, monkeypatch) as coord:
+        [chat] = coord.tasks.list()
+        coord.redrive_task(chat.id, from_step="turn-0")
+        coord.send_to_task(chat.id, "Goodbye")
+
+        finish("data/chat_sections.py")
+
+        assert coord.wait_task(chat.id, timeout=0).result() == [
+            ["prompt-0 at finish", "Hello", "answer-0 at finish"],
+            ["prompt-1 at finish", "Goodbye", "answer-1 at finish"],
+        ]
+
+
+def list_written(step, phase):
+    """Returns the chunks that a step of `streamed_steps.py` emits."""
+    return [("value", step, step), ("value", step, {"phase": phase})]
+
+
+@pytest.mark.parametrize("release", RELEASES_SINCE_DEFINITIONS)
+def test_streams_continue_and_their_cursors_stay_valid(release, backend, home, monkeypatch):
+    with restore(release, "streams", backend, home, monkeypatch) as coord:
+        ids = {task.title: task.id for task in coord.tasks.list()}
+        cursors = coord.tasks.get(ids["cursors"]).payload
+
+        def read(title, after=None):
+            return [(chunk.kind, chunk.step, chunk.value) for chunk in coord.stream(ids[title], after=after)]
+
+        draft = list_written("draft", "start")
+        assert read("finished") == read("interrupted") == draft
+
+        coord.send_to_task(ids["waiting"], "Yes")
+        coord.redrive_task(ids["interrupted"])
+        finish("data/streamed_steps.py")
+
+        assert read("waiting") == draft + list_written("reply", "finish")
+        assert read("interrupted") == list_written("draft", "finish")
+        assert {title: read(title, cursor) for title, cursor in cursors.items()} == {
+            "finished": draft[1:],
+            "waiting": draft[1:] + list_written("reply", "finish"),
+            "interrupted": [("reset", "draft", None), *list_written("draft", "finish")],
+        }

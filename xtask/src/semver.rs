@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use crate::{command, report};
 
 /// The newest commit that has a folder in `compat/data/`.
-const LAST_RELEASE: &str = "16cd14c2";
+const LAST_RELEASE: &str = "0e3c8a75";
 
 /// `agentcoord`, and the crates that define the types in its API. The tool doesn't follow re-exports into other crates.
 pub(crate) const CRATES: [&str; 5] = [

@@ -5,6 +5,7 @@ mod flags;
 mod outcomes;
 mod repository;
 mod scripts;
+mod snapshots;
 mod stored;
 mod tasks;
 mod team;

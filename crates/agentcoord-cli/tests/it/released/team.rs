@@ -11,7 +11,7 @@ use super::repository::{RECORDED_DIR, RECORDED_ROOT, relocate_state, restore_his
 use super::stored::{advance_epoch, fixture_dir, restore_state_dir};
 use crate::terminal::{Repository, Terminal};
 
-const RELEASES: [&str; 5] = ["27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2"];
+const RELEASES: [&str; 6] = ["27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75"];
 
 /// Appends a line to the task's file, so that the file shows whether saved work was lost or a task was done twice.
 /// It keeps its prompts and a list of its turns next to this script.
@@ -165,7 +165,7 @@ fn a_landed_task_is_not_repeated_after_it_has_been_pruned() {
 }
 
 /// Returns whether `new` has every field of `old`, with the same value.
-fn extends(new: &Value, old: &Value) -> bool {
+pub(super) fn extends(new: &Value, old: &Value) -> bool {
     match (new, old) {
         (Value::Object(new), Value::Object(old)) => old
             .iter()
@@ -207,6 +207,9 @@ fn a_report_has_everything_that_the_release_reported() {
         ("16cd14c2", "team"),
         ("16cd14c2", "team-finished"),
         ("16cd14c2", "team-reviewed"),
+        ("0e3c8a75", "team"),
+        ("0e3c8a75", "team-finished"),
+        ("0e3c8a75", "team-reviewed"),
     ] {
         let run = Run::restore_fixture(release, name);
         let old = read_released_report(&run, release, name);
@@ -219,7 +222,7 @@ fn a_report_has_everything_that_the_release_reported() {
 
 #[test]
 fn a_finished_run_can_still_be_landed() {
-    for release in ["868d0451", "5c292506", "6c188831", "16cd14c2"] {
+    for release in ["868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75"] {
         let run = Run::restore_fixture(release, "team-finished");
 
         run.terminal.data(&["land", "team/plan"]);
@@ -236,7 +239,7 @@ fn a_finished_run_can_still_be_landed() {
 
 #[test]
 fn a_waiting_follow_up_is_done_and_a_dropped_task_stays_dropped() {
-    for release in ["5c292506", "6c188831", "16cd14c2"] {
+    for release in ["5c292506", "6c188831", "16cd14c2", "0e3c8a75"] {
         resume_reviewed_run(release);
     }
 }

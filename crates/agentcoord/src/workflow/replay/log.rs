@@ -237,12 +237,14 @@ mod tests {
 
     #[test]
     fn released_call_logs_are_read_and_written_whole() {
-        let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat/data/16cd14c2/call-logs.json");
-        let sample = std::fs::read_to_string(sample).expect("the sample");
-        let logs: Vec<Value> = serde_json::from_str(&sample).expect("a list of logs");
+        let data = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat/data");
+        for release in ["16cd14c2", "0e3c8a75"] {
+            let sample = std::fs::read_to_string(format!("{data}/{release}/call-logs.json")).expect("the sample");
+            let logs: Vec<Value> = serde_json::from_str(&sample).expect("a list of logs");
 
-        assert!(!logs.is_empty());
-        logs.iter().for_each(assert_survives);
+            assert!(!logs.is_empty());
+            logs.iter().for_each(assert_survives);
+        }
     }
 
     /// The sample was recorded from Python, which stores exceptions instead.
