@@ -1,7 +1,7 @@
-//! The formats of earlier releases, and the migration from each to the current one.
+//! The formats of earlier releases, and the first release's migration to the current one.
 //!
-//! A backend reads everything as stored, calls [`Earlier::upgrade`], and stores the result in a new epoch. A release
-//! that changes the format adds its migration here, as a module that defines only the old records that differ.
+//! A backend reads everything as stored, calls [`Earlier::upgrade`], and stores the result in a new epoch, without the
+//! event log. No later format is converted in bulk: a release that changes one keeps the old form's reader here.
 
 mod first;
 

@@ -3,8 +3,8 @@
 //!
 //! These structs are released, and all their fields are public, so they can't gain one. An earlier release would also
 //! drop the field when it rewrote the record. Store anything new as a typed record instead (see `key_table.rs`). If an
-//! earlier release would damage the new data, bump [`SCHEMA`] to lock it out. The Lua scripts write the same formats,
-//! and the differential test compares the two.
+//! earlier release would damage the new data, change the format in two releases, as CONTRIBUTING.md describes. The Lua
+//! scripts write the same formats, and the differential test compares the two.
 
 use serde::{Deserialize, Serialize};
 
