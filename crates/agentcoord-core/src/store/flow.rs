@@ -41,6 +41,13 @@ impl Store {
         let key = KeyKind::Membership.key(&task.id);
         Ok(self.get_typed(vec![key]).await?.pop().flatten())
     }
+
+    /// Returns the sequence number that a task was created with. Its own changes whenever its group admits it.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn creation_seq(&self, task: &TaskRecord) -> Result<u64> {
+        Ok(self.membership(task).await?.map_or(task.seq, |member| member.seq))
+    }
 }
 
 impl Pause {

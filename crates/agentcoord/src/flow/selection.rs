@@ -5,9 +5,8 @@ use std::slice;
 
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::task::{Task, TaskFilter, TaskScope, TaskStatus};
-use agentcoord_core::time::WallMs;
 use agentcoord_core::{Error, Result, Store, boxed};
-use futures_util::future::try_join;
+use futures_util::future::{try_join, try_join_all};
 
 use crate::monitoring::attention::{error_matches, identify_cause};
 
@@ -37,8 +36,8 @@ struct Cause {
 pub struct Listing {
     /// The tasks, oldest first.
     pub tasks: Vec<Task>,
-    /// When the listing began, on the backend's clock.
-    began: WallMs,
+    /// The last sequence number that had been given out when the listing began.
+    last_seq: u64,
 }
 
 impl From<TaskScope> for TaskSelection {
@@ -101,8 +100,8 @@ impl TaskSelection {
     #[boxed]
     pub async fn list_cancellable(&self, store: &Store) -> Result<Listing> {
         let (state, tasks) = try_join(store.state(), self.list(store, &TaskStatus::ALL)).await?;
-        let began = state.clock.wall;
-        Ok(Listing { tasks, began })
+        let last_seq = state.seq;
+        Ok(Listing { tasks, last_seq })
     }
 
     /// Lists the unfinished tasks that a listing has missed. It reads one status at a time, so a task that starts to
@@ -112,8 +111,12 @@ impl TaskSelection {
         let listed: HashSet<_> = listing.tasks.iter().map(|task| &task.key).collect();
 
         let mut tasks = self.list(store, &unfinished).await?;
-        tasks.retain(|task| task.created_at <= listing.began && !listed.contains(&task.key));
-        Ok(tasks)
+        tasks.retain(|task| !listed.contains(&task.key));
+
+        // Times can't tell which came later, since the cancellation may create a cleanup within the same millisecond.
+        let seqs = try_join_all(tasks.iter().map(|task| store.creation_seq(task))).await?;
+        let older = tasks.into_iter().zip(seqs).filter(|(_, seq)| *seq <= listing.last_seq);
+        Ok(older.map(|(task, _)| task).collect())
     }
 
     /// Lists the tasks that a retry applies to, oldest first.

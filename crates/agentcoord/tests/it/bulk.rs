@@ -16,6 +16,7 @@ on_both_backends!(
     cancelling_a_busy_group_starts_none_of_its_backlog,
     a_claim_that_does_not_wait_gets_past_tasks_that_are_being_cancelled,
     a_cancellation_covers_tasks_that_its_listing_missed_but_not_later_ones,
+    a_cancellation_spares_the_cleanups_that_it_causes,
     an_error_selects_only_failures,
     a_retry_goes_in_order_of_creation,
 );
@@ -72,15 +73,12 @@ async fn a_claim_that_does_not_wait_gets_past_tasks_that_are_being_cancelled(env
 async fn a_cancellation_covers_tasks_that_its_listing_missed_but_not_later_ones(env: &TestEnv) {
     let client = env.session("amber").await.unwrap();
     let store = client.store().await.unwrap();
-    let keys = create(&client, "Send", 2).await;
+    // Cancelling the first admits the second, which gives that a new sequence number.
+    let keys = create(&client, NewTask::titled("Send").group("acme"), 2).await;
 
     let selection = TaskSelection::new(TaskScope::All);
     let mut listing = selection.list_cancellable(&store).await.unwrap();
     listing.tasks.pop();
-
-    let now = async || store.state().await.unwrap().clock.wall;
-    let listed_by = now().await;
-    wait::until_async("the next millisecond", async || now().await > listed_by).await;
     create(&client, "Later", 1).await;
 
     let mut cancelled = Vec::new();
@@ -88,6 +86,19 @@ async fn a_cancellation_covers_tasks_that_its_listing_missed_but_not_later_ones(
     let cancel = connection.cancel_tasks(&Actor::System, &selection, &listing, None, &mut cancelled);
     cancel.await.unwrap();
     assert_eq!(cancelled, keys);
+}
+
+async fn a_cancellation_spares_the_cleanups_that_it_causes(env: &TestEnv) {
+    let client = env.session("amber").await.unwrap();
+
+    // Only some rounds fit in one millisecond.
+    for _ in 0..50 {
+        let keys = create(&client, NewTask::titled("Deploy").cleanup("deploy.cleanup"), 1).await;
+        assert_eq!(client.cancel_tasks(TaskScope::All, None).await.unwrap(), keys);
+
+        let cleanup = client.claim_task("deploy.cleanup").await.unwrap().unwrap();
+        cleanup.complete(()).await.unwrap();
+    }
 }
 
 async fn an_error_selects_only_failures(env: &TestEnv) {
