@@ -86,6 +86,8 @@ pub enum SkipReason {
     MissingDependency,
     /// A tracker's task names another in a field that isn't understood.
     UnreadDependency,
+    /// The field belongs to our own format, but the file was read as another tool's.
+    OwnField,
 }
 
 /// How a task differs from its plan. Warnings are reported in this order.
@@ -197,6 +199,10 @@ impl SkipReason {
             Self::OtherList => "other lists in the file",
             Self::MissingDependency => "dependencies that don't exist",
             Self::UnreadDependency => "possible dependencies (to make a task wait, list them in `dependencies`)",
+            Self::OwnField => {
+                "these fields, because the file looks like another tool's export (to keep them, only use the fields that \
+                 `agentcoord tasks import --help` lists, without `id` or `status`)"
+            }
         }
     }
 }

@@ -146,7 +146,12 @@ fn detect_json_document(source: &mut Source, reporter: &dyn Reporter) -> Result<
         return Err(unsupported_format(source, "a JSON object without a list of tasks"));
     }
 
-    match json::classify_lists(&lists) {
+    let kind = json::classify_lists(&lists);
+    if let Some(warning) = Warning::skipped(SkipReason::OwnField, json::name_dropped_fields(&lists, kind)) {
+        reporter.warn(&warning);
+    }
+
+    match kind {
         ObjectKind::TrackerTask => Ok(Content::Tracker(lists)),
         ObjectKind::Issue => Ok(Content::Issues(
             lists.into_iter().flat_map(|list| list.entries).collect(),

@@ -1,5 +1,6 @@
 //! Finds the lists of tasks in a JSON document, and works out which tool wrote them.
 
+use std::collections::BTreeSet;
 use std::{mem, ptr};
 
 use jsonc_parser::ParseOptions;
@@ -10,6 +11,23 @@ use crate::item::ItemState;
 
 /// Fields next to a list of tasks that describe their order.
 const ORDER_FIELDS: &[&str] = &["waves", "phases", "dependencies", "edges", "order"];
+
+/// Our own fields that no tracker has. An object with one of them is in our format, so its other fields are refused.
+const DISTINCTIVE_FIELDS: &[&str] = &[
+    "payload",
+    "max_attempts",
+    "lease",
+    "backoff",
+    "not_before",
+    "group_limit",
+    "rerun",
+    "replace",
+    "cleanup",
+];
+/// Our own fields that a tracker's export may have too, with another meaning. They aren't read from one.
+const AMBIGUOUS_FIELDS: &[&str] = &["key", "group", "touches"];
+/// Our own fields that are read from a tracker's task, but not from a GitHub issue.
+const TRACKER_FIELDS: &[&str] = &["description", "priority", "tags", "requires", "depends_on"];
 
 /// What a JSON object represents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,13 +129,31 @@ pub(super) fn classify_lists(lists: &[TaskList]) -> ObjectKind {
         .unwrap_or(ObjectKind::Task)
 }
 
+/// Names the fields of our own format that are dropped if these lists are read as `kind`.
+pub(super) fn name_dropped_fields(lists: &[TaskList], kind: ObjectKind) -> Vec<String> {
+    let unread = match kind {
+        ObjectKind::Task => return Vec::new(),
+        ObjectKind::TrackerTask => [DISTINCTIVE_FIELDS, AMBIGUOUS_FIELDS].concat(),
+        ObjectKind::Issue => [DISTINCTIVE_FIELDS, AMBIGUOUS_FIELDS, TRACKER_FIELDS].concat(),
+    };
+
+    let mut dropped = BTreeSet::new();
+    let mut entries = Vec::from_iter(lists.iter().flat_map(|list| &list.entries));
+    while let Some(entry) = entries.pop() {
+        let Some(object) = entry.as_object() else { continue };
+        dropped.extend(unread.iter().filter(|field| !entry[**field].is_null()));
+        if kind == ObjectKind::TrackerTask {
+            entries.extend(object.values().filter_map(as_task_array).flatten());
+        }
+    }
+    dropped.into_iter().map(|field: &&str| format!("`{field}`")).collect()
+}
+
 /// Classifies an object by the fields that it has.
 pub(super) fn classify_object(object: &Map<String, Value>) -> ObjectKind {
     let has_any = |fields: &[&str]| fields.iter().any(|field| object.contains_key(*field));
 
-    // No tracker has these. Reading such a line as a tracker's would drop them, so its other fields are refused
-    // instead.
-    if has_any(&["group_limit", "rerun", "replace", "cleanup"]) {
+    if has_any(DISTINCTIVE_FIELDS) {
         ObjectKind::Task
     } else if has_any(&["number"]) || (has_any(&["body", "labels"]) && !has_any(&["id", "status"])) {
         ObjectKind::Issue

@@ -109,6 +109,9 @@ fn json_lines_take_the_same_options() {
         (json!({"title": "x", "replace": true}), "a group"),
         (json!({"title": "x", "cleanup": "undo"}), "undo.cleanup"),
         (json!({"id": 7, "title": "x", "cleanup": "x.cleanup"}), "`id`"),
+        (json!({"id": 7, "title": "x", "payload": {"customer": 7}}), "`id`"),
+        (json!({"status": "open", "title": "x", "max_attempts": 9}), "`status`"),
+        (json!({"number": 7, "title": "x", "lease": "1h"}), "`number`"),
     ] {
         let refused = import(&[line]);
         assert!(
@@ -116,5 +119,37 @@ fn json_lines_take_the_same_options() {
             "{}",
             refused.stderr
         );
+    }
+}
+
+#[test]
+fn an_import_names_our_fields_that_it_drops_from_another_tools_export() {
+    let repository = Repository::new();
+    let terminal = &repository.terminal();
+    let rows = [
+        (
+            json!([{"id": 1, "title": "a", "key": "SHOP-1", "group": "acme"}]),
+            "`group`; `key`",
+        ),
+        (
+            json!([{"id": 2, "title": "b"}, {"title": "c", "payload": 1}]),
+            "`payload`",
+        ),
+        (
+            json!([{"id": 3, "title": "d", "subtasks": [{"title": "e", "lease": 60}]}]),
+            "`lease`",
+        ),
+        (json!([{"number": 4, "title": "f", "tags": ["ci"]}]), "`tags`"),
+        (json!([{"id": 5, "title": "g", "tags": ["ci"], "group": null}]), ""),
+    ];
+
+    for (document, expected) in rows {
+        std::fs::write(repository.root().join("tasks.json"), document.to_string()).unwrap();
+        let imported = terminal.run(&["tasks", "import", "--dry-run", "tasks.json"]);
+
+        let mut lines = imported.stderr.lines();
+        let dropped = lines.find_map(|line| line.split_once("or `status`): "));
+        let dropped = dropped.map_or("", |(_, fields)| fields);
+        assert_eq!((imported.exit, dropped), (0, expected), "{}", imported.stderr);
     }
 }
