@@ -30,6 +30,7 @@ class Defaults(TypedDict, total=False):
     max_attempts: int
     backoff: Duration | None
     requires: Words
+    group_limit: int | None
 
 
 class Options(Defaults, total=False):
@@ -43,7 +44,6 @@ class Options(Defaults, total=False):
     key: str | None
     rerun: bool
     group: str | None
-    group_limit: int | None
     replace: bool
 
 
@@ -57,6 +57,8 @@ class Definition(Generic[P, R]):
         timeout: Duration | None,
         cleanup: Callable[..., Any] | None,
         defaults: Defaults,
+        cleanup_attempts: int | None = None,
+        cleanup_timeout: Duration | None = None,
     ) -> None:
         self.name: str = function.__name__ if name is None else parse.text("name", name)
         """The tag of its tasks."""
@@ -64,17 +66,20 @@ class Definition(Generic[P, R]):
         """The handler, as it was before it was decorated."""
         self._cleanup = cleanup
         self._cleanup_tag = f"{self.name}.cleanup"
+        self._cleanup_attempts = parse.optional(_parse_attempts, "cleanup_attempts", cleanup_attempts)
+        self._cleanup_timeout = parse.optional(_parse_timeout, "cleanup_timeout", cleanup_timeout)
         self._defaults = defaults
-        self._timeout = parse.optional(parse.seconds, "timeout", timeout)
+        self._timeout = parse.optional(_parse_timeout, "timeout", timeout)
         self._parameter = _find_payload_parameter(self.name, function, cleanup)
         self._types: dict[str, object] = {}
 
         if unknown := defaults.keys() - Defaults.__annotations__.keys():
-            allowed = ", ".join(["name", "timeout", "cleanup", *Defaults.__annotations__])
+            allowed = ", ".join(
+                ["name", "timeout", "cleanup", "cleanup_attempts", "cleanup_timeout", *Defaults.__annotations__]
+            )
             raise TypeError(f"define has no option called {min(unknown)}; it takes {allowed}")
-        if self._timeout is not None and not self._timeout > 0:
-            message = f"timeout must be more than 0 seconds, or None for no limit, not {timeout!r}"
-            raise InvalidInput(message, field="timeout", given=repr(timeout), allowed="more than 0 seconds")
+        if cleanup is None and (self._cleanup_attempts or self._cleanup_timeout):
+            raise TypeError(f"{self.name} has no cleanup for cleanup_attempts or cleanup_timeout to apply to; pass one")
         encode(NewTask(self.name, **defaults))
 
     def __repr__(self) -> str:
@@ -99,8 +104,11 @@ class Definition(Generic[P, R]):
 
         fields: dict[str, Any] = {"title": self.name, **self._defaults, **options}
         fields["tags"] = [self.name, *parse.words("tags", options.get("tags", ()))]
-        cleanup = None if self._cleanup is None else self._cleanup_tag
-        return NewTask(payload=payload, cleanup=cleanup, _definition=self.name, **fields)
+        if options.get("group") is None:
+            fields["group_limit"] = options.get("group_limit")
+        if self._cleanup is not None:
+            fields.update(cleanup=self._cleanup_tag, _cleanup_attempts=self._cleanup_attempts)
+        return NewTask(payload=payload, _definition=self.name, **fields)
 
     def result(self, outcome: TaskOutcome) -> R:
         """Like `TaskOutcome.result`, but returns the type that the handler declares."""
@@ -138,6 +146,22 @@ class Definition(Generic[P, R]):
                     "type at the top level of the module, outside `if TYPE_CHECKING`"
                 ) from None
         return self._types[name]
+
+
+def _parse_timeout(name: str, value: Duration) -> float:
+    seconds = parse.seconds(name, value)
+    if not seconds > 0:
+        message = f"{name} must be more than 0 seconds, or None for no limit, not {value!r}"
+        raise InvalidInput(message, field=name, given=repr(value), allowed="more than 0 seconds")
+    return seconds
+
+
+def _parse_attempts(name: str, value: int) -> int:
+    attempts = parse.integer(name, value)
+    if not 1 <= attempts <= 1000:
+        message = f"{name} must be from 1 to 1000, not {value!r}"
+        raise InvalidInput(message, field=name, given=repr(value), allowed="1 to 1000")
+    return attempts
 
 
 def _read(cls: object, name: str, text: str | None) -> Any:
@@ -202,6 +226,8 @@ def define(
     name: str | None = None,
     timeout: Duration | None = None,
     cleanup: Callable[[Any, P, TaskOutcome], object],
+    cleanup_attempts: int | None = None,
+    cleanup_timeout: Duration | None = None,
     **defaults: Unpack[Defaults],
 ) -> DecoratorWithPayload[P]: ...
 
@@ -212,6 +238,8 @@ def define(
     name: str | None = None,
     timeout: Duration | None = None,
     cleanup: Callable[[Any, TaskOutcome], object] | None = None,
+    cleanup_attempts: int | None = None,
+    cleanup_timeout: Duration | None = None,
     **defaults: Unpack[Defaults],
 ) -> Decorator: ...
 
@@ -221,6 +249,8 @@ def define(
     name: str | None = None,
     timeout: Duration | None = None,
     cleanup: Callable[..., object] | None = None,
+    cleanup_attempts: int | None = None,
+    cleanup_timeout: Duration | None = None,
     **defaults: Unpack[Defaults],
 ) -> Any:
     """Turns a function that takes a task, and optionally a payload, into a `Definition`.
@@ -236,12 +266,16 @@ def define(
     ```
 
     `name` is the tag of its tasks, and defaults to the function's name. `defaults` are `priority`, `max_attempts`,
-    `backoff` and `requires`, as in `NewTask`. Types that JSON doesn't have, such as dataclasses, need pydantic.
+    `backoff`, `requires` and `group_limit`, as in `NewTask`. The limit applies to the tasks that you give a `group`.
+    Types that JSON doesn't have, such as dataclasses, need pydantic.
 
     A run that takes longer than `timeout` is stopped as if it had lost its task, and counts as a failed attempt.
     `cleanup` runs as a task of its own, each time that one of these fails for good or is cancelled. It takes the same
-    arguments as the handler, followed by that task's `TaskOutcome`.
+    arguments as the handler, followed by that task's `TaskOutcome`. It has three attempts and no timeout, unless you
+    set `cleanup_attempts` and `cleanup_timeout`.
     """
     if misplaced:
         raise TypeError("define only takes keyword arguments; write `@define()`, or `@define(name=...)`")
-    return lambda function: Definition[Any, Any](function, name, timeout, cleanup, defaults)
+    return lambda function: Definition[Any, Any](
+        function, name, timeout, cleanup, defaults, cleanup_attempts, cleanup_timeout
+    )

@@ -54,6 +54,7 @@ class NewTask:
     cleanup: str | None = None
     """A tag such as `"review.cleanup"`, for a task to create each time that this one fails for good or is cancelled."""
     _definition: str | None = field(default=None, repr=False)
+    _cleanup_attempts: int | None = field(default=None, repr=False)
 
 
 def encode(task: object, trace_context: str | None = None) -> dict[str, object]:
@@ -85,6 +86,7 @@ def encode(task: object, trace_context: str | None = None) -> dict[str, object]:
         "replace": parse.flag("replace", task.replace),
         "rerun": parse.flag("rerun", task.rerun),
         "cleanup": parse.optional(parse.text, "cleanup", task.cleanup),
+        "cleanup_attempts": task._cleanup_attempts,
         "definition": task._definition,
         "trace_context": trace_context,
     }

@@ -108,6 +108,10 @@ def unresolved(task, push: "Missing"):  # noqa: F821
         (lambda coord: define(asynchronous), TypeError, "@define()"),
         (lambda coord: define(retries=3)(asynchronous), TypeError, "max_attempts"),
         (lambda coord: define(timeout=0)(asynchronous), InvalidInput, "more than 0"),
+        (lambda coord: define(cleanup_timeout=0)(asynchronous), InvalidInput, "cleanup_timeout must be more than 0"),
+        (lambda coord: define(cleanup_attempts=0)(asynchronous), InvalidInput, "from 1 to 1000"),
+        (lambda coord: define(cleanup_attempts=9)(asynchronous), TypeError, "has no cleanup"),
+        (lambda coord: coord.create_task(lint.new(Push("a1"), group_limit=2)), InvalidInput, "a group for it"),
         (lambda coord: define()(take_two), TypeError, "in a dataclass"),
         (lambda coord: define(cleanup=asynchronous)(lint.function), TypeError, "(task, payload, ended)"),
         (lambda coord: coord.create_task(lint.new(Push("a1")), key="a1"), TypeError, "give the options to"),
@@ -169,6 +173,33 @@ async def test_a_timeout_cancels_an_asyncio_handler_and_is_a_failed_attempt(work
 
     assert journal == ["downloaded", "stopped", "stopped", ("timed out after 1s, in step `parse`", ["download"])]
     assert (task.status, [attempt.crashed for attempt in task.failed_attempts]) == ("dead", [False, False])
+
+
+@async_test
+async def test_a_cleanup_that_hangs_uses_its_own_timeout_and_attempts_and_then_frees_its_group(workspace):
+    async def apologize(task: aio.Task, text: str, ended: TaskOutcome):
+        await asyncio.Event().wait()
+
+    @define(cleanup=apologize, cleanup_attempts=1, cleanup_timeout=0.05)
+    async def reply(task: aio.Task, text: str):
+        if text == "first":
+            raise Fatal("the model is down")
+
+    async with aio.CoordinationClient.session("chat") as coord:
+        _, second = await coord.create_tasks(reply.new(text, group="chat/1") for text in ["first", "second"])
+        await coord.work([reply], until_empty=True)
+        [cleanup] = await coord.tasks.list(tags="reply.cleanup")
+
+        assert (cleanup.status, cleanup.attempt, cleanup.error) == ("dead", 1, "timed out after 50ms")
+        assert (await coord.tasks.get(second)).status == "completed"
+
+
+def test_a_default_group_limit_only_applies_in_a_group(coord):
+    index = define(name="index", group_limit=2)(lambda task: None)
+
+    for options, ready in [({}, 3), ({"group": "acme"}, 2), ({"group": "chat", "group_limit": 1}, 1)]:
+        task_ids = coord.create_tasks(index.new(**options) for _ in range(3))
+        assert [coord.tasks.get(task_id).status for task_id in task_ids].count("pending") == ready
 
 
 def test_a_blocking_handler_that_times_out_is_told_and_cannot_complete(coord):

@@ -24,8 +24,10 @@ end
 
 -- Stores the options that a new task will need later, if it has any.
 function cleanups.keep_options(id, options)
-    if options.cleanup or options.trace_context then
-        local kept = {cleanup = options.cleanup, trace_context = options.trace_context}
+    local kept = {
+        cleanup = options.cleanup, cleanup_attempts = options.cleanup_attempts, trace_context = options.trace_context,
+    }
+    if next(kept) then
         key_table.put(key_kinds.Extras, id, kept, limits.NEVER)
     end
 end
@@ -64,8 +66,9 @@ function cleanups.follow_ending(key, record, member, stopping)
 
     task.enqueue(new_key, copy('task', {
         id = id, title = 'Clean up after task ' .. key, status = 'pending', priority = record.priority, seq = seq,
-        tags = {kept.cleanup}, requires = {cleanups.CAPABILITY}, attempt = 0, max_attempts = limits.MAX_ATTEMPTS,
-        crashes = 0, created_by = record.created_by, created_at = wall, key = 'cleanup-of/' .. key,
+        tags = {kept.cleanup}, requires = {cleanups.CAPABILITY}, attempt = 0, crashes = 0,
+        max_attempts = kept.cleanup_attempts or limits.MAX_ATTEMPTS,
+        created_by = record.created_by, created_at = wall, key = 'cleanup-of/' .. key,
         -- The run's worker wakes it sooner.
         retry_at = stopping and now + limits.CLEANUP_DELAY,
     }))

@@ -40,6 +40,7 @@ pub(crate) struct TaskOptions {
     replace: bool,
     rerun: bool,
     cleanup: Option<String>,
+    cleanup_attempts: Option<u32>,
     definition: Option<String>,
     trace_context: Option<String>,
 }
@@ -66,6 +67,7 @@ impl TaskOptions {
         spec.options.replace = self.replace;
         spec.options.rerun = self.rerun;
         spec.options.cleanup = self.cleanup;
+        spec.options.cleanup_attempts = self.cleanup_attempts;
         spec.options.definition = self.definition;
         spec.options.trace_context = self.trace_context;
         spec.options.group = self.group;

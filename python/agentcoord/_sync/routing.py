@@ -45,8 +45,8 @@ def build_routes(handler: Handler[Task] | Definitions, tags: list[str]) -> Route
             raise Fatal(f"its tags must name exactly one of the worker's definitions, but they are: {names}")
         return _call(by_tag[matching[0]], task, matching[0])
 
-    timeouts = [(tag, each._timeout) for tag, each in by_tag.items() if tag == each.name and each._timeout]
-    return Routes(route, list(by_tag), timeouts)
+    timeouts = {tag: each._timeout if tag == each.name else each._cleanup_timeout for tag, each in by_tag.items()}
+    return Routes(route, list(by_tag), [(tag, timeout) for tag, timeout in timeouts.items() if timeout])
 
 
 def _index_by_tag(definitions: Iterable[object]) -> dict[str, Definition[Any, Any]]:

@@ -10,6 +10,8 @@ use crate::time::WallMs;
 pub(crate) struct TaskExtras {
     /// The tag of its cleanup tasks.
     pub(crate) cleanup: Option<String>,
+    /// How many attempts they get, unless that's the default.
+    pub(crate) cleanup_attempts: Option<u32>,
     /// The short ID of the latest one.
     pub(crate) last_cleanup: Option<String>,
     /// The token of the claim that was cancelled, if that cleanup was delayed so that its run could stop.

@@ -40,6 +40,10 @@ pub struct TaskOptions {
     /// See [`TaskSpec::cleanup`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<String>,
+    /// How many attempts its cleanups get, as a definition has set it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cleanup_attempts: Option<u32>,
     /// See [`TaskSpec::trace_context`]. This is a JSON object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_context: Option<String>,
@@ -48,6 +52,10 @@ pub struct TaskOptions {
     #[doc(hidden)]
     #[serde(skip)]
     pub definition: Option<String>,
+    /// That definition's `group_limit`, which only applies once the task is put in a group.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub default_group_limit: Option<u32>,
 }
 
 impl<T: Into<NewTask>> From<T> for TaskSpec {
@@ -96,6 +104,7 @@ impl TaskSpec {
     #[must_use]
     pub fn group(mut self, name: impl Into<String>) -> Self {
         self.options.group = Some(name.into());
+        self.options.group_limit = self.options.group_limit.or(self.options.default_group_limit);
         self
     }
 
@@ -194,6 +203,9 @@ impl TaskOptions {
                 return Err(Error::invalid("cleanup", tag, allowed));
             }
         }
+        if let Some(attempts) = self.cleanup_attempts {
+            check::range("cleanup_attempts", attempts.into(), 1, 1_000)?;
+        }
         check::nonblank_text_opt("trace_context", self.trace_context.as_deref(), limits::NOTE_BYTES)?;
 
         if let Some(limit) = self.group_limit {
@@ -234,6 +246,7 @@ impl TaskOptions {
 /// - `a_failed_task_is_cancelled_once_it_is_superseded`, so that a bulk retry leaves it alone.
 /// - `a_replacement_cancels_every_unfinished_task_of_its_group`, or `too_many_tasks_are_not_replaced`.
 /// - `each_ending_without_completion_creates_one_cleanup`.
+/// - `a_cleanup_has_the_attempts_that_its_task_asked_for`.
 /// - `only_a_claim_that_names_its_tag_gets_a_cleanup`.
 /// - `a_cleanup_gives_a_cancelled_run_time_to_stop`.
 /// - `whatever_comes_next_waits_for_a_cleanup`, however that ends; `a_task_waits_for_every_earlier_cleanup`.

@@ -74,6 +74,25 @@ pub async fn each_ending_without_completion_creates_one_cleanup(scene: Scene) {
     assert!(has_no_cleanup(&ada).await);
 }
 
+/// Checks the default too, which doesn't depend on the task's own attempts.
+pub async fn a_cleanup_has_the_attempts_that_its_task_asked_for(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let with_attempts = |attempts| {
+        let mut task = review();
+        task.options.cleanup_attempts = attempts;
+        task
+    };
+
+    for (attempts, expected) in [(None, limits::MAX_ATTEMPTS), (Some(12), 12)] {
+        let key = ada.create(with_attempts(attempts)).await;
+        ada.cancel(&key, None).await.expect("pending");
+        assert_eq!(scene.task(&claim_cleanup(&ada).await.key).await.max_attempts, expected);
+    }
+
+    let without_any = CreateTaskBatch::new(vec![with_attempts(Some(0))]);
+    assert_invalid(ada.run(without_any).await, "cleanup_attempts");
+}
+
 /// Checks claims that are made later, claims that are already waiting, and claims by ID.
 pub async fn only_a_claim_that_names_its_tag_gets_a_cleanup(scene: Scene) {
     let ada = scene.capable_agent("ada", &["a", "z"]).await;

@@ -16,6 +16,7 @@ fn add_options(mut spec: TaskSpec, is_subtask: bool) -> TaskSpec {
     spec.options.rerun = spec.task.key.is_some() && one_in(31, 2);
     spec.options.replace = spec.options.group.is_some() && !is_subtask && one_in(30, 7);
     spec.options.cleanup = one_in(29, 3).then(|| CLEANUP_TAG.to_owned());
+    spec.options.cleanup_attempts = (one_in(29, 3) && one_in(27, 2)).then_some(1);
     spec.options.trace_context = one_in(28, 7).then(|| r#"{"traceparent":"ü"}"#.to_owned());
     spec
 }

@@ -63,6 +63,9 @@ pub(crate) struct Settings {
     pub(crate) name: &'static str,
     pub(crate) timeout: Option<Duration>,
     pub(crate) has_cleanup: bool,
+    pub(crate) cleanup_timeout: Option<Duration>,
+    cleanup_attempts: Option<u32>,
+    group_limit: Option<u32>,
     priority: u8,
     max_attempts: u32,
     backoff: Option<Duration>,
@@ -92,6 +95,9 @@ impl<P, R> Definition<P, R> {
             name,
             timeout: None,
             has_cleanup: false,
+            cleanup_timeout: None,
+            cleanup_attempts: None,
+            group_limit: None,
             priority: limits::PRIORITY,
             max_attempts: limits::MAX_ATTEMPTS,
             backoff: None,
@@ -121,6 +127,28 @@ impl<P, R> Definition<P, R> {
     #[must_use]
     pub const fn with_cleanup(mut self) -> Self {
         self.settings.has_cleanup = true;
+        self
+    }
+
+    /// Gives its tasks a cleanup with this many attempts instead of three, so that it can outlast an outage. The delay
+    /// between them doubles from one second, and whatever comes next waits for all of them.
+    #[must_use]
+    pub const fn cleanup_attempts(mut self, attempts: u32) -> Self {
+        self.settings.cleanup_attempts = Some(attempts);
+        self.with_cleanup()
+    }
+
+    /// Gives its tasks a cleanup with this [timeout](Self::timeout) for each run. By default, a cleanup has none.
+    #[must_use]
+    pub const fn cleanup_timeout(mut self, timeout: Duration) -> Self {
+        self.settings.cleanup_timeout = Some(timeout);
+        self.with_cleanup()
+    }
+
+    /// Sets the default for [`TaskSpec::group_limit`], for those of its tasks that you put in a group.
+    #[must_use]
+    pub const fn group_limit(mut self, limit: u32) -> Self {
+        self.settings.group_limit = Some(limit);
         self
     }
 
@@ -196,6 +224,8 @@ impl Settings {
 
         spec.options.definition = Some(self.name.to_owned());
         spec.options.cleanup = self.has_cleanup.then(|| self.cleanup_tag());
+        spec.options.cleanup_attempts = self.cleanup_attempts;
+        spec.options.default_group_limit = self.group_limit;
         spec
     }
 }

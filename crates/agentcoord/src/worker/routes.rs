@@ -205,7 +205,7 @@ impl RouteTable {
 
         self.0.push(Route {
             tag: settings.cleanup_tag(),
-            timeout: None,
+            timeout: settings.cleanup_timeout,
             cleanup: None,
             start,
         });

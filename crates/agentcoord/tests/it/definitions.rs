@@ -16,6 +16,8 @@ use crate::test_env::TestEnv;
 on_both_backends!(
     a_newer_push_replaces_a_running_review_once_that_is_cleaned_up,
     a_timeout_is_a_failed_attempt_that_keeps_saved_steps,
+    a_cleanup_has_its_own_attempts_and_timeout,
+    a_default_group_limit_only_applies_in_a_group,
     time_in_a_limiter_does_not_count_towards_a_timeout,
     replayed_timeouts_do_not_count_towards_a_timeout,
 );
@@ -138,6 +140,39 @@ async fn a_timeout_is_a_failed_attempt_that_keeps_saved_steps(env: &TestEnv) {
     assert_eq!((summary.retried, summary.failed), (1, 1));
     assert_eq!((task.status, task.crashes), (TaskStatus::Dead, 0));
     assert_eq!(task.error.as_deref(), Some("timed out after 1s, in step `parse`"));
+}
+
+async fn a_cleanup_has_its_own_attempts_and_timeout(env: &TestEnv) {
+    const INDEX: Definition = Definition::new("index")
+        .cleanup_attempts(1)
+        .cleanup_timeout(Duration::from_millis(50));
+    let coord = env.session("indexer").await.unwrap();
+    coord.create_task(INDEX.task(()).unwrap()).await.unwrap();
+
+    let routes = Routes::new()
+        .route(INDEX, async |_, ()| Err(Failure::fatal("the database is down")))
+        .cleanup(INDEX, |_, (), _| std::future::pending::<anyhow::Result<()>>());
+    let summary = coord.worker([]).until_empty().run_routes(routes).await.unwrap();
+    assert_eq!((summary.retried, summary.failed), (0, 2));
+}
+
+async fn a_default_group_limit_only_applies_in_a_group(env: &TestEnv) {
+    const INDEX: Definition = Definition::new("index").group_limit(8);
+    let coord = env.session("indexer").await.unwrap();
+    let store = coord.store().await.unwrap();
+    let index = || INDEX.task(()).unwrap();
+
+    for (task, expected) in [
+        (index(), None),
+        (index().group("acme"), Some(8)),
+        (index().group("acme").group_limit(2), Some(2)),
+        (index().group_limit(2).group("acme"), Some(2)),
+    ] {
+        let created = coord.create_task(task).await.unwrap();
+        let task = show_task(&coord, created.id()).await.task;
+        let member = store.membership(&task).await.unwrap();
+        assert_eq!(member.map(|member| member.limit), expected);
+    }
 }
 
 async fn time_in_a_limiter_does_not_count_towards_a_timeout(env: &TestEnv) {

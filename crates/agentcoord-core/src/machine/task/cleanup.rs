@@ -23,6 +23,7 @@ use crate::time::NEVER;
 pub(super) fn keep_options(txn: &mut Transaction<'_>, id: &Id, options: &TaskOptions) -> TransactionResult<()> {
     let kept = TaskExtras {
         cleanup: options.cleanup.clone(),
+        cleanup_attempts: options.cleanup_attempts,
         trace_context: options.trace_context.clone(),
         ..TaskExtras::default()
     };
@@ -72,7 +73,7 @@ pub(super) fn follow_ending(
         seq,
         tags: vec![tag],
         requires: vec![CLEANUP_CAPABILITY.to_owned()],
-        max_attempts: limits::MAX_ATTEMPTS,
+        max_attempts: kept.cleanup_attempts.unwrap_or(limits::MAX_ATTEMPTS),
         created_by: task.created_by.clone(),
         created_at: txn.wall,
         key: Some(cleanup_key(key)),
