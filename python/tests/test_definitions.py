@@ -37,7 +37,7 @@ def run_python(code):
 
 
 def test_the_guides_program_prints_what_it_says(workspace):
-    [code] = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
+    code = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)[0]
     done = run_python(code)
     assert done.stdout.splitlines() == re.findall(r"  # (.*)", code), done.stderr
 

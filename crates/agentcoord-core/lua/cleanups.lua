@@ -24,11 +24,14 @@ end
 
 -- Stores the options that a new task will need later, if it has any.
 function cleanups.keep_options(id, options)
-    local kept = {
+    cleanups.put_unless_empty(id, {
         cleanup = options.cleanup, cleanup_attempts = options.cleanup_attempts, trace_context = options.trace_context,
-    }
-    if next(kept) then
-        key_table.put(key_kinds.Extras, id, kept, limits.NEVER)
+    })
+end
+
+function cleanups.put_unless_empty(id, extras)
+    if next(extras) then
+        key_table.put(key_kinds.Extras, id, extras, limits.NEVER)
     end
 end
 
@@ -62,7 +65,7 @@ function cleanups.follow_ending(key, record, member, stopping)
         id = record.id, status = record.status, reason = record.error, group = member and member.group or nil,
     }
     key_table.put(key_kinds.Ending, id, ending, limits.NEVER)
-    cleanups.keep_options(id, {trace_context = kept.trace_context})
+    cleanups.put_unless_empty(id, {trace_context = kept.trace_context, is_unclaimed = stopping and true})
 
     task.enqueue(new_key, copy('task', {
         id = id, title = 'Clean up after task ' .. key, status = 'pending', priority = record.priority, seq = seq,
@@ -76,6 +79,23 @@ function cleanups.follow_ending(key, record, member, stopping)
     if member and member.limit == 1 then
         groups.wait_for_cleanup(member.group, new_key)
     end
+end
+
+-- Returns the task (read-only) if it was cancelled under this claim, and a step's result can still reach its cleanup.
+-- Otherwise returns a refusal as the third value.
+function cleanups.require_stopping_claim(id, token)
+    local key, record = find('task', id)
+    if not key then
+        return nil, nil, {not_found = {noun = 'task', id = normalize_id(id)}}
+    end
+
+    -- A retry changes the status, and any later ending replaces the token.
+    local kept = task.get_extras(record)
+    local cleanup = record.status == 'cancelled' and kept.stopping == token and get('task', kept.last_cleanup)
+    if cleanup and task.get_extras(cleanup).is_unclaimed then
+        return key, record
+    end
+    return nil, nil, {stale = {noun = 'task', id = key, owner = task.holder_name(record), current = record.token}}
 end
 
 -- Lets the group that was waiting for a cleanup continue.

@@ -19,6 +19,7 @@ function task.begin_claim(record, session, agent, name, ticket)
     record.percent = nil
     record.search = nil
     record.passed_over = nil
+    task.record_claim(record)
 end
 
 -- Stores a claimed task and returns its claim. The task is included in the reply.

@@ -4,6 +4,23 @@ local task = {}
 -- Filled in by the files with the same names.
 local groups, pauses, cleanups = {}, {}, {}
 
+function task.get_extras(record)
+    return key_table.get(key_kinds.Extras, record.id) or {}
+end
+
+function task.put_extras(record, extras)
+    key_table.put(key_kinds.Extras, record.id, extras, limits.NEVER)
+end
+
+-- Records that a task has been claimed. Only a task with a key can have the mark, which saves the others a read.
+function task.record_claim(record)
+    local extras = record.key and task.get_extras(record)
+    if extras and extras.is_unclaimed then
+        extras.is_unclaimed = nil
+        task.put_extras(record, extras)
+    end
+end
+
 -- Stores a new task, whether or not its idempotency key has been used before. Returns its short ID.
 function task.insert(new, created_by, options)
     local key = allocate_key('task', new.id)

@@ -86,7 +86,12 @@ end
 
 -- Saves a step of a claimed task. Returns the reply, or nil and a refusal, in which case nothing has changed.
 function workflow.save_step(actor, request)
-    local key, record, refusal = task.require_claim_by(actor, request.id, request.token)
+    local key, record, refusal
+    if request.is_late then
+        key, record, refusal = cleanups.require_stopping_claim(request.id, request.token)
+    else
+        key, record, refusal = task.require_claim_by(actor, request.id, request.token)
+    end
     if refusal then
         return nil, refusal
     end
@@ -104,7 +109,7 @@ function workflow.save_step(actor, request)
         ends_at = request.timeout and wall + request.timeout,
     })
 
-    if request.blob then
+    if request.blob and not request.is_late then
         record = take('task', key)
         -- A task that gets further each time isn't what's killing its workers.
         record.crashes = 0

@@ -126,6 +126,7 @@ impl Verb for SaveStep {
 /// - `saved_steps_outlive_their_claim`, and a saved result is never replaced.
 /// - `saving_a_step_resets_the_crash_count`.
 /// - `steps_and_waits_record_how_long_they_took`.
+/// - `a_cancelled_run_saves_a_late_step_for_its_cleanup`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SaveTimedStep {
@@ -135,13 +136,22 @@ pub struct SaveTimedStep {
     /// In milliseconds.
     #[serde(default)]
     pub took: u64,
+    /// Whether the step has returned after its claim ended. It's then only saved if the task was cancelled under that
+    /// claim, hasn't been retried, and has a cleanup that has never been claimed.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_late: bool,
 }
 
 impl SaveTimedStep {
     /// Creates the request.
     #[must_use]
     pub fn new(save: SaveStep, took: u64) -> Self {
-        Self { save, took }
+        Self {
+            save,
+            took,
+            is_late: false,
+        }
     }
 }
 

@@ -19,7 +19,7 @@ pub struct CleanupLedger {
     /// How many times a task has been retried or rerun while it had to wait for one.
     pub waited: usize,
     /// The full IDs of the tasks that have asked for cleanups.
-    asking: BTreeSet<String>,
+    pub(crate) asking: BTreeSet<String>,
 }
 
 impl CleanupLedger {

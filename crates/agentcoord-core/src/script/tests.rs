@@ -61,7 +61,7 @@ fn list_verbs() -> Vec<(&'static str, Vec<&'static str>)> {
     for (name, fields) in &mut verbs {
         match *name {
             Register::NAME => *fields = [field_names::<Register>(), vec!["is_generated", "former_name"]].concat(),
-            SaveStep::NAME => *fields = [field_names::<SaveStep>(), vec!["took"]].concat(),
+            SaveStep::NAME => *fields = [field_names::<SaveStep>(), vec!["took", "is_late"]].concat(),
             SpawnSubtasks::NAME => *fields = [field_names::<SpawnSubtasks>(), vec!["options"]].concat(),
             _ => {}
         }

@@ -16,6 +16,8 @@ pub(crate) struct TaskExtras {
     pub(crate) last_cleanup: Option<String>,
     /// The token of the claim that was cancelled, if that cleanup was delayed so that its run could stop.
     pub(crate) stopping: Option<u64>,
+    /// Set until its first claim, but only for a task where that matters: a cleanup that was delayed.
+    pub(crate) is_unclaimed: Option<bool>,
     pub(crate) trace_context: Option<String>,
     /// When it last began to wait for a worker, unless that was when it was created.
     pub(crate) ready_since: Option<WallMs>,

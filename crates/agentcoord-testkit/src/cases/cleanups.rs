@@ -2,6 +2,7 @@
 
 use agentcoord_core::history::EraseRecord;
 use agentcoord_core::task::{Claim, ClaimRef, CreateTaskBatch, NewTask, SettleTask, TaskSpec, TaskStatus};
+use agentcoord_core::workflow::{SaveTimedStep, StepKind};
 use agentcoord_core::{Error, limits};
 
 use super::history::{PRUNE_ALL, prune};
@@ -133,6 +134,60 @@ pub async fn a_cleanup_gives_a_cancelled_run_time_to_stop(scene: Scene) {
     assert!(has_no_cleanup(&ada).await);
     scene.advance(1).await;
     assert_eq!(Some(claim_cleanup(&ada).await.key), delayed);
+}
+
+/// Checks everything that can happen between the start of a step and its save.
+pub async fn a_cancelled_run_saves_a_late_step_for_its_cleanup(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let rows = [
+        (&["cancel"][..], true),
+        (&["cancel", "wait"], true),
+        (&[], false),
+        (&["fail"], false),
+        (&["run again", "cancel"], false),
+        (&["cancel", "wait", "claim and release the cleanup"], false),
+        (&["cancel", "retry"], false),
+        (&["cancel", "retry", "cancel"], false),
+    ];
+
+    for (row, (events, is_saved)) in rows.into_iter().enumerate() {
+        let tag = format!("{row}.cleanup");
+        let key = ada.create(review().cleanup(&tag)).await;
+        let run = ada.start_run(&key).await;
+        for event in events {
+            match *event {
+                "cancel" => drop(ada.cancel(&key, None).await.expect("unfinished")),
+                "retry" => drop(ada.redrive(&key).await.expect("cancelled")),
+                "fail" => run.fail().await,
+                "wait" => {
+                    scene.advance(limits::CLEANUP_DELAY).await;
+                    ada.heartbeat().await;
+                }
+                "run again" => {
+                    ada.release_task(&run.claim).await.expect("claimed");
+                    ada.start_run(&key).await;
+                }
+                _ => {
+                    let cleanup = expect_claimed(ada.try_claim(&[&tag]).await);
+                    ada.release_task(&cleanup).await.expect("claimed");
+                }
+            }
+        }
+
+        let before = scene.task(&key).await.record;
+        let step = run.save_request(StepKind::Step, "charge").with_value("1".to_owned());
+        let mut late = SaveTimedStep::new(step.clone(), 0);
+        late.is_late = true;
+        if is_saved {
+            assert_err!(ada.run(step).await, Error::Stale { .. });
+            ada.run(late).await.expect("in time");
+        } else {
+            assert_err!(ada.run(late).await, Error::Stale { .. });
+        }
+
+        assert_eq!(run.steps().await.len(), usize::from(is_saved), "{events:?}");
+        assert_eq!(scene.task(&key).await.record, before, "{events:?}");
+    }
 }
 
 /// Checks each kind of successor with each way for a cleanup to end.

@@ -1,7 +1,11 @@
 //! Random groups, pauses and other options of tasks.
 
-use agentcoord_core::task::{CreateTaskBatch, NewTask, PauseTasks, ResumeTasks, SweepTasks, TaskScope, TaskSpec};
+use agentcoord_core::task::{
+    CancelTask, CreateTaskBatch, NewTask, PauseTasks, ResumeTasks, SweepTasks, TaskScope, TaskSpec, TaskStatus,
+};
+use agentcoord_core::workflow::{SaveStep, SaveTimedStep, StepKind};
 
+use super::known::LATE_STEP;
 use super::operations::{Generator, Request, TAGS};
 
 pub(super) const GROUPS: [&str; 3] = ["chat", "chat/1", "\"ü\" & co"];
@@ -38,6 +42,28 @@ impl Generator {
         let mut batch = CreateTaskBatch::new(specs.map(|spec| add_options(spec, is_subtask)).collect());
         batch.guards_old_keys = batch.tasks.len().is_multiple_of(2);
         batch
+    }
+
+    /// Cancels a recent claim's task, or saves a step under the claim if that has been done.
+    pub(super) fn late_step_request(&mut self) -> Option<Request> {
+        let tasks = &self.known.cleanups.tasks;
+        let claim = self.known.claims.find(|claim| {
+            let task = tasks.get(&claim.key);
+            task.is_some_and(|task| self.known.cleanups.asking.contains(task.id.as_str()))
+        })?;
+        let task = tasks[&claim.key].clone();
+        let actor = self.pick_owner(claim.session);
+
+        if task.status != TaskStatus::Cancelled && task.token == Some(claim.token) {
+            let (key, reason) = (claim.key, None);
+            return Some(self.encode(actor, CancelTask { key, reason }));
+        }
+        let mut step =
+            SaveStep::new(task.id, claim.token, StepKind::Step, LATE_STEP.to_owned()).with_value("1".to_owned());
+        step.blob = Some(self.random.id());
+        let mut body = SaveTimedStep::new(step, 0);
+        body.is_late = true;
+        Some(self.encode(actor, body))
     }
 
     /// Pauses are short, or few tasks would ever run.

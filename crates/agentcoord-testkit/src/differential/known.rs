@@ -25,6 +25,9 @@ use crate::random::Random;
 /// How many of the newest records are remembered. Older ones are mostly gone.
 const MAX_REMEMBERED: usize = 60;
 
+/// The name of every step that's saved after its task was cancelled.
+pub(super) const LATE_STEP: &str = "late";
+
 /// A list that drops its oldest items.
 #[derive(Clone, Debug)]
 pub(super) struct Recent<T>(Vec<T>);
@@ -107,6 +110,7 @@ pub(super) struct Known {
     pub(super) claims: Recent<Claimed>,
     pub(super) workflows: Workflows,
     pub(super) cleanups: CleanupLedger,
+    pub(super) late_steps: usize,
     pub(super) pauses: Vec<TaskScope>,
     pub(super) threads: Recent<String>,
     pub(super) approvals: Recent<(String, Actor)>,
@@ -124,6 +128,9 @@ impl Known {
             self.task_ids.push(self.cleanups.tasks[&key].id.clone());
             self.tasks.push(key);
         }
+
+        let mut stored = event.images.iter().filter(|image| !image.record.is_empty());
+        self.late_steps += usize::from(stored.any(|image| image.key.ends_with(LATE_STEP)));
 
         if let Some((scope, pause)) = Pause::find_change(event) {
             self.pauses.retain(|other| *other != scope);

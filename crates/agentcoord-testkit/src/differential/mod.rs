@@ -93,6 +93,8 @@ pub struct Report {
     pub cleanups: usize,
     /// How many retries had to wait for one.
     pub waits_for_cleanups: usize,
+    /// How many steps were saved after their task had been cancelled.
+    pub late_steps: usize,
     /// The last commit sequence number.
     pub csn: u64,
     /// The number of records at the end.
@@ -205,6 +207,7 @@ where
         pruned_steps: generator.known.workflows.pruned_steps,
         cleanups: generator.known.cleanups.created,
         waits_for_cleanups: generator.known.cleanups.waited,
+        late_steps: generator.known.late_steps,
         csn,
         records,
     })

@@ -35,6 +35,11 @@ struct Handler {
 
 impl Generator {
     pub(super) fn workflow_request(&mut self) -> Request {
+        if self.random.one_in(12)
+            && let Some(request) = self.late_step_request()
+        {
+            return request;
+        }
         if self.random.one_in(3)
             && let Some(request) = self.intervene()
         {

@@ -6,8 +6,8 @@ use std::thread;
 use std::time::Duration;
 
 use agentcoord_core::ids::Token;
-use agentcoord_core::workflow::SaveStep;
-use agentcoord_core::{Result, boxed, json};
+use agentcoord_core::workflow::{SaveStep, SaveTimedStep};
+use agentcoord_core::{Error, Result, boxed, json};
 use agentcoord_util::duration::millis;
 use futures_util::FutureExt;
 use serde::Serialize;
@@ -18,7 +18,7 @@ use tracing::{Instrument, info_span};
 use crate::session::Mark;
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause, IntoFailure};
-use crate::workflow::replay::{Caller, Event, Fault, Method, Poller, Stage, WorkflowError};
+use crate::workflow::replay::{Caller, Event, Fault, Method, Poller, Stage, UNPROMISED, WorkflowError};
 use crate::workflow::results::allows_null;
 use crate::workflow::run::Call;
 
@@ -233,6 +233,19 @@ impl Task {
         if call.method() == Method::Section {
             self.within_session(self.start_call(call)).await?;
         }
+
+        let saved = self.save_under_claim(call, result.clone()).await;
+        if call.method() == Method::Step && matches!(saved, Err(WorkflowError::Backend(Error::Stale { .. }))) {
+            self.save_for_cleanup(call, result).await;
+        }
+        saved?;
+
+        call.record(Event::Saved)?;
+        call.wait_for_turn().await;
+        Ok(())
+    }
+
+    async fn save_under_claim(&self, call: &Call, result: String) -> Result<(), WorkflowError> {
         self.flush_step(call).await?;
 
         let request = SaveStep {
@@ -240,11 +253,28 @@ impl Task {
             ..self.save_request(call)
         };
         let save = async { Ok(self.save_value(request, result, millis(call.elapsed())).await?) };
-        self.within_session(save).await.map_err(|error| call.escalate(error))?;
+        self.within_session(save).await.map_err(|error| call.escalate(error))
+    }
 
-        call.record(Event::Saved)?;
-        call.wait_for_turn().await;
-        Ok(())
+    /// Saves the result of a step that was running when its task was cancelled, so that the cleanup can undo it.
+    #[boxed]
+    async fn save_for_cleanup(&self, call: &Call, result: String) {
+        let step = SaveStep {
+            // The handler never gets this result, so it has no place in the order.
+            total: UNPROMISED,
+            ..self.save_request(call)
+        };
+        let mut request = SaveTimedStep::new(step.with_value(result), millis(call.elapsed()));
+        request.is_late = true;
+
+        let save = async { Ok(self.patient_client().run(request).await?) };
+        match self.within_session(save).await {
+            // The refusal means that the claim has ended in another way, or that no cleanup is waiting for it.
+            Ok(_) | Err(WorkflowError::Backend(Error::Stale { .. })) => {}
+            Err(error) => {
+                tracing::warn!(task = self.id(), %error, "could not save step `{}` for its cleanup", call.name());
+            }
+        }
     }
 
     /// Returns the name of the step whose function is running in this Tokio task.

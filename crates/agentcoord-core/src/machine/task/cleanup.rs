@@ -5,7 +5,9 @@
 //!
 //! [`Roster::Cleanups`]: crate::task::Roster::Cleanups
 
+use super::claimed::holder_name;
 use super::dependency::add_dependency;
+use super::extras::get_extras;
 use super::group::{self, has_finished};
 use super::placement::enqueue;
 use crate::error::{Noun, Refusal};
@@ -16,7 +18,7 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{DependencyRecord, KeyRecord, TaskRecord};
 use crate::table::index;
 use crate::task::facts::cleanup::{CLEANUP_CAPABILITY, cleanup_key};
-use crate::task::{DependencyState, Membership, TaskEnding, TaskExtras, TaskOptions};
+use crate::task::{DependencyState, Membership, TaskEnding, TaskExtras, TaskOptions, TaskStatus};
 use crate::time::NEVER;
 
 /// Stores the options that a new task will need later, if it has any.
@@ -27,10 +29,14 @@ pub(super) fn keep_options(txn: &mut Transaction<'_>, id: &Id, options: &TaskOpt
         trace_context: options.trace_context.clone(),
         ..TaskExtras::default()
     };
-    if kept == TaskExtras::default() {
+    put_unless_empty(txn, id, &kept)
+}
+
+fn put_unless_empty(txn: &mut Transaction<'_>, id: &Id, extras: &TaskExtras) -> TransactionResult<()> {
+    if *extras == TaskExtras::default() {
         return Ok(());
     }
-    txn.put_typed(id.as_str(), &kept, NEVER)
+    txn.put_typed(id.as_str(), extras, NEVER)
 }
 
 /// Creates the cleanup of a task that has just ended without completing, if it has asked for one. `stopping` is the
@@ -60,11 +66,12 @@ pub(super) fn follow_ending(
         group: member.map(|member| member.group.clone()),
     };
     txn.put_typed(id.as_str(), &ending, NEVER)?;
-    let options = TaskOptions {
+    let extras = TaskExtras {
         trace_context: kept.trace_context,
-        ..TaskOptions::default()
+        is_unclaimed: stopping.map(|_| true),
+        ..TaskExtras::default()
     };
-    keep_options(txn, &id, &options)?;
+    put_unless_empty(txn, &id, &extras)?;
 
     let cleanup = TaskRecord {
         id,
@@ -105,6 +112,34 @@ fn choose_id(txn: &mut Transaction<'_>, task: &Id) -> TransactionResult<(Id, u64
             return Ok((format!("{key}{rest}").parse()?, seq));
         }
     }
+}
+
+/// Finds a task that was cancelled under this claim, provided that a step's result can still reach its cleanup.
+pub(in crate::machine) fn require_stopping_claim(
+    txn: &mut Transaction<'_>,
+    id: &str,
+    token: Token,
+) -> TransactionResult<(String, TaskRecord)> {
+    txn.require_actor()?;
+    let (key, task) = txn.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
+    let kept = get_extras(txn, &task)?;
+
+    // A retry changes the status, and any later ending replaces the token.
+    if task.status == TaskStatus::Cancelled
+        && kept.stopping == Some(token.0)
+        && let Some(last) = &kept.last_cleanup
+        && let Some(cleanup) = txn.get::<TaskRecord>(last)?
+        && get_extras(txn, &cleanup)?.is_unclaimed.is_some()
+    {
+        return Ok((key, task));
+    }
+    Err(Refusal::Stale {
+        noun: Noun::Task,
+        id: key,
+        owner: holder_name(&task),
+        current: task.token,
+    }
+    .into())
 }
 
 /// Lets the group that was waiting for a cleanup continue.

@@ -13,6 +13,7 @@
 use super::cancel_lists::is_being_cancelled;
 use super::choice::{Choice, Wanted, capabilities_for, choose_tasks, has_capability};
 use super::claimed::{end_claim, holder_name, require_status, wrong_state};
+use super::extras::record_claim;
 use super::paused::{find_pause, set_aside};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, RequestNo, Ticket};
@@ -201,7 +202,7 @@ pub(super) fn begin_claim(
     task.percent = None;
     task.search = None;
     task.passed_over = None;
-    Ok(())
+    record_claim(txn, task)
 }
 
 /// Stores a claimed task and returns its claim. The task is sent along with the reply.

@@ -15,6 +15,7 @@ mod dependency;
 mod dispatch;
 mod edit;
 mod ending;
+mod extras;
 mod group;
 mod keys;
 mod line;
@@ -29,7 +30,9 @@ pub(super) use assign::assign;
 pub(super) use cancelling::{cancel, cancel_list, cancel_many, continue_cancelling};
 use claimed::changed_reply;
 pub(super) use claimed::{end_claim, require_claim, wrong_state};
-pub(super) use cleanup::{delete_options, is_needed_by_cleanup, list_unfinished as list_unfinished_cleanups};
+pub(super) use cleanup::{
+    delete_options, is_needed_by_cleanup, list_unfinished as list_unfinished_cleanups, require_stopping_claim,
+};
 pub(super) use completion::{complete, fail, turn};
 pub(super) use dependency::update_dependents;
 pub(super) use dispatch::{claim, confirm, remove_waiter, time_out_waiter, withdraw};

@@ -12,8 +12,16 @@ use crate::time::NEVER;
 use crate::workflow::{SaveSteps, SaveTimedStep, StepKind, StepRecord, StepSaved, step_key};
 
 pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveTimedStep) -> TransactionResult<StepSaved> {
-    let SaveTimedStep { save: request, took } = request;
-    let (key, mut task) = task::require_claim(txn, request.id.as_str(), request.token)?;
+    let SaveTimedStep {
+        save: request,
+        took,
+        is_late,
+    } = request;
+    let (key, mut task) = if is_late {
+        task::require_stopping_claim(txn, request.id.as_str(), request.token)?
+    } else {
+        task::require_claim(txn, request.id.as_str(), request.token)?
+    };
     let record_key = step_key(&task.id, request.kind.word(), &request.name);
 
     let earlier = get_step(txn, &record_key)?;
@@ -35,7 +43,7 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveTimedStep
     };
     put_step(txn, &task.id, &record_key, record)?;
 
-    if request.blob.is_some() {
+    if request.blob.is_some() && !is_late {
         // A task that gets further each time isn't what's killing its workers.
         task.crashes = 0;
         task.status = TaskStatus::InProgress;

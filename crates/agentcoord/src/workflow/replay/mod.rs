@@ -42,6 +42,7 @@ pub(super) use self::log::Fault;
 use self::open_call::OpenCall;
 pub use self::open_call::{Caller, Method};
 pub(super) use self::open_call::{Opened, Poller};
+pub(super) use self::order::UNPROMISED;
 pub(super) use self::turns::Turn;
 use crate::task::failure::{Failure, RetryPolicy};
 

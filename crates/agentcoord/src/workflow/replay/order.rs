@@ -16,7 +16,7 @@ pub(super) const UNNUMBERED: u32 = 0;
 /// The number of a result that had no rivals when it was saved.
 pub(super) const ALONE: u32 = 1;
 /// The number of a result that had rivals, but that only the call log can place. Promises come after this.
-pub(super) const UNPROMISED: u32 = 2;
+pub(in crate::workflow) const UNPROMISED: u32 = 2;
 
 /// The enclosing step, or `None` for the handler's own calls.
 type Scope<'a> = Option<&'a str>;
