@@ -57,7 +57,7 @@ class NewTask:
     _cleanup_attempts: int | None = field(default=None, repr=False)
 
 
-def encode(task: object, trace_context: str | None = None) -> dict[str, object]:
+def encode(task: object, trace_context: str | None = None, *, is_subtask: bool = False) -> dict[str, object]:
     """Converts a task, or just a title, to the form that the native module takes."""
     if isinstance(task, str):
         task = NewTask(task)
@@ -66,12 +66,17 @@ def encode(task: object, trace_context: str | None = None) -> dict[str, object]:
     if not isinstance(task.not_before, datetime | None):
         raise TypeError(f"not_before must be a datetime, not {type(task.not_before).__name__}; for seconds, use delay")
 
+    payload = _json.encode("payload", task.payload)
+    # Only these payloads are ever compared with an earlier one.
+    is_compared = payload is not None and (is_subtask or task.key is not None)
+
     return {
         "title": parse.text("title", task.title),
         "description": parse.optional(parse.text, "description", task.description),
         "tags": parse.words("tags", task.tags),
         "priority": parse.priority("priority", task.priority),
-        "payload": _json.encode("payload", task.payload),
+        "payload": payload,
+        "payload_defaults": _json.list_defaults(task.payload, payload) if is_compared else [],
         "depends_on": parse.words("depends_on", task.depends_on),
         "key": parse.optional(parse.text, "key", task.key),
         "touches": parse.paths("touches", task.touches),
@@ -90,3 +95,22 @@ def encode(task: object, trace_context: str | None = None) -> dict[str, object]:
         "definition": task._definition,
         "trace_context": trace_context,
     }
+
+
+def warn_about_other_classes(tasks: list[dict[str, object]], ids: list[str], stored: dict[str, str | None]) -> None:
+    """Warns if a key has found a task whose payload has the same JSON, but another class. `stored` has those by ID."""
+    if not stored:
+        return
+
+    from ._typed.changes import warn_once
+    from ._typed.trailer import find_shape
+
+    for task, task_id in zip(tasks, ids, strict=True):
+        if (earlier := stored.get(task_id)) is None:
+            continue
+        old, new = ((find_shape(str(text)) or {}).get("class") for text in (earlier, task["payload"]))
+        if old and new and old != new:
+            warn_once(
+                f"no task was created for this {new}, because its key was used for an identical {old}; unless "
+                "you've renamed the class, use another key, or give each class a `Literal` field"
+            )

@@ -27,7 +27,7 @@ from ._bridge.parse import Duration, Path, Paths, Priority, Timeout, Words
 from ._definition import Definition, define
 from ._locks.unused import WarnsIfUnused
 from ._native import Ending, Message
-from ._new_task import NewTask, encode
+from ._new_task import NewTask, encode, warn_about_other_classes
 from ._session import absolute, create_temporary, delete_temporary, name_crash, no_variable, state_home, variable
 from ._worker import sigterm as _sigterm
 from ._worker.thread_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, check_arguments, wait_forever
@@ -377,7 +377,10 @@ class CoordinationClient:
         task a `key`, you can repeat the call without creating duplicates.
         """
         with report_creation() as trace_context:
-            return run(self._session.create_tasks([encode(task, trace_context) for task in parse.several(tasks)]))
+            encoded = [encode(task, trace_context) for task in parse.several(tasks)]
+            task_ids, stored = run(self._session.create_tasks(encoded))
+        warn_about_other_classes(encoded, task_ids, stored)
+        return task_ids
 
     def edit_task(
         self,

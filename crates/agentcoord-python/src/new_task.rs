@@ -23,6 +23,8 @@ pub(crate) struct TaskOptions {
     priority: String,
     payload: Option<String>,
     #[pyo3(from_py_with = from_list)]
+    payload_defaults: Vec<String>,
+    #[pyo3(from_py_with = from_list)]
     depends_on: Vec<String>,
     key: Option<String>,
     #[pyo3(from_py_with = from_list)]
@@ -69,6 +71,7 @@ impl TaskOptions {
         spec.options.cleanup = self.cleanup;
         spec.options.cleanup_attempts = self.cleanup_attempts;
         spec.options.definition = self.definition;
+        spec.options.payload_defaults = self.payload_defaults;
         spec.options.trace_context = self.trace_context;
         spec.options.group = self.group;
         if let Some(limit) = self.group_limit {

@@ -1,11 +1,12 @@
 //! A session: everything that an agent does.
 
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
 use agentcoord::core::board::{Mail, ThreadPriority};
-use agentcoord::core::limits;
+use agentcoord::core::{json, limits};
 use agentcoord::settings::{AdoptedRedis, GENERIC_REDIS_VARIABLE, keys};
 use agentcoord::{BackendChoice, CoordinationClient, Durability, Error, SessionBuilder};
 use agentcoord_system::files::real;
@@ -492,8 +493,20 @@ impl Session {
     }
 }
 
-async fn create_tasks(writer: Writer, tasks: Vec<TaskOptions>) -> Result<Vec<String>, CallError> {
+/// Returns the tasks' IDs, and the stored payloads of those that were repeated with a typed payload, by ID.
+async fn create_tasks(
+    writer: Writer,
+    tasks: Vec<TaskOptions>,
+) -> Result<(Vec<String>, HashMap<String, Option<String>>), CallError> {
     let tasks = to_new_tasks(tasks)?;
+    let has_shape = |payload: &String| json::strip_shape(payload).len() < payload.len();
+    let is_typed = Vec::from_iter(
+        tasks
+            .iter()
+            .map(|spec| spec.task.payload.as_ref().is_some_and(has_shape)),
+    );
+    let client = writer.first_session();
+
     let create = writer.send(0.0, move |client, _| async move {
         let mut created = Vec::new();
         match client.create_tasks_into(tasks, &mut created).await {
@@ -504,8 +517,22 @@ async fn create_tasks(writer: Writer, tasks: Vec<TaskOptions>) -> Result<Vec<Str
     });
 
     // The outer error means that nothing was created, and the inner one that only some of the tasks were.
-    let outcome = create.await?;
-    Ok(outcome?.into_iter().map(|task| task.key).collect())
+    let created = create.await??;
+
+    let repeated = created
+        .iter()
+        .zip(is_typed)
+        .filter(|(task, is_typed)| task.duplicate && *is_typed);
+    let repeated = Vec::from_iter(repeated.map(|(task, _)| task.key.clone()));
+    let mut stored = Vec::new();
+    if !repeated.is_empty() {
+        let read = async { client.store().await?.task_payloads(&repeated).await };
+        // The tasks exist, and without their payloads, the program only misses a warning.
+        stored = read.await.unwrap_or_default();
+    }
+
+    let ids = created.into_iter().map(|task| task.key).collect();
+    Ok((ids, repeated.into_iter().zip(stored).collect()))
 }
 
 /// A message in the agent's inbox.

@@ -224,7 +224,7 @@ class WorkflowMethods:
         tasks = list(parse.several(new_tasks))
         with open_wait(self._task, "subtasks", name) as step:
             trace_context = get_trace_context()
-            encoded = [encode(task, trace_context) for task in tasks]
+            encoded = [encode(task, trace_context, is_subtask=True) for task in tasks]
             call = step.subtasks(self._session, encoded, parse.timeout("timeout", timeout))
             return run(call)
 

@@ -1,4 +1,4 @@
-"""Finds the fields of an approval's payload that a deploy may have added without changing the action."""
+"""Finds the fields of a payload that a deploy may have added without changing its meaning."""
 
 from __future__ import annotations
 

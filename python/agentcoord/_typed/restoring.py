@@ -23,7 +23,7 @@ from zoneinfo import ZoneInfo
 
 from ..errors import InvalidInput
 from . import providers
-from .changes import list_changes, warn_once
+from .changes import is_pure_json, list_changes, warn_once
 from .classes import (
     Members,
     get_class,
@@ -48,7 +48,9 @@ def read_with_shape(cls: object, name: str, plain: object, shape: Shape | None, 
     `hints` are the types to choose from for a field that's only declared as `BaseModel`.
     """
     if not shape:
-        return read_as(cls, name, plain)
+        value = read_as(cls, name, plain)
+        _warn_if_ambiguous(value, list_members(cls), plain)
+        return value
     return _Reader(name, hints).read(cls, plain, shape)
 
 
@@ -189,6 +191,37 @@ def _warn_if_guessed(written: str, chosen: type, declared: Members) -> None:
         warn_once(f"{written} may come back as another class of that name; rename one of those in the union")
     elif written != label and (len(classes) > 1 or _has_subclass(chosen, written)):
         warn_once(f"{written} comes back as {label}, because the type that it's read as has no {written}")
+
+
+def _warn_if_ambiguous(value: object, declared: Members, plain: object) -> None:
+    """Looks for objects that were read without a shape, although their JSON fits several classes of a union."""
+    cls: Any = type(value)
+    if is_pure_json(value) or providers.is_model(cls):
+        return
+    if not has_fields(cls):
+        for position, (key, item, stored) in enumerate(pair_items(value, plain)):
+            _warn_if_ambiguous(item, list_item_types(declared, position, key), stored)
+        return
+
+    fields, stored = list_fields(cls), get_stored_fields(cls, plain)
+    names = fields.keys() & stored.keys()
+    others = [other for other in declared if has_fields(get_class(other)) and not isinstance(value, get_class(other))]
+    # A class that would ignore some of these fields is a worse fit, and pydantic knows that.
+    if rivals := [get_label(other) for other in others if names <= list_fields(other).keys() and _fits(other, plain)]:
+        warn_once(
+            f"JSON that doesn't name its class was read as {get_label(cls)}, but it also fits {', '.join(rivals)}; "
+            "give each class in the union a `Literal` field that tells them apart"
+        )
+    for name in names:
+        _warn_if_ambiguous(getattr(value, name, None), fields[name], stored[name])
+
+
+def _fits(cls: object, plain: object) -> bool:
+    try:
+        read_as(cls, "its JSON", plain)
+    except (InvalidInput, TypeError):
+        return False
+    return True
 
 
 def _has_subclass(cls: type, label: str) -> bool:

@@ -6,7 +6,7 @@
 mod finite;
 mod text;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -36,7 +36,15 @@ pub fn encode<T: Serialize + ?Sized>(field: &'static str, value: &T) -> Result<S
 /// from one run to the next. Numbers must have the same digits.
 #[must_use]
 pub fn is_same(one: &str, other: &str) -> bool {
-    list_additions(one, other).is_some_and(|added| added.is_empty())
+    is_same_apart_from(one, other, &[])
+}
+
+/// Like [`is_same`], but `new` may also have gained the members that `defaults` has JSON Pointers to.
+#[doc(hidden)]
+#[must_use]
+pub fn is_same_apart_from(old: &str, new: &str, defaults: &[String]) -> bool {
+    let defaults: HashSet<&String> = defaults.iter().collect();
+    list_additions(old, new).is_some_and(|added| added.iter().all(|member| defaults.contains(member)))
 }
 
 /// Returns a JSON Pointer for each member that the objects in `new` have gained, or `None` if the texts differ in any
@@ -79,7 +87,9 @@ pub fn list_additions(old: &str, new: &str) -> Option<Vec<String>> {
 }
 
 /// Returns JSON without the shape of a Python value, which `_typed/trailer.py` appends to it as spaces and tabs.
-pub(crate) fn strip_shape(text: &str) -> &str {
+#[doc(hidden)]
+#[must_use]
+pub fn strip_shape(text: &str) -> &str {
     let json = text.trim_end_matches([' ', '\t']);
     if text[json.len()..].starts_with(SHAPE_MARK) {
         json

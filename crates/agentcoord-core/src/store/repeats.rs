@@ -1,4 +1,5 @@
 //! Recognizes a repeated request whose payload has its keys in another order, as a `HashMap` or a dict may give them.
+//! A task's payload may also have gained fields that only have their defaults.
 //!
 //! An idempotency key's digest covers the payload's exact text, and releases have to agree on it. So a client rewrites
 //! such a request with the text that was sent first, which gives it the same digest.
@@ -9,8 +10,7 @@ use super::Store;
 use crate::approval::RequestApproval;
 use crate::error::Result;
 use crate::key_table::KeyKind;
-use crate::op::Blob;
-use crate::record::{ApprovalRecord, TaskRecord};
+use crate::record::ApprovalRecord;
 use crate::request::KeyRecord;
 use crate::task::{NewTask, TaskOptions};
 use crate::{boxed, json};
@@ -22,8 +22,8 @@ struct KeyUse {
 }
 
 impl Store {
-    /// Rewrites each sealed task that repeats a stored task, or an earlier one in the list, apart from the order in its
-    /// payload. Returns whether there were any. `options` are as in their request.
+    /// Rewrites each sealed task that repeats a stored task, or an earlier one in the list, apart from the order or
+    /// the new defaults in its payload. Returns whether there were any. `options` are as in their request.
     #[doc(hidden)]
     #[boxed]
     pub async fn align_repeated_tasks(&self, tasks: &mut [NewTask], options: &[TaskOptions]) -> Result<bool> {
@@ -89,17 +89,10 @@ impl Store {
         }
 
         let keys = Vec::from_iter(conflicts.iter().map(|(_, held)| held.key.clone()));
-        let mut digests = Vec::new();
-        let mut blob_names = Vec::new();
-        for ((name, held), record) in conflicts.into_iter().zip(self.get_all::<TaskRecord>(&keys).await?) {
-            if let Some(record) = record {
-                digests.push((name, held.digest));
-                blob_names.push(Blob::name("task", &record.id, "payload"));
-            }
-        }
+        let payloads = self.task_payloads(&keys).await?;
 
         let mut uses = HashMap::new();
-        for ((name, digest), payload) in digests.into_iter().zip(self.read_blobs(&blob_names).await?) {
+        for ((name, KeyRecord { digest, .. }), payload) in conflicts.into_iter().zip(payloads) {
             if let Some(payload) = payload {
                 uses.insert(name.to_owned(), KeyUse { digest, payload });
             }
@@ -108,9 +101,11 @@ impl Store {
     }
 }
 
-/// Returns the task with the earlier payload, if the order in that is the only difference between them.
+/// Returns the task with the earlier payload, if they only differ in that payload's order or new defaults.
 fn align_task(task: &NewTask, options: &TaskOptions, earlier: &KeyUse) -> Option<NewTask> {
-    if task.digest == earlier.digest || !json::is_same(task.payload.as_ref()?, &earlier.payload) {
+    let payload = task.payload.as_ref()?;
+    if task.digest == earlier.digest || !json::is_same_apart_from(&earlier.payload, payload, &options.payload_defaults)
+    {
         return None;
     }
 

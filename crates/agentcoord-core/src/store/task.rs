@@ -196,6 +196,18 @@ impl Store {
         self.read_blobs(&names).await
     }
 
+    /// Reads the payloads of tasks by their short IDs, in the same order. A missing task or payload is `None`.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn task_payloads(&self, keys: &[String]) -> Result<Vec<Option<String>>> {
+        let tasks = self.get_keyed::<TaskRecord>(keys.to_vec()).await?;
+        let names = Vec::from_iter(tasks.iter().map(|task| Blob::name("task", &task.id, "payload")));
+
+        let payloads = self.read_blobs(&names).await?;
+        let by_key: HashMap<_, _> = tasks.iter().map(|task| &task.key).zip(payloads).collect();
+        Ok(keys.iter().map(|key| by_key.get(key).cloned().flatten()).collect())
+    }
+
     /// Returns a claimed task's details, including its long texts. Whatever came with the claim isn't read again.
     pub async fn claimed(&self, claim: &ClaimRef) -> Result<TaskDetail> {
         let Some(claimed_task) = &claim.claimed_task else {

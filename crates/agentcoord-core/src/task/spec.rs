@@ -56,6 +56,10 @@ pub struct TaskOptions {
     #[doc(hidden)]
     #[serde(skip)]
     pub default_group_limit: Option<u32>,
+    /// A JSON Pointer for each field of the payload that's unset and has a constant default. A deploy may add those.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub payload_defaults: Vec<String>,
 }
 
 impl<T: Into<NewTask>> From<T> for TaskSpec {

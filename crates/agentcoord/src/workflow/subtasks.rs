@@ -94,10 +94,16 @@ impl Task {
         tasks: Vec<TaskSpec>,
         timeout: Duration,
     ) -> Result<Vec<TaskOutcome>, WorkflowError> {
-        self.find_saved(call).await?;
+        let earlier = self.find_saved(call).await?;
+        let mut digest = digest_list(&tasks);
+        if let Some(earlier) = earlier
+            && self.run().replay().has_other_list(call.name(), &digest)
+        {
+            digest = self.digest_without_new_defaults(&tasks, &earlier.targets).await?;
+        }
         call.record(Event::Listed {
             count: count(tasks.len()),
-            digest: digest_list(&tasks),
+            digest,
         })?;
 
         let saved = self.prepare_wait(call).await?;
@@ -128,6 +134,22 @@ impl Task {
         };
         self.save_value(request, encode_incomplete(&mut outcomes)?, 0).await?;
         Ok(outcomes)
+    }
+
+    /// Digests a list as it was before a deploy added fields with defaults to its payloads. `created` are its subtasks.
+    #[boxed]
+    async fn digest_without_new_defaults<'a>(&'a self, tasks: &'a [TaskSpec], created: &'a [String]) -> Result<String> {
+        let stored = self.patient_client().store().await?.task_payloads(created).await?;
+
+        let mut tasks = tasks.to_vec();
+        for (TaskSpec { task, options, .. }, stored) in tasks.iter_mut().zip(stored) {
+            if let (Some(old), Some(new)) = (&stored, &task.payload)
+                && json::is_same_apart_from(old, new, &options.payload_defaults)
+            {
+                task.payload = stored;
+            }
+        }
+        Ok(digest_list(&tasks))
     }
 
     /// Creates the subtasks that don't exist yet and, after a manual retry, retries the ones that failed. Returns all

@@ -172,6 +172,11 @@ impl Replay {
         }
     }
 
+    /// Returns whether an earlier run has recorded another digest for a list of subtasks.
+    pub(in crate::workflow) fn has_other_list(&self, name: &str, digest: &str) -> bool {
+        self.history.subtask_list(name).is_some_and(|earlier| earlier != digest)
+    }
+
     /// Records a new list of subtasks, or compares it with the one that the subtasks were created from.
     fn check_list(&mut self, name: &str, count: u32, digest: String) -> Result<(), WorkflowError> {
         let saved = self.history.earlier(name);
@@ -182,7 +187,7 @@ impl Replay {
 
         // An earlier release has only saved the length.
         let has_same_length = saved.subtask_count() == Some(count);
-        if has_same_length && self.history.subtask_list(name).is_none_or(|earlier| *earlier == digest) {
+        if has_same_length && !self.has_other_list(name, &digest) {
             return Ok(());
         }
         let mistake = format!(
