@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Awaitable, Callable
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypedDict, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, Generic, Literal, Protocol, TypedDict, TypeVar, cast, overload
 
 from . import _json
 from ._bridge import parse
@@ -42,7 +42,7 @@ class Options(Defaults, total=False):
     delay: Duration | None
     not_before: datetime | None
     key: str | None
-    rerun: bool
+    rerun: bool | Literal["queue"]
     group: str | None
     replace: bool
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime
+from typing import Literal
 
 from . import _json
 from ._bridge import parse
@@ -49,8 +50,9 @@ class NewTask:
     """How many of the group's tasks may run at once instead, up to 256. Groups take turns, whatever their backlogs."""
     replace: bool = False
     """Cancels the group's unfinished tasks, up to 64, unless the `key` finds an existing task."""
-    rerun: bool = False
-    """Creates the task again if the one with this `key` has finished."""
+    rerun: bool | Literal["queue"] = False
+    """Creates the task again if the one with this `key` has finished. With `"queue"`, a request also updates that task
+    if it hasn't started, or queues one successor if it has."""
     cleanup: str | None = None
     """A tag such as `"review.cleanup"`, for a task to create each time that this one fails for good or is cancelled."""
     _definition: str | None = field(default=None, repr=False)
@@ -65,6 +67,8 @@ def encode(task: object, trace_context: str | None = None, *, is_subtask: bool =
         raise TypeError(f"each of the tasks must be a NewTask or a title, not {type(task).__name__}")
     if not isinstance(task.not_before, datetime | None):
         raise TypeError(f"not_before must be a datetime, not {type(task.not_before).__name__}; for seconds, use delay")
+    if task.rerun not in (True, False, None, "queue"):
+        raise TypeError(f'rerun must be True, False or "queue", not {task.rerun!r}')
 
     payload = _json.encode("payload", task.payload)
     # Only these payloads are ever compared with an earlier one.
@@ -89,7 +93,8 @@ def encode(task: object, trace_context: str | None = None, *, is_subtask: bool =
         "group": parse.optional(parse.text, "group", task.group),
         "group_limit": parse.optional(parse.integer, "group_limit", task.group_limit),
         "replace": parse.flag("replace", task.replace),
-        "rerun": parse.flag("rerun", task.rerun),
+        "rerun": task.rerun != "queue" and bool(task.rerun),
+        "queue_rerun": task.rerun == "queue",
         "cleanup": parse.optional(parse.text, "cleanup", task.cleanup),
         "cleanup_attempts": task._cleanup_attempts,
         "definition": task._definition,

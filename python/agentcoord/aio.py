@@ -326,7 +326,7 @@ class CoordinationClient:
         group: str | None = None,
         group_limit: int | None = None,
         replace: bool = False,
-        rerun: bool = False,
+        rerun: bool | Literal["queue"] = False,
         cleanup: str | None = None,
     ) -> str:
         """Creates a task and returns its ID. Tasks with priority 5 are claimed first, and tasks with priority 1 last.

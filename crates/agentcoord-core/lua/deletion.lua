@@ -54,6 +54,10 @@ function deletion.delete_task(key, pass)
     if record.key then
         task.release_key(key, record)
     end
+    local texts_id = task.get_extras(record).texts_id
+    if texts_id then
+        reruns.delete_texts(texts_id)
+    end
     cleanups.delete_options(record)
     if cleanups.cleanup_of(record) then
         pass.has_freed = true
@@ -110,7 +114,7 @@ function deletion.visit_task(key, pass)
 
     local dependents = scan_under(limits.DEPENDENCIES + 1, 'dep', key)
     if deletion.is_needed(dependents) or deletion.may_run_again(workflow.origin_task(record))
-        or cleanups.is_needed_by_cleanup(key, record) then
+        or cleanups.is_needed_by_cleanup(key, record) or reruns.has_unfinished_predecessor(record) then
         return 'kept', #dependents
     end
     return deletion.delete_task(key, pass), #dependents

@@ -29,6 +29,16 @@ function task.add_dependency(key, record, dependency, dependency_state)
     count_dependency(record, dependency_state, 1)
 end
 
+-- Removes a dependency, and returns whether the task had it. Changes its record, but doesn't put it.
+function task.remove_dependency(key, record, dependency)
+    local edge = get('dependency', dependency .. '/' .. key)
+    if edge then
+        count_dependency(record, edge.state, -1)
+        delete('dependency', dependency .. '/' .. key)
+    end
+    return edge ~= nil
+end
+
 -- Links a new task to its dependencies. Changes its record, but doesn't put it.
 function task.link_dependencies(key, record, ids)
     for _, id in ipairs(ids) do

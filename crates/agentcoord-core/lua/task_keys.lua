@@ -66,22 +66,3 @@ function task.release_key(key, record)
         delete('key', kept_key)
     end
 end
-
--- Frees a key if its task has finished, and makes the new task wait for that one's cleanup. If it has failed, this
--- gives up on it.
-function task.prepare_rerun(new, by)
-    for _, kind in ipairs({key_kinds.KeptTaskKey, key_kinds.TaskKey}) do
-        local used = get('key', kind.prefix .. new.key)
-        if used and groups.has_finished(used.key) then
-            local finished = get('task', used.key)
-            for _, cleanup in ipairs(finished and cleanups.list_unfinished(used.key, finished) or {}) do
-                new.depends_on[#new.depends_on + 1] = cleanup
-            end
-            if finished and task.has_failed(finished) then
-                local reason = task.describe_cancellation(by, 'it had failed, and has been rerun')
-                task.cancel_task(used.key, edit('task', used.key), reason)
-            end
-            delete('key', kind.prefix .. new.key)
-        end
-    end
-end

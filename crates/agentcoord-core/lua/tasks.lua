@@ -2,7 +2,7 @@
 
 local task = {}
 -- Filled in by the files with the same names.
-local groups, pauses, cleanups = {}, {}, {}
+local groups, pauses, cleanups, reruns = {}, {}, {}, {}
 
 function task.get_extras(record)
     return key_table.get(key_kinds.Extras, record.id) or {}
@@ -21,8 +21,9 @@ function task.record_claim(record)
     end
 end
 
--- Stores a new task, whether or not its idempotency key has been used before. Returns its short ID.
-function task.insert(new, created_by, options)
+-- Stores a new task, whether or not its idempotency key has been used before. Returns its short ID. If it's a
+-- rerun, `holder` is the task that had the key.
+function task.insert(new, created_by, options, holder)
     local key = allocate_key('task', new.id)
     if options and options.replace then
         groups.replace_tasks(options.group, key, created_by)
@@ -45,6 +46,9 @@ function task.insert(new, created_by, options)
     end
 
     task.link_dependencies(key, record, new.depends_on)
+    for _, failed in ipairs(holder and reruns.follow(holder, key, record) or {}) do
+        reruns.supersede_if_failed(failed, created_by)
+    end
     task.enqueue(key, record)
     return key
 end
@@ -93,6 +97,7 @@ function task.finish_task(key, record, status)
     if needs_cleanup then
         cleanups.follow_ending(key, record, member, stopping)
     end
+    reruns.release_successor(key, record)
 
     task.update_dependents(key)
     if cleanups.cleanup_of(record) then

@@ -19,7 +19,7 @@ macro_rules! include_lua {
 
 /// The library's shared files, in order. Each may use the ones before it, and names the file in `machine/` that has the
 /// same rules. The generated constants come first, and the record shapes after the prelude.
-const SHARED_FILES: [&str; 34] = include_lua![
+const SHARED_FILES: [&str; 35] = include_lua![
     "order",
     "prelude",
     "scans",
@@ -45,6 +45,7 @@ const SHARED_FILES: [&str; 34] = include_lua![
     "retries",
     "task_keys",
     "cleanups",
+    "reruns",
     "succession",
     "board",
     "workers",

@@ -41,6 +41,7 @@ pub(crate) struct TaskOptions {
     group_limit: Option<i64>,
     replace: bool,
     rerun: bool,
+    queue_rerun: bool,
     cleanup: Option<String>,
     cleanup_attempts: Option<u32>,
     definition: Option<String>,
@@ -68,6 +69,7 @@ impl TaskOptions {
         });
         spec.options.replace = self.replace;
         spec.options.rerun = self.rerun;
+        spec.options.queue_rerun = self.queue_rerun;
         spec.options.cleanup = self.cleanup;
         spec.options.cleanup_attempts = self.cleanup_attempts;
         spec.options.definition = self.definition;

@@ -8,7 +8,7 @@ use std::time::SystemTime;
 use agentcoord::core::board::{Mail, ThreadPriority};
 use agentcoord::core::{json, limits};
 use agentcoord::settings::{AdoptedRedis, GENERIC_REDIS_VARIABLE, keys};
-use agentcoord::{BackendChoice, CoordinationClient, Durability, Error, SessionBuilder};
+use agentcoord::{BackendChoice, CoordinationClient, Durability, Error, SessionBuilder, TaskSpec};
 use agentcoord_system::files::real;
 use agentcoord_util::environment::Environment;
 use pyo3::prelude::*;
@@ -500,11 +500,9 @@ async fn create_tasks(
 ) -> Result<(Vec<String>, HashMap<String, Option<String>>), CallError> {
     let tasks = to_new_tasks(tasks)?;
     let has_shape = |payload: &String| json::strip_shape(payload).len() < payload.len();
-    let is_typed = Vec::from_iter(
-        tasks
-            .iter()
-            .map(|spec| spec.task.payload.as_ref().is_some_and(has_shape)),
-    );
+    // A queued rerun stores its own payload, even as a duplicate.
+    let is_compared = |spec: &TaskSpec| !spec.options.queue_rerun && spec.task.payload.as_ref().is_some_and(has_shape);
+    let is_typed = Vec::from_iter(tasks.iter().map(is_compared));
     let client = writer.first_session();
 
     let create = writer.send(0.0, move |client, _| async move {

@@ -18,6 +18,10 @@ pub struct CleanupLedger {
     pub created: usize,
     /// How many times a task has been retried or rerun while it had to wait for one.
     pub waited: usize,
+    /// The full IDs of the tasks that a rerun has been merged into.
+    pub merged: BTreeSet<String>,
+    /// The full IDs of the tasks that have had a successor.
+    pub succeeded: BTreeSet<String>,
     /// The full IDs of the tasks that have asked for cleanups.
     pub(crate) asking: BTreeSet<String>,
 }
@@ -82,10 +86,19 @@ impl CleanupLedger {
                 continue;
             };
             // A deleted record's image is empty.
-            match decode::<KeyRecord>(&image.record, &image.key) {
-                Ok(record) if record.key.contains(r#""cleanup":"#) => self.asking.insert(id.to_owned()),
-                _ => self.asking.remove(id),
-            };
+            let members = decode::<KeyRecord>(&image.record, &image.key).map(|record| record.key);
+            let members = members.unwrap_or_default();
+
+            self.asking.remove(id);
+            for (member, ids) in [
+                (r#""cleanup":"#, &mut self.asking),
+                (r#""texts_id":"#, &mut self.merged),
+                (r#""successor":"#, &mut self.succeeded),
+            ] {
+                if members.contains(member) {
+                    ids.insert(id.to_owned());
+                }
+            }
         }
     }
 

@@ -3,8 +3,10 @@
 -- returns {items = {{key, duplicate} ..}}
 
 local function create_task(new, created_by, options, guards_old_keys)
-    if options and options.rerun then
-        task.prepare_rerun(new, created_by)
+    local queues = options and options.queue_rerun
+    local holder
+    if queues or (options and options.rerun) then
+        holder = reruns.free_key(new.key, queues, created_by)
     end
 
     local idempotency_key = new.key and key_kinds.TaskKey.prefix .. new.key
@@ -13,9 +15,10 @@ local function create_task(new, created_by, options, guards_old_keys)
         return {key = existing.key, duplicate = true}
     end
 
-    local key = task.insert(new, created_by, options)
+    local is_merged = holder and queues and reruns.merge(holder, new, created_by) or false
+    local key = is_merged and holder or task.insert(new, created_by, options, holder)
     put_key_record(idempotency_key, key, new.digest, limits.KEY_TTL)
-    return {key = key, duplicate = false}
+    return {key = key, duplicate = is_merged}
 end
 
 return run_transaction(function(request)

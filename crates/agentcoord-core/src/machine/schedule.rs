@@ -91,7 +91,7 @@ pub(super) fn run(txn: &mut Transaction<'_>, request: RunSchedule) -> Transactio
         return Ok(create_nothing(txn));
     }
 
-    let key = task::insert(txn, request.task, request.options.as_ref(), &created_by)?;
+    let key = task::insert(txn, request.task, request.options.as_ref(), &created_by, None)?;
     schedule.last_run = Some(wall);
     schedule.last_task = Some(key.clone());
     txn.put_typed(&Schedule::record_name(&times.name), &schedule, NEVER)?;

@@ -25,6 +25,8 @@ pub(crate) enum Cue {
     Abandoned,
     /// It has been retried by hand.
     Retried,
+    /// It has failed while a rerun was waiting for it.
+    Superseded,
 }
 
 /// One transaction's work budget, which locks and tasks share.

@@ -5,7 +5,6 @@ use crate::boxed;
 use crate::error::Result;
 use crate::ids::{Id, Token};
 use crate::key_table::KeyKind;
-use crate::op::Blob;
 use crate::record::TaskRecord;
 use crate::task::{Roster, TaskEnding, TaskExtras, TaskStatus};
 
@@ -50,7 +49,7 @@ impl Store {
 }
 
 impl Store {
-    async fn read_extras(&self, task: &Id) -> Result<TaskExtras> {
+    pub(super) async fn read_extras(&self, task: &Id) -> Result<TaskExtras> {
         let stored = self.get_typed(vec![KeyKind::Extras.key(task)]).await?;
         Ok(stored.into_iter().flatten().next().unwrap_or_default())
     }
@@ -61,8 +60,8 @@ impl Store {
         let Some(ending) = self.ending(cleanup).await? else {
             return Ok([None, None]);
         };
-        let name = Blob::name("task", &ending.id.parse()?, "payload");
-        let payload = self.read_blobs(&[name]).await?.pop().flatten();
+        let names = self.name_payloads(&[ending.id.parse()?]).await?;
+        let payload = self.read_blobs(&names).await?.pop().flatten();
 
         let description = match ending.status {
             TaskStatus::Cancelled => format!("Task {task} was {}", ending.reason),

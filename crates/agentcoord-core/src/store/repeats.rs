@@ -33,6 +33,10 @@ impl Store {
         let no_options = TaskOptions::default();
         for (index, task) in tasks.iter_mut().enumerate() {
             let options = options.get(index).unwrap_or(&no_options);
+            // A queued rerun is never refused, and its own payload has to win.
+            if options.queue_rerun {
+                continue;
+            }
             let Some(name) = task.key.clone() else { continue };
             if let Some(aligned) = uses.get(&name).and_then(|earlier| align_task(task, options, earlier)) {
                 *task = aligned;

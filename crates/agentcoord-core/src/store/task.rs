@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use async_trait::async_trait;
-use futures_util::future::{try_join, try_join3};
+use futures_util::future::{try_join, try_join3, try_join4};
 
 use super::{MAX_CANDIDATES, SCAN_PAGE_SIZE, Store, record_keys};
 use crate::boxed;
@@ -14,7 +14,9 @@ use crate::op::Blob;
 use crate::page::Page;
 use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
 use crate::table::{Entry, Keyed, Range, Table, index};
-use crate::task::{ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, TaskFilter, TaskQueue, TaskStatus};
+use crate::task::{
+    ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, TaskExtras, TaskFilter, TaskQueue, TaskStatus,
+};
 use crate::time::{LeaseClock, NEVER};
 
 pub(super) fn build_task(key: String, record: TaskRecord, clock: &LeaseClock) -> Task {
@@ -201,7 +203,9 @@ impl Store {
     #[boxed]
     pub async fn task_payloads(&self, keys: &[String]) -> Result<Vec<Option<String>>> {
         let tasks = self.get_keyed::<TaskRecord>(keys.to_vec()).await?;
-        let names = Vec::from_iter(tasks.iter().map(|task| Blob::name("task", &task.id, "payload")));
+        let names = self
+            .name_payloads(&Vec::from_iter(tasks.iter().map(|task| task.id.clone())))
+            .await?;
 
         let payloads = self.read_blobs(&names).await?;
         let by_key: HashMap<_, _> = tasks.iter().map(|task| &task.key).zip(payloads).collect();
@@ -248,9 +252,15 @@ impl Store {
                 Ok(Vec::new())
             }
         };
-        let ([mut description, mut payload, result], failed_attempts, depends_on) =
-            try_join3(texts, failed_attempts, depends_on).await?;
+        let ([mut description, mut payload, result], merged, failed_attempts, depends_on) =
+            try_join4(texts, self.read_merged_texts(&record), failed_attempts, depends_on).await?;
 
+        if let Some([newest_description, newest_payload]) = merged {
+            if record.has_description == Some(true) && record.text.is_none() {
+                description = newest_description;
+            }
+            payload = newest_payload;
+        }
         if let Some(task) = record.facts().cleanup_of() {
             let [ending, inherited] = self.read_cleanup_texts(&record, task).await?;
             description = description.or(ending);
@@ -267,6 +277,33 @@ impl Store {
             depends_on,
             failed_attempts,
         })
+    }
+
+    /// Reads the description and the payload of the last request that was merged into a task, if there was one.
+    async fn read_merged_texts(&self, task: &TaskRecord) -> Result<Option<[Option<String>; 2]>> {
+        let has_texts = [task.has_description, task.has_payload].contains(&Some(true));
+        if !has_texts || task.key.is_none() {
+            return Ok(None);
+        }
+        match self.read_extras(&task.id).await?.texts_id {
+            Some(id) => Ok(Some(
+                self.read_texts("task", &id.parse()?, ["description", "payload"])
+                    .await?,
+            )),
+            None => Ok(None),
+        }
+    }
+
+    /// Returns the names of the blobs that hold the payloads of tasks.
+    pub(super) async fn name_payloads(&self, ids: &[Id]) -> Result<Vec<String>> {
+        let keys = ids.iter().map(|id| KeyKind::Extras.key(id)).collect();
+        let extras = self.get_typed::<TaskExtras>(keys).await?;
+
+        let name = |(id, extras): (&Id, Option<TaskExtras>)| match extras.and_then(|extras| extras.texts_id) {
+            Some(merged) => Ok(Blob::name("task", &merged.parse()?, "payload")),
+            None => Ok(Blob::name("task", id, "payload")),
+        };
+        ids.iter().zip(extras).map(name).collect()
     }
 
     /// Reads a task's dependencies. One that has been pruned from the history has no status.

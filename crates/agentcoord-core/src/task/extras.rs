@@ -16,8 +16,15 @@ pub(crate) struct TaskExtras {
     pub(crate) last_cleanup: Option<String>,
     /// The token of the claim that was cancelled, if that cleanup was delayed so that its run could stop.
     pub(crate) stopping: Option<u64>,
-    /// Set until its first claim, but only for a task where that matters: a cleanup that was delayed.
+    /// Set until its first claim, but only for a task where that matters: a cleanup that was delayed, or a queued
+    /// rerun.
     pub(crate) is_unclaimed: Option<bool>,
+    /// The ID that its payload and unedited description are stored under, if a later request has been merged into it.
+    pub(crate) texts_id: Option<String>,
+    /// The short ID of the task with the same key that it has had to wait for.
+    pub(crate) predecessor: Option<String>,
+    /// The short ID of the latest task that has waited for this one in that way.
+    pub(crate) successor: Option<String>,
     pub(crate) trace_context: Option<String>,
     /// When it last began to wait for a worker, unless that was when it was created.
     pub(crate) ready_since: Option<WallMs>,

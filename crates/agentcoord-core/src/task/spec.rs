@@ -37,6 +37,9 @@ pub struct TaskOptions {
     /// See [`TaskSpec::rerun`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rerun: bool,
+    /// See [`TaskSpec::queue_rerun`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub queue_rerun: bool,
     /// See [`TaskSpec::cleanup`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<String>,
@@ -90,6 +93,12 @@ impl NewTask {
         TaskSpec::from(self).rerun()
     }
 
+    /// See [`TaskSpec::queue_rerun`].
+    #[must_use]
+    pub fn queue_rerun(self) -> TaskSpec {
+        TaskSpec::from(self).queue_rerun()
+    }
+
     /// See [`TaskSpec::cleanup`].
     #[must_use]
     pub fn cleanup(self, tag: impl Into<String>) -> TaskSpec {
@@ -128,11 +137,24 @@ impl TaskSpec {
         self
     }
 
-    /// Creates the task again if the one with its idempotency key has finished. It waits for that task's cleanup, and
-    /// cancels that task if it has failed.
+    /// Creates the task again if the one with its idempotency key has finished, or is stuck because a direct
+    /// dependency has failed or been cancelled. It waits for that task's cleanup, and cancels that task if it has failed
+    /// or is stuck.
     #[must_use]
     pub fn rerun(mut self) -> Self {
         self.options.rerun = true;
+        self
+    }
+
+    /// Like [`rerun`](Self::rerun), but a request during a run isn't lost: it queues one successor, which waits for
+    /// that run to end in any way.
+    ///
+    /// Until a task that was created like this is first claimed, further requests are merged into it, and count as
+    /// duplicates. It gets their title, description and payload, and the earliest start time. With a delay, that
+    /// makes a debounce.
+    #[must_use]
+    pub fn queue_rerun(mut self) -> Self {
+        self.options.queue_rerun = true;
         self
     }
 
@@ -197,6 +219,9 @@ impl TaskOptions {
         if self.rerun && task.key.is_none() {
             return Err(Error::invalid("rerun", "true", "a key for it to apply to"));
         }
+        if self.queue_rerun && task.key.is_none() {
+            return Err(Error::invalid("rerun", "queue", "a key for it to apply to"));
+        }
         if self.replace && self.group.is_none() {
             return Err(Error::invalid("replace", "true", "a group for it to apply to"));
         }
@@ -247,6 +272,11 @@ impl TaskOptions {
 /// - `a_guarded_old_key_refuses_different_content`.
 /// - `a_definitions_key_only_covers_its_name_and_payload`.
 /// - `a_rerun_frees_the_key_of_a_finished_task`.
+/// - `a_rerun_replaces_a_task_whose_dependency_is_lost`.
+/// - `queued_reruns_merge_until_the_first_claim`; `a_merge_keeps_the_earliest_start_time`.
+/// - `a_request_for_other_work_is_not_merged`.
+/// - `a_successor_waits_for_any_ending_and_its_cleanup`.
+/// - `a_cancelled_successor_does_not_free_its_key`.
 /// - `a_failed_task_is_cancelled_once_it_is_superseded`, so that a bulk retry leaves it alone.
 /// - `a_replacement_cancels_every_unfinished_task_of_its_group`, or `too_many_tasks_are_not_replaced`.
 /// - `each_ending_without_completion_creates_one_cleanup`.

@@ -30,7 +30,10 @@ fn derived_rows_match_the_records() {
         );
 
         assert!(report.cleanups > 10 && report.waits_for_cleanups > 0, "{report:?}");
-        assert!(report.late_steps > 0, "{report:?}");
+        assert!(
+            report.late_steps > 0 && report.merges > 0 && report.successions > 0,
+            "{report:?}"
+        );
 
         for (verb, done) in report.verbs {
             *successes.entry(verb).or_default() += done;

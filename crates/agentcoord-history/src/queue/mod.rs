@@ -111,7 +111,7 @@ impl QueueStats {
         for Keyed { key, record } in written_records::<TaskRecord>(event) {
             self.track_readiness(&key, &record, event.at);
             self.load.open.track(&key, &record, self.ready_since.get(&key).copied());
-            self.count_ending(key, &record, event.at);
+            self.count_ending(key, &record, event);
         }
         for key in deleted_keys::<TaskRecord>(event) {
             self.load.open.forget(key);
@@ -135,18 +135,28 @@ impl QueueStats {
         }
     }
 
-    fn count_ending(&mut self, key: String, task: &TaskRecord, now: WallMs) {
+    fn count_ending(&mut self, key: String, task: &TaskRecord, event: &Event) {
+        let now = event.at;
         // A finished task is written again when it's edited, or as its dependents are updated.
         if task.completed_at != Some(now) {
             self.just_finished.remove(&key);
             return;
         }
+        let last_attempt = FailedAttemptRecord::key(&key, task.failed_attempts.unwrap_or_default());
         if self.just_finished.insert(key, now).is_some() {
             return;
         }
 
-        self.load.count_ending(now, task.status);
-        match task.status {
+        // A task with a queued rerun is cancelled as soon as it fails, but it has still failed.
+        let has_just_failed =
+            || written_records::<FailedAttemptRecord>(event).any(|attempt| attempt.key == last_attempt);
+        let status = match task.status {
+            TaskStatus::Cancelled if has_just_failed() => TaskStatus::Failed,
+            status => status,
+        };
+
+        self.load.count_ending(now, status);
+        match status {
             TaskStatus::Completed => self.totals.completed += 1,
             TaskStatus::Failed | TaskStatus::Dead => self.totals.failed += 1,
             _ => {}

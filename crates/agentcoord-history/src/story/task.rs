@@ -97,6 +97,7 @@ impl TaskChange<'_> {
             TaskStatus::Dead if has_crashed => "and the task is dead: it has lost too many agents",
             TaskStatus::Dead => "and the task is dead: it has run out of attempts",
             TaskStatus::Failed => "and gave up",
+            TaskStatus::Cancelled => "and the task was then cancelled",
             _ => "so the task will be tried again",
         };
 

@@ -1,6 +1,7 @@
 //! The running figures for the task queue.
 
 use agentcoord::core::ids::Csn;
+use agentcoord::core::task::NewTask;
 
 use super::team::Team;
 use crate::queue::{QueueLoad, QueueStats};
@@ -26,4 +27,24 @@ async fn tasks_that_end_around_the_first_read_are_each_counted_once() {
     }
     let completed: u64 = stats.last_hour(team.now()).iter().map(|minute| minute.completed).sum();
     assert_eq!(completed, 2);
+}
+
+#[tokio::test]
+async fn a_failure_counts_even_if_a_queued_rerun_supersedes_it() {
+    let team = Team::new().await;
+    let ada = team.join("ada").await;
+    let mut stats = QueueStats::default();
+    stats.replace_load(QueueLoad::read(team.store()).await.expect("readable"));
+    let index = || NewTask::titled("Index").key("file").queue_rerun();
+
+    ada.create(index()).await;
+    let claim = ada.claim().await;
+    let next = ada.create(index()).await;
+    ada.fail(&claim, "unreadable", false).await.expect("claimed");
+    ada.cancel(&next, None).await.expect("pending");
+
+    for event in team.store().events(Csn(0), 100).await.expect("readable") {
+        stats.record_event(&event);
+    }
+    assert_eq!(stats.totals().failed, 1);
 }

@@ -90,7 +90,7 @@ struct TaskFields {
     depends_on: Vec<String>,
     payload: Option<JsonText>,
     key: Option<String>,
-    rerun: Option<bool>,
+    rerun: Option<Value>,
     group: Option<String>,
     group_limit: Option<Number>,
     replace: Option<bool>,
@@ -117,8 +117,9 @@ pub(crate) fn parse_line(root: &Path, line: Line<'_>) -> Result<Option<ParsedLin
     let options = build_options(&fields)?;
     let mut task = build_task(root, fields)?;
     let has_own_key = task.key.is_some();
-    if options.rerun && !has_own_key {
-        let error = agentcoord::Error::invalid("rerun", "true", "a key for it to apply to");
+    if (options.rerun || options.queue_rerun) && !has_own_key {
+        let given = if options.rerun { "true" } else { "queue" };
+        let error = agentcoord::Error::invalid("rerun", given, "a key for it to apply to");
         return Err(LineError::InvalidTask(error));
     }
     task.key.get_or_insert_with(|| generate_key(text, line.number));
@@ -169,7 +170,15 @@ fn explain_json_error(error: &serde_path_to_error::Error<serde_json::Error>) -> 
 
 fn build_options(fields: &TaskFields) -> Result<TaskOptions, LineError> {
     let mut options = TaskOptions::default();
-    options.rerun = fields.rerun.unwrap_or(false);
+    match &fields.rerun {
+        None => {}
+        Some(Value::Bool(rerun)) => options.rerun = *rerun,
+        Some(word) if word == "queue" => options.queue_rerun = true,
+        Some(other) => {
+            let error = agentcoord::Error::invalid("rerun", other.to_string(), r#"true, false or "queue""#);
+            return Err(LineError::InvalidTask(error));
+        }
+    }
     options.replace = fields.replace.unwrap_or(false);
     options.group.clone_from(&fields.group);
     options.cleanup.clone_from(&fields.cleanup);

@@ -9,7 +9,7 @@ use agentcoord::core::record::KeyRecord;
 use agentcoord::core::task::TaskSpec;
 use agentcoord::{Error, Store};
 
-use super::keys::{KeyIndex, LOOKUP_BATCH_KEYS, free_finished_keys};
+use super::keys::{KeyIndex, LOOKUP_BATCH_KEYS};
 use crate::error::PlanError;
 use crate::formats::json_lines::ParsedLine;
 use crate::invalid_entries::{InvalidEntries, MAX_LISTED_PROBLEMS};
@@ -31,18 +31,30 @@ pub(super) enum ReferenceError {
     #[error("{FIELD}: `{0}` is no longer the key of an earlier line")]
     KeyRemoved(String),
 
+    #[error(
+        "{FIELD}: the ID of `{0}` isn't known in advance, because its rerun is \"queue\"; use `tasks add` for these"
+    )]
+    MayMerge(String),
+
     #[error(transparent)]
     InvalidId(#[from] Error),
 }
 
 /// The references in a file, as collected by the first pass.
 #[derive(Debug, Default)]
-pub(super) struct References(LinesByReference);
+pub(super) struct References {
+    lines: LinesByReference,
+    /// The lines that may be merged into an existing task, in order.
+    queued_reruns: Vec<usize>,
+}
 
 impl References {
-    pub(super) fn add(&mut self, line: usize, references: Vec<String>) {
-        for reference in references {
-            self.0.entry(reference).or_default().push(line);
+    pub(super) fn add(&mut self, line: usize, parsed: ParsedLine) {
+        for reference in parsed.references {
+            self.lines.entry(reference).or_default().push(line);
+        }
+        if parsed.options.queue_rerun {
+            self.queued_reruns.push(line);
         }
     }
 
@@ -57,9 +69,12 @@ impl References {
         let mut referenced_keys = Vec::new();
         let mut task_ids = LinesByReference::new();
 
-        for (reference, lines) in self.0 {
+        for (reference, lines) in self.lines {
             if let Some(key_line) = keys.find_line(&reference) {
                 report_forward_references(&reference, key_line, &lines, invalid);
+                if self.queued_reruns.binary_search(&key_line).is_ok() {
+                    invalid.add(lines[0], ReferenceError::MayMerge(reference.clone()));
+                }
                 referenced_keys.push(reference);
             } else if let Ok(id) = IdPrefix::parse(FIELD, &reference) {
                 task_ids.entry(id.as_str().to_owned()).or_default().extend(lines);
@@ -133,6 +148,8 @@ pub(super) struct DependencyResolver {
     used_keys: BTreeMap<String, KeyRecord>,
     /// Those whose tasks are unfinished, so that a rerun doesn't free them.
     busy_keys: BTreeSet<String>,
+    /// Those whose tasks are stuck behind a dependency, so that a rerun cancels them, and strands their dependents.
+    stuck_keys: BTreeSet<String>,
 }
 
 impl DependencyResolver {
@@ -140,15 +157,24 @@ impl DependencyResolver {
         let mut task_ids = BTreeMap::new();
         let mut used_keys = BTreeMap::new();
         let mut busy_keys = BTreeSet::new();
+        let mut stuck_keys = BTreeSet::new();
 
         for batch in keys.chunks(LOOKUP_BATCH_KEYS) {
             let batch: Vec<&str> = batch.iter().map(String::as_str).collect();
             let records = store.held_task_keys(&batch).await?;
-            let mut unfinished = records.clone();
-            free_finished_keys(store, &mut unfinished, |_| true).await?;
 
-            for ((key, record), unfinished) in batch.into_iter().zip(records).zip(unfinished) {
-                busy_keys.extend(unfinished.map(|_| key.to_owned()));
+            let holders = Vec::from_iter(records.iter().flatten().map(|record| record.key.clone()));
+            for task in store.task_records(&holders).await?.into_iter().flatten() {
+                if task.status.is_final() {
+                    continue;
+                }
+                if task.lost.is_some() {
+                    stuck_keys.extend(task.key.clone());
+                }
+                busy_keys.extend(task.key);
+            }
+
+            for (key, record) in batch.into_iter().zip(records) {
                 task_ids.insert(key.to_owned(), None);
                 used_keys.extend(record.map(|record| (key.to_owned(), record)));
             }
@@ -157,6 +183,7 @@ impl DependencyResolver {
             task_ids,
             used_keys,
             busy_keys,
+            stuck_keys,
         })
     }
 
@@ -170,6 +197,7 @@ impl DependencyResolver {
         } = line;
 
         let depends_on_earlier_line = references.iter().any(|reference| self.task_ids.contains_key(reference));
+        let follows_stuck_task = references.iter().any(|reference| self.stuck_keys.contains(reference));
         task.depends_on = references
             .into_iter()
             .map(|reference| self.resolve_reference(reference))
@@ -178,7 +206,13 @@ impl DependencyResolver {
         if let Some(key) = &task.key
             && let Some(task_id) = self.task_ids.get_mut(key)
         {
-            let is_freed = options.rerun && !self.busy_keys.contains(key);
+            let is_busy = self.busy_keys.contains(key);
+            let is_stuck = self.stuck_keys.remove(key) || (is_busy && follows_stuck_task);
+            if options.rerun && is_stuck {
+                self.stuck_keys.insert(key.clone());
+            }
+
+            let is_freed = options.rerun && (is_stuck || !is_busy);
             *task_id = Some(match self.used_keys.remove(key) {
                 Some(used) if used.digest == task.digest && !is_freed => used.key,
                 _ => task.id.as_str().to_owned(),

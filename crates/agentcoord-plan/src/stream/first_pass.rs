@@ -55,7 +55,7 @@ impl JsonLines {
                 Ok(Some(parsed)) => {
                     task_count += 1;
                     keys.add(line, &parsed);
-                    references.add(line.number, parsed.references);
+                    references.add(line.number, parsed);
                 }
                 Ok(None) => {}
                 Err(error) => invalid.add(line.number, error),

@@ -83,6 +83,10 @@ impl KeyCollector {
             hash: hash_key(key),
             line: u32::try_from(line.number).unwrap_or(u32::MAX),
         });
+        // A queued rerun may differ from its key's task in any way.
+        if parsed.options.queue_rerun {
+            return;
+        }
         self.unchecked.push(UncheckedKey {
             key: key.clone(),
             line: line.number,
@@ -140,7 +144,7 @@ impl KeyCollector {
     }
 }
 
-/// Drops the uses of the keys that a rerun would free, because their tasks have finished.
+/// Drops the uses of the keys that a rerun would free, because their tasks have finished or are stuck.
 pub(super) async fn free_finished_keys(
     store: &Store,
     uses: &mut [Option<KeyRecord>],
@@ -158,7 +162,7 @@ pub(super) async fn free_finished_keys(
     }
 
     for (position, task) in positions.into_iter().zip(store.task_records(&task_ids).await?) {
-        if task.is_none_or(|task| task.status.is_final()) {
+        if task.is_none_or(|task| task.status.is_final() || task.lost.is_some()) {
             uses[position] = None;
         }
     }

@@ -94,7 +94,7 @@ async fn drain_into_preview(
     free_finished_keys(store, &mut existing_tasks, |index| batch[index].options.rerun).await?;
 
     for (line, existing) in batch.drain(..).zip(existing_tasks) {
-        match existing.filter(|record| record.digest == line.task.digest) {
+        match existing.filter(|record| record.digest == line.task.digest && !line.options.queue_rerun) {
             Some(_) => preview.report.duplicates += 1,
             None => preview.add(PlannedChange::create(line.task.title, line.references)),
         }

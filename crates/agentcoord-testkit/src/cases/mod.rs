@@ -38,6 +38,7 @@ pub mod pauses;
 pub mod people;
 pub mod recording;
 pub mod requests;
+pub mod reruns;
 pub mod retries;
 pub mod saved_steps;
 pub mod schedules;

@@ -1,7 +1,8 @@
 //! Random groups, pauses and other options of tasks.
 
 use agentcoord_core::task::{
-    CancelTask, CreateTaskBatch, NewTask, PauseTasks, ResumeTasks, SweepTasks, TaskScope, TaskSpec, TaskStatus,
+    CancelTask, ClaimTask, CompleteTask, CreateTaskBatch, FailTask, NewTask, PauseTasks, ResumeTasks, SweepTasks,
+    TaskScope, TaskSpec, TaskStatus,
 };
 use agentcoord_core::workflow::{SaveStep, SaveTimedStep, StepKind};
 
@@ -11,6 +12,7 @@ use super::operations::{Generator, Request, TAGS};
 pub(super) const GROUPS: [&str; 3] = ["chat", "chat/1", "\"ü\" & co"];
 
 pub(super) const CLEANUP_TAG: &str = "job.cleanup";
+const RERUN_TITLE: &str = "a rerun";
 
 /// Chooses by the task's random ID, which leaves the rest of the sequence as it is. A subtask can't replace others.
 fn add_options(mut spec: TaskSpec, is_subtask: bool) -> TaskSpec {
@@ -18,6 +20,7 @@ fn add_options(mut spec: TaskSpec, is_subtask: bool) -> TaskSpec {
     let one_in = |position: usize, times: u8| digits[position].is_multiple_of(times);
 
     spec.options.rerun = spec.task.key.is_some() && one_in(31, 2);
+    spec.options.queue_rerun = spec.task.key.is_some() && one_in(26, 3);
     spec.options.replace = spec.options.group.is_some() && !is_subtask && one_in(30, 7);
     spec.options.cleanup = one_in(29, 3).then(|| CLEANUP_TAG.to_owned());
     spec.options.cleanup_attempts = (one_in(29, 3) && one_in(27, 2)).then_some(1);
@@ -64,6 +67,56 @@ impl Generator {
         let mut body = SaveTimedStep::new(step, 0);
         body.is_late = true;
         Some(self.encode(actor, body))
+    }
+
+    /// Queues a rerun under one of a few keys, or moves one of those tasks along. Other requests rarely meet in one key.
+    pub(super) fn rerun_request(&mut self) -> Request {
+        let tasks = self.known.cleanups.tasks.iter();
+        let unfinished = Vec::from_iter(tasks.filter(|(_, task)| task.title == RERUN_TITLE && !task.status.is_final()));
+        let chosen = self
+            .random
+            .pick(&unfinished)
+            .map(|&(key, task)| (key.clone(), task.clone()));
+
+        if let Some((key, task)) = chosen.filter(|_| self.random.one_in(2)) {
+            let actor = self.pick_owner(task.session);
+            return match task.token {
+                Some(token) if self.random.one_in(2) => {
+                    self.encode(actor, CompleteTask::new(key, task.id, token, None))
+                }
+                Some(token) => {
+                    let body = FailTask::new(key, token, "no luck".to_owned(), false, "{}".to_owned());
+                    self.encode(actor, FailTask { chance: 0, ..body })
+                }
+                None if task.status == TaskStatus::Pending => {
+                    let id = Some(key);
+                    self.encode(
+                        actor,
+                        ClaimTask {
+                            id,
+                            ..ClaimTask::new(Vec::new())
+                        },
+                    )
+                }
+                None => self.encode(actor, CancelTask { key, reason: None }),
+            };
+        }
+
+        let mut task = NewTask {
+            title: RERUN_TITLE.to_owned(),
+            key: Some(self.pick(&["file", "other file"]).to_owned()),
+            tags: Vec::new(),
+            requires: Vec::new(),
+            ..self.new_task()
+        };
+        if self.random.one_in(6) {
+            task.depends_on.extend(self.known.tasks.pick(&mut self.random));
+        }
+        let mut batch = self.add_groups(vec![task], 8, false);
+        batch.options.resize_with(1, Default::default);
+        batch.options[0].queue_rerun = !self.random.one_in(6);
+        let actor = self.pick_actor();
+        self.encode(actor, batch)
     }
 
     /// Pauses are short, or few tasks would ever run.

@@ -95,6 +95,10 @@ pub struct Report {
     pub waits_for_cleanups: usize,
     /// How many steps were saved after their task had been cancelled.
     pub late_steps: usize,
+    /// How many tasks have had a rerun merged into them.
+    pub merges: usize,
+    /// How many have had one queued behind them.
+    pub successions: usize,
     /// The last commit sequence number.
     pub csn: u64,
     /// The number of records at the end.
@@ -208,6 +212,8 @@ where
         cleanups: generator.known.cleanups.created,
         waits_for_cleanups: generator.known.cleanups.waited,
         late_steps: generator.known.late_steps,
+        merges: generator.known.cleanups.merged.len(),
+        successions: generator.known.cleanups.succeeded.len(),
         csn,
         records,
     })

@@ -35,6 +35,9 @@ struct Handler {
 
 impl Generator {
     pub(super) fn workflow_request(&mut self) -> Request {
+        if self.random.one_in(5) {
+            return self.rerun_request();
+        }
         if self.random.one_in(12)
             && let Some(request) = self.late_step_request()
         {

@@ -32,9 +32,12 @@ pub(crate) struct Args {
     /// Idempotency key; repeating the call with the same key returns the original task
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
-    /// Add the task again if the one with this key has finished
-    #[arg(long, requires = "key")]
-    rerun: bool,
+    /// Add the task again if the one with this key has finished. With --rerun=queue, also update that task if it hasn't
+    /// started, or queue this one behind it if it has
+    #[arg(long, requires = "key", value_name = "MODE", value_parser = ["queue"], hide_possible_values = true)]
+    #[arg(num_args = 0..=1, require_equals = true)]
+    #[expect(clippy::option_option, reason = "that's how clap takes an optional value")]
+    rerun: Option<Option<String>>,
 }
 
 /// Adds a task.
@@ -53,7 +56,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
         .map(|typed| resolve_task_id(&store, "depends-on", typed));
     spec.task.depends_on = store.tasks().keys(&try_join_all(ids).await?).await?;
     spec.task.key = args.key;
-    spec.options.rerun = args.rerun;
+    spec.options.rerun = args.rerun.is_some();
+    spec.options.queue_rerun = args.rerun.flatten().is_some();
 
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let body = CreateTaskBatch::new(vec![spec]);

@@ -106,6 +106,8 @@ fn json_lines_take_the_same_options() {
 
     for (line, expected) in [
         (json!({"title": "x", "rerun": true}), "a key"),
+        (json!({"title": "x", "rerun": "queue"}), "a key"),
+        (json!({"title": "x", "key": "x", "rerun": "later"}), "\"queue\""),
         (json!({"title": "x", "replace": true}), "a group"),
         (json!({"title": "x", "cleanup": "undo"}), "undo.cleanup"),
         (json!({"id": 7, "title": "x", "cleanup": "x.cleanup"}), "`id`"),
@@ -152,4 +154,67 @@ fn an_import_names_our_fields_that_it_drops_from_another_tools_export() {
         let dropped = dropped.map_or("", |(_, fields)| fields);
         assert_eq!((imported.exit, dropped), (0, expected), "{}", imported.stderr);
     }
+}
+
+#[test]
+fn an_edit_updates_a_waiting_task_and_is_queued_behind_a_running_one() {
+    let repository = Repository::new();
+    let terminal = &repository.terminal();
+    let save = |text: &str| {
+        run(
+            terminal,
+            &format!("-o id tasks add --key notes --rerun=queue Index --payload {text}"),
+        )
+    };
+    let import = |lines: Value| {
+        std::fs::write(repository.root().join("tasks.json"), lines.to_string()).unwrap();
+        terminal.run(&["tasks", "import", "tasks.json"])
+    };
+
+    let first = save("one");
+    assert_eq!(save("two"), first);
+    terminal.agent("heron").run(&["tasks", "claim"]).expect_success();
+    assert_ne!(save("three"), first);
+
+    let line = json!({"title": "Index", "key": "notes", "rerun": "queue", "payload": "four"});
+    import(json!([line])).expect_success();
+    let next = show(terminal, "notes");
+    assert_eq!(json!([next["status"], next["payload"]]), json!(["blocked", "four"]));
+    assert_eq!(terminal.data(&["tasks", "show", &first])["task"]["payload"], "two");
+
+    terminal
+        .agent("heron")
+        .run(&["tasks", "fail", &first, "--no-retry", "--reason", "unreadable"])
+        .expect_success();
+    assert!(run(terminal, &format!("tasks show {first}")).contains("failed, and the task was then cancelled"));
+
+    let refused = import(json!([line, {"title": "Notify", "depends_on": ["notes"]}]));
+    assert!(refused.stderr.contains("isn't known in advance"), "{}", refused.stderr);
+    // The flag still doesn't take the next word.
+    run(terminal, "tasks add --key other --rerun queue");
+    assert_eq!(show(terminal, "other")["title"], "queue");
+}
+
+#[test]
+fn importing_a_stuck_pipeline_again_replaces_every_stage() {
+    let repository = Repository::new();
+    let terminal = &repository.terminal();
+    let stages = (0..4).map(|stage: u32| {
+        let depends_on = Vec::from_iter(stage.checked_sub(1).map(|before| format!("stage/{before}")));
+        json!({"title": "Work", "key": format!("stage/{stage}"), "rerun": true, "depends_on": depends_on})
+    });
+    std::fs::write(
+        repository.root().join("tasks.json"),
+        Value::from_iter(stages).to_string(),
+    )
+    .unwrap();
+
+    run(terminal, "tasks import tasks.json");
+    run(
+        terminal,
+        &format!("tasks cancel {}", run(terminal, "-o id tasks find stage/0")),
+    );
+    run(terminal, "tasks import tasks.json");
+    run(terminal, "tasks work --until-empty -- true");
+    assert_eq!(show(terminal, "stage/3")["status"], "completed");
 }

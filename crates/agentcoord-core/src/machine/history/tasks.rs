@@ -34,6 +34,7 @@ pub(super) fn visit(
     if is_needed(txn, &dependents)?
         || may_be_replayed(txn, task.key.as_deref())?
         || task::is_needed_by_cleanup(txn, key, &task)?
+        || task::has_unfinished_predecessor(txn, &task)?
     {
         return Ok(Visit::Kept);
     }
@@ -97,6 +98,9 @@ fn delete_task(
     workflow::delete_call_log(txn, &task.id)?;
     workflow::delete_messages(txn, &task.id)?;
     task::release_key(txn, key, &task)?;
+    if let Some(id) = task::get_extras(txn, &task)?.texts_id {
+        task::delete_texts(txn, &id)?;
+    }
     task::delete_options(txn, &task)?;
     *has_freed |= task.facts().cleanup_of().is_some();
     task::delete_membership(txn, key, &task)?;

@@ -26,6 +26,7 @@ pub(super) fn keep_options(txn: &mut Transaction<'_>, id: &Id, options: &TaskOpt
     let kept = TaskExtras {
         cleanup: options.cleanup.clone(),
         cleanup_attempts: options.cleanup_attempts,
+        is_unclaimed: options.queue_rerun.then_some(true),
         trace_context: options.trace_context.clone(),
         ..TaskExtras::default()
     };

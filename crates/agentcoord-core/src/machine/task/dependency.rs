@@ -49,6 +49,22 @@ pub(super) fn add_dependency(
     txn.put(&edge, &record)
 }
 
+/// Removes a dependency, and returns whether the task had it. The caller then stores the task.
+pub(super) fn remove_dependency(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    task: &mut TaskRecord,
+    dependency: &str,
+) -> TransactionResult<bool> {
+    let edge = DependencyRecord::key(dependency, key);
+    let Some(record) = txn.get::<DependencyRecord>(&edge)? else {
+        return Ok(false);
+    };
+    count_dependency(task, record.state, -1);
+    txn.delete::<DependencyRecord>(&edge)?;
+    Ok(true)
+}
+
 /// Updates the dependencies on a task to match its current state, and unblocks dependents that have nothing left to
 /// wait for.
 ///

@@ -46,7 +46,7 @@ pub(in crate::machine) fn update(txn: &mut Transaction<'_>, request: UpdateTask)
 }
 
 /// Points a task at the description that's stored under `name`, or at none, and deletes its old one.
-fn replace_description(txn: &mut Transaction<'_>, task: &mut TaskRecord, name: Option<String>) {
+pub(super) fn replace_description(txn: &mut Transaction<'_>, task: &mut TaskRecord, name: Option<String>) {
     // A transaction deletes blobs after storing the new ones, so an unchanged description must not be deleted.
     if task.has_description == Some(true) && task.text != name {
         txn.delete_blob("task", &task.id, task.description_name());

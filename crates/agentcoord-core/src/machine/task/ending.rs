@@ -2,7 +2,7 @@
 
 use super::claimed::end_claim;
 use super::dependency::update_dependents;
-use super::{cleanup, group};
+use super::{cleanup, group, successor};
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
 use crate::task::{Roster, TaskStatus};
@@ -40,6 +40,7 @@ pub(super) fn finish_task(
     if needs_cleanup {
         cleanup::follow_ending(txn, key, &task, member.as_ref(), stopping)?;
     }
+    successor::release_successor(txn, key, &task)?;
 
     // This reads the stored task, so it has to come after the write. It also comes before the group moves on, because a
     // dependent may be next in that group.

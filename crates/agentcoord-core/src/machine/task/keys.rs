@@ -4,9 +4,6 @@
 //! it then, it moves to `kept-task/`, where it only matches the same content. It stays there for as long as the task,
 //! and only gets an expiry if it has to outlast it.
 
-use super::cancelling::{cancel_task, describe_cancellation};
-use super::cleanup;
-use super::group::has_finished;
 use crate::error::Policy;
 use crate::key_table::KeyKind;
 use crate::machine::transaction::{Transaction, TransactionResult};
@@ -49,28 +46,6 @@ pub(super) fn find_by_key(
 
     txn.delete::<KeyRecord>(&kept_key)?;
     Ok(None)
-}
-
-/// Frees a key if its task has finished, and makes the new task wait for that one's cleanup. If it has failed, this
-/// gives up on it, or a bulk retry could run it beside the new one.
-pub(super) fn prepare_rerun(txn: &mut Transaction<'_>, new: &mut NewTask, by: &str) -> TransactionResult<()> {
-    for kind in [KeyKind::KeptTaskKey, KeyKind::TaskKey] {
-        let record_key = kind.key(new.key.as_deref().unwrap_or_default());
-        if let Some(used) = txn.get::<KeyRecord>(&record_key)?
-            && has_finished(txn, &used.key)?
-        {
-            if let Some(finished) = txn.get::<TaskRecord>(&used.key)? {
-                new.depends_on
-                    .extend(cleanup::list_unfinished(txn, &used.key, &finished)?);
-                if finished.status.has_failed() {
-                    let reason = describe_cancellation(by, Some("it had failed, and has been rerun".to_owned()));
-                    cancel_task(txn, &used.key, finished, reason)?;
-                }
-            }
-            txn.delete::<KeyRecord>(&record_key)?;
-        }
-    }
-    Ok(())
 }
 
 /// Ends a key's first day.

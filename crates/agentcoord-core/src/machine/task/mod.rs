@@ -3,6 +3,7 @@
 //! [`retry`] handles lost attempts, and [`dependency`] handles tasks that wait for others. [`placement`] decides
 //! where a task waits, which is in a [`line`](mod@line) if its [`group`] is full or it has been [`paused`].
 //! [`cancelling`] cancels one task or many, as [`replacing`] does, and a [`cleanup`] follows one that hasn't completed.
+//! A [`rerun`] merges into the task that had its key, or becomes its [`successor`].
 
 mod assign;
 mod cancel_lists;
@@ -23,8 +24,10 @@ mod paused;
 mod pausing;
 mod placement;
 mod replacing;
+mod rerun;
 mod retry;
 mod roster;
+mod successor;
 
 pub(super) use assign::assign;
 pub(super) use cancelling::{cancel, cancel_list, cancel_many, continue_cancelling};
@@ -39,12 +42,15 @@ pub(super) use dispatch::{claim, confirm, remove_waiter, time_out_waiter, withdr
 use dispatch::{hand_over_task, make_ready, suspend_waiter};
 pub(super) use edit::{edit, update};
 use ending::finish_task;
+pub(super) use extras::get_extras;
 pub(super) use group::delete_membership;
 pub(super) use keys::{expire_key, release_key};
 pub(super) use pausing::{pause, resume, sweep, sweep_tag};
 pub(super) use placement::enqueue;
 use placement::leave_line;
+pub(super) use rerun::{delete_texts, supersede_if_failed};
 pub(super) use retry::{delay_task, handle_crash, redrive, requeue};
+pub(super) use successor::has_unfinished_predecessor;
 
 use crate::error::Noun;
 use crate::key_table::KeyKind;
@@ -76,9 +82,12 @@ fn create_task(
     created_by: &str,
     guards_old_keys: bool,
 ) -> TransactionResult<CreatedTask> {
-    if options.is_some_and(|options| options.rerun) {
-        keys::prepare_rerun(txn, &mut new, created_by)?;
-    }
+    let queues = options.is_some_and(|options| options.queue_rerun);
+    let reruns = queues || options.is_some_and(|options| options.rerun);
+    let holder = match &new.key {
+        Some(name) if reruns => rerun::free_key(txn, name, queues, created_by)?,
+        _ => None,
+    };
 
     let idempotency_key = new.key.as_deref().map(|key| KeyKind::TaskKey.key(key));
     if let Some(existing) = keys::find_by_key(txn, &new, guards_old_keys)? {
@@ -89,17 +98,22 @@ fn create_task(
     }
 
     let digest = new.digest.clone();
-    let key = insert(txn, new, options, created_by)?;
+    let (key, duplicate) = match holder {
+        Some(holder) if queues && rerun::merge(txn, &holder, &mut new, created_by)? => (holder, true),
+        holder => (insert(txn, new, options, created_by, holder.as_deref())?, false),
+    };
     txn.put_key_record(idempotency_key, key.clone(), digest, limits::KEY_TTL)?;
-    Ok(CreatedTask { key, duplicate: false })
+    Ok(CreatedTask { key, duplicate })
 }
 
-/// Stores a new task, whether or not its idempotency key has been used before. Returns its short ID.
+/// Stores a new task, whether or not its idempotency key has been used before. Returns its short ID. If it's a
+/// rerun, `holder` is the task that had the key.
 pub(super) fn insert(
     txn: &mut Transaction<'_>,
     new: NewTask,
     options: Option<&TaskOptions>,
     created_by: &str,
+    holder: Option<&str>,
 ) -> TransactionResult<String> {
     let key = txn.allocate_key::<TaskRecord>(&new.id, |record| &record.id)?;
     if let Some(options) = options.filter(|options| options.replace)
@@ -123,6 +137,11 @@ pub(super) fn insert(
 
     // Link before storing the task, so that it can't depend on itself and dependencies never form a cycle.
     dependency::link_dependencies(txn, &key, &mut task, &depends_on)?;
+    if let Some(holder) = holder {
+        for failed in successor::follow(txn, holder, &key, &mut task)? {
+            supersede_if_failed(txn, &failed, created_by)?;
+        }
+    }
     enqueue(txn, &key, task)?;
     Ok(key)
 }

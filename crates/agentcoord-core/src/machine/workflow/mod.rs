@@ -96,7 +96,7 @@ pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnBatch) -> Transacti
         let mut options = options.get(index).cloned().unwrap_or_default();
         options.trace_context = options.trace_context.or(kept.trace_context.clone());
 
-        let key = task::insert(txn, new, Some(&options), &created_by)?;
+        let key = task::insert(txn, new, Some(&options), &created_by, None)?;
         record.targets += &format!("{key},");
         items.push(CreatedTask { key, duplicate: false });
     }
@@ -163,6 +163,7 @@ pub(super) fn follow_cues(txn: &mut Transaction<'_>) -> TransactionResult<()> {
             Cue::TargetRevived => waits::rewind(txn, &key)?,
             Cue::Abandoned => abandon(txn, &key, task)?,
             Cue::Retried => record_retry(txn, &key, &task)?,
+            Cue::Superseded => task::supersede_if_failed(txn, &key, "system")?,
         }
     }
     Ok(())

@@ -56,7 +56,7 @@ You can also import JSON lines or a JSON array. Each object describes one task, 
 - payload: any JSON
 - key: a name for the line, unique in the file
 - group, group_limit, cleanup: as in `tasks add`
-- rerun, replace: true or false, as in `tasks add`
+- rerun, replace: true or false, as in `tasks add`; rerun can also be \"queue\"
 
 The whole file is validated first, and nothing is written if any of it is invalid. If the import is interrupted, run \
 the same command again within a day, and it will resume without creating duplicates.";

@@ -1,0 +1,117 @@
+//! Frees a key for a rerun, or merges the rerun into the key's task. Mirrors `lua/reruns.lua`.
+
+use super::cancelling::{cancel_task, describe_cancellation};
+use super::edit::replace_description;
+use super::extras::{get_extras, put_extras};
+use super::placement::enqueue;
+use crate::error::Noun;
+use crate::key_table::KeyKind;
+use crate::machine::transaction::{Transaction, TransactionResult};
+use crate::record::{DependencyRecord, KeyRecord, TaskRecord};
+use crate::task::{NewTask, TaskStatus};
+
+/// Frees a key, and returns the task that had it. Unless the request `queues`, a task that can still run keeps its key.
+pub(super) fn free_key(
+    txn: &mut Transaction<'_>,
+    name: &str,
+    queues: bool,
+    by: &str,
+) -> TransactionResult<Option<String>> {
+    let mut holder = None;
+    for kind in [KeyKind::KeptTaskKey, KeyKind::TaskKey] {
+        let Some(used) = txn.get::<KeyRecord>(&kind.key(name))? else {
+            continue;
+        };
+
+        // Another task may have been given a pruned one's short ID.
+        if let Some(task) = txn.get::<TaskRecord>(&used.key)?
+            && task.key.as_deref() == Some(name)
+        {
+            if task.status == TaskStatus::Blocked && task.lost.is_some() {
+                supersede(txn, &used.key, task, by, "it was stuck behind a dependency")?;
+            } else if !task.status.is_final() && !queues {
+                continue;
+            }
+            holder = Some(used.key);
+        }
+        txn.delete::<KeyRecord>(&kind.key(name))?;
+    }
+    Ok(holder)
+}
+
+fn supersede(txn: &mut Transaction<'_>, key: &str, task: TaskRecord, by: &str, why: &str) -> TransactionResult<()> {
+    let reason = describe_cancellation(by, Some(format!("{why}, and has been rerun")));
+    cancel_task(txn, key, task, reason)
+}
+
+/// Gives up on a task that has been rerun, if it has failed. Otherwise, a bulk retry could run it beside the new one.
+pub(in crate::machine) fn supersede_if_failed(txn: &mut Transaction<'_>, key: &str, by: &str) -> TransactionResult<()> {
+    match txn.get::<TaskRecord>(key)? {
+        Some(task) if task.status.has_failed() => supersede(txn, key, task, by, "it had failed"),
+        _ => Ok(()),
+    }
+}
+
+/// Merges a request into the task that had its key, if that has never been claimed. Returns whether it did.
+pub(super) fn merge(txn: &mut Transaction<'_>, key: &str, new: &mut NewTask, by: &str) -> TransactionResult<bool> {
+    let mut task = txn.get::<TaskRecord>(key)?.unwrap_or_default();
+    let mut extras = get_extras(txn, &task)?;
+    // Other tags mean another handler or another group, so both tasks have to run.
+    if task.status.is_final() || extras.is_unclaimed.is_none() || task.tags != new.tags {
+        return Ok(false);
+    }
+
+    new.not_before = task
+        .not_before
+        .map(|start| start.min(new.not_before.unwrap_or(txn.wall)));
+    // Adding a dependency to an existing task could form a cycle, so a new task takes its place.
+    if has_new_dependency(txn, key, new)? {
+        supersede(txn, key, task, by, "its dependencies had changed")?;
+        return Ok(false);
+    }
+
+    // A blob never changes, and the request's own are stored under its ID. A Rust program may send that ID twice.
+    let old_id = extras
+        .texts_id
+        .replace(new.id.to_string())
+        .unwrap_or(task.id.to_string());
+    if old_id != new.id.as_str() {
+        delete_texts(txn, &old_id)?;
+    }
+    if task.text.is_some() {
+        replace_description(txn, &mut task, None);
+    }
+    put_extras(txn, &task, &extras)?;
+
+    task.title.clone_from(&new.title);
+    task.has_description = new.has_description.then_some(true);
+    task.has_payload = new.has_payload.then_some(true);
+    task.not_before = new.not_before;
+    if task.status == TaskStatus::Scheduled {
+        enqueue(txn, key, task)?;
+    } else {
+        txn.put(key, &task)?;
+    }
+    Ok(true)
+}
+
+fn has_new_dependency(txn: &mut Transaction<'_>, key: &str, new: &NewTask) -> TransactionResult<bool> {
+    for id in &new.depends_on {
+        let (dependency, _) = txn.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
+        if txn
+            .get::<DependencyRecord>(&DependencyRecord::key(&dependency, key))?
+            .is_none()
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Deletes the payload and the description that came with a request.
+pub(in crate::machine) fn delete_texts(txn: &mut Transaction<'_>, id: &str) -> TransactionResult<()> {
+    let id = id.parse()?;
+    txn.delete_blob("task", &id, "description");
+    txn.delete_blob("task", &id, "payload");
+    Ok(())
+}
