@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Awaitable, Callable
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Generic, Literal, Protocol, TypedDict, TypeVar, cast, overload
@@ -11,6 +10,7 @@ from . import _json
 from ._bridge import parse
 from ._bridge.parse import Duration, Paths, Priority, Words
 from ._new_task import NewTask, encode
+from ._typed.annotations import accepts, evaluate_annotation, read_signature, unwrap_partial
 from ._typed.plain import has_plain_type, is_plain_type
 from .errors import InvalidInput
 from .records import TaskOutcome
@@ -60,7 +60,7 @@ class Definition(Generic[P, R]):
         cleanup_attempts: int | None = None,
         cleanup_timeout: Duration | None = None,
     ) -> None:
-        self.name: str = function.__name__ if name is None else parse.text("name", name)
+        self.name: str = _find_name(function) if name is None else parse.text("name", name)
         """The tag of its tasks."""
         self.function: Callable[..., Any] = function
         """The handler, as it was before it was decorated."""
@@ -135,11 +135,8 @@ class Definition(Generic[P, R]):
     def _resolve_type(self, name: str) -> object:
         """Evaluates an annotation when it's first needed, since its class may be defined after the function."""
         if name not in self._types:
-            from ._workflow.results.annotations import evaluate_annotation
-
-            is_annotated = name in inspect.unwrap(self.function).__annotations__
             try:
-                self._types[name] = evaluate_annotation(self.function, name) if is_annotated else Any
+                self._types[name] = evaluate_annotation(self.function, name)
             except NameError as error:
                 raise TypeError(
                     f"the annotation of `{name}` in {self.name} can't be evaluated: {error}; import or define that "
@@ -176,24 +173,24 @@ def _read(cls: object, name: str, text: str | None) -> Any:
     return plain
 
 
+def _find_name(function: Callable[..., Any]) -> str:
+    """Returns the name of a function, of the one inside a `partial`, or of a callable object's class."""
+    inner = unwrap_partial(function)
+    return getattr(function, "__name__", None) or getattr(inner, "__name__", type(inner).__name__)
+
+
 def _find_payload_parameter(name: str, function: Callable[..., Any], cleanup: Callable[..., Any] | None) -> str | None:
     """Also checks that both functions can be called as a worker calls them."""
-    parameters = list(inspect.signature(function).parameters)[:2]
+    # A parameter that a `partial` has filled in by name is keyword-only.
+    declared = read_signature(function).parameters.values()
+    parameters = [each.name for each in declared if each.kind not in (each.KEYWORD_ONLY, each.VAR_KEYWORD)]
     arguments = ["task", "payload"][: max(len(parameters), 1)]
 
-    if not _accepts(function, arguments):
+    if not accepts(function, arguments):
         raise TypeError(f"{name} must take a task and at most one payload; put several values in a dataclass")
-    if cleanup is not None and not _accepts(cleanup, [*arguments, "ended"]):
+    if cleanup is not None and not accepts(cleanup, [*arguments, "ended"]):
         raise TypeError(f"the cleanup of {name} must take ({', '.join(arguments)}, ended)")
     return parameters[1] if len(parameters) > 1 else None
-
-
-def _accepts(function: Callable[..., Any], arguments: list[str]) -> bool:
-    try:
-        inspect.signature(function).bind(*arguments)
-    except TypeError:
-        return False
-    return True
 
 
 class Decorator(Protocol):

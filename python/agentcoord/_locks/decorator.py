@@ -11,6 +11,7 @@ from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, ParamSpec, TypeVar, cast
 
 from .._bridge.parse import wrong_type
+from .._typed.annotations import read_signature
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -104,7 +105,7 @@ def _lock_for_call(tool: Callable[..., object], paths: Iterable[str], lock: Lock
     """Returns a function that fills a call's arguments into paths such as `{path}`, and locks them."""
     if not callable(tool):
         raise wrong_type("what `locks` decorates", tool, "a function")
-    parameters = inspect.signature(tool)
+    parameters = read_signature(tool)
 
     def fill_and_lock(args: Any, kwargs: Any) -> Any:
         call = parameters.bind(*args, **kwargs)

@@ -6,9 +6,10 @@ import dataclasses
 import functools
 import operator
 from collections import deque
-from contextlib import suppress
 from types import SimpleNamespace, UnionType
-from typing import Annotated, Any, TypeVar, Union, get_args, get_origin, get_type_hints
+from typing import Annotated, Any, TypeVar, Union, get_args, get_origin
+
+from .annotations import read_hints
 
 SEQUENCES = (list, tuple, deque)
 
@@ -42,7 +43,7 @@ def list_fields(cls: Any) -> dict[str, Members]:
     if hasattr(origin, "__pydantic_fields__"):
         annotations = {name: field.annotation for name, field in origin.__pydantic_fields__.items()}
     else:
-        hints = _get_hints(origin)
+        hints = read_hints(origin)
         annotations = {field.name: hints.get(field.name, field.type) for field in dataclasses.fields(origin)}
 
     arguments = dict(zip(getattr(origin, "__parameters__", ()), get_args(cls), strict=False))
@@ -60,7 +61,7 @@ def list_members(cls: Any) -> Members:
         return list_members(cls.__value__)
     if origin is not None:
         # This removes the annotations of its arguments.
-        return (_get_hints(SimpleNamespace(__annotations__={"type": cls})).get("type", cls),)
+        return (read_hints(SimpleNamespace(__annotations__={"type": cls})).get("type", cls),)
     return (cls,)
 
 
@@ -74,9 +75,9 @@ def list_item_types(containers: Members, position: int, key: object) -> Members:
     for container in containers:
         arguments = [argument for argument in get_args(container) if argument is not ...]
         if hasattr(container, "__required_keys__"):
-            found.append(_get_hints(container).get(str(key), Any))
+            found.append(read_hints(container).get(str(key), Any))
         elif hasattr(container, "_fields"):
-            found += list(_get_hints(container).values())[position : position + 1]
+            found += list(read_hints(container).values())[position : position + 1]
         elif get_class(container) is tuple and ... not in get_args(container):
             found += arguments[position : position + 1]
         elif not has_fields(get_class(container)):
@@ -98,13 +99,6 @@ def pair_items(value: object, plain: object) -> list[tuple[Any, Any, Any]]:
     if isinstance(value, SEQUENCES) and isinstance(plain, list) and len(value) == len(plain):
         return list(zip(range(len(plain)), value, plain, strict=True))
     return []
-
-
-def _get_hints(owner: object) -> dict[str, Any]:
-    # An annotation can be any expression, and may name a local class.
-    with suppress(Exception):
-        return get_type_hints(owner)
-    return {}
 
 
 def _fill_in(annotation: Any, arguments: dict[Any, Any]) -> object:

@@ -9,7 +9,7 @@ use super::{Environment, PACKAGE, install_from_workspace, list_test_packages};
 use crate::{command, prerequisites, report, setup};
 
 /// Python 3.14 changed how daemon threads are stopped at exit, so the version before it is tested too.
-const VERSIONS: [&str; 3] = ["3.10", "3.13", "3.14"];
+const VERSIONS: [&str; 4] = ["3.10", "3.13", "3.14", "3.15"];
 
 /// Creates a virtual environment for each version.
 pub(crate) fn prepare() -> Result<()> {

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import functools
-import inspect
 from collections.abc import Awaitable, Coroutine, Sequence
-from types import SimpleNamespace, UnionType
-from typing import Any, TypeVar, Union, get_args, get_origin, get_type_hints
+from types import UnionType
+from typing import Any, TypeVar, Union, get_args, get_origin
 
+from ..._typed.annotations import evaluate_annotation
 from ..._typed.classes import has_fields
 
 
@@ -46,25 +46,6 @@ def list_type_arguments(arguments: Sequence[object]) -> tuple[object, ...]:
 
 def _is_type(value: object) -> bool:
     return isinstance(value, type) or get_origin(value) is not None
-
-
-def evaluate_annotation(function: Any, name: str) -> object:
-    """Returns the type of one of a function's parameters, or of its result if `name` is `"return"`."""
-    owner = getattr(function, "__self__", function)
-    function = inspect.unwrap(function)
-    if not inspect.isroutine(function):
-        function = inspect.unwrap(function.__call__)
-
-    # If the function creates an instance of a local class, that class is in its closure.
-    names = {variable.__name__: variable for variable in getattr(function, "__type_params__", ())}
-    names.update(inspect.getclosurevars(function).nonlocals)
-
-    # The other annotations are left out, so it doesn't matter whether they can be resolved.
-    only_one = SimpleNamespace(__annotations__={name: function.__annotations__[name]})
-    declared = get_type_hints(only_one, getattr(function, "__globals__", {}), names, include_extras=True)[name]
-    if repr(declared) in ("typing.Self", "typing_extensions.Self"):
-        return owner if isinstance(owner, type) else type(owner)
-    return declared
 
 
 def _fill_in_type_variable(declared: Any, arguments: Sequence[object]) -> object:
