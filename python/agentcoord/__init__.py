@@ -28,6 +28,7 @@ from .blocking import (
     Semaphore,
     Task,
     TaskQueue,
+    TaskStream,
     TempWorkspace,
     define,
 )
@@ -131,6 +132,7 @@ __all__ = [
     "TaskInfo",
     "TaskOutcome",
     "TaskQueue",
+    "TaskStream",
     "TempWorkspace",
     "ThreadInfo",
     "ThreadMessage",

@@ -13,7 +13,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, cast
 
 from . import _json, _native
-from ._sync.chunks import ChunkReader
+from ._sync.chunks import TaskStream
 from ._sync.events import EventStream
 from ._sync.limiter import Limiter, Reservation
 from ._sync.routing import Definitions, build_routes
@@ -35,7 +35,7 @@ from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
 from ._workflow.telemetry import is_collecting_spans, report_creation
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed
-from .records import Chunk, LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
+from .records import LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
@@ -65,6 +65,7 @@ __all__ = [
     "TaskFailed",
     "TaskOutcome",
     "TaskQueue",
+    "TaskStream",
     "TempWorkspace",
     "define",
 ]
@@ -481,12 +482,13 @@ class CoordinationClient:
         while task := run(watch.next()):
             yield task
 
-    def stream(self, task_id: str, *, after: str | None = None) -> Iterator[Chunk]:
-        """Yields what a task's steps `emit`, from the start or `after` a chunk's cursor, until the task finishes.
+    def stream(self, task_id: str, *, after: str | None = None) -> TaskStream:
+        """Reads what a task's steps `emit`, from the start or `after` a chunk's cursor, until the task finishes.
 
         It also ends if the task fails, so check its outcome with `wait_task`.
         """
-        return ChunkReader(self._session, parse.text("task_id", task_id), parse.optional(parse.text, "after", after))
+        task_id, after = parse.text("task_id", task_id), parse.optional(parse.text, "after", after)
+        return TaskStream(_native.TaskStream(self._session, task_id, after))
 
     def wait_task(self, task_id: str, *, timeout: Timeout = math.inf) -> TaskOutcome:
         """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait.

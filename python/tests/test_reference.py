@@ -18,7 +18,7 @@ INTRODUCTION = """\
 
 Everything here can be imported from `agentcoord`, apart from `agentcoord.testing.WorkflowTest`. For asyncio, use
 `agentcoord.testing.AsyncWorkflowTest` and the classes in `agentcoord.aio`, and await every
-method except `locks`, `semaphore`, `limiter`, `watch_task`, `payload_as` and `EventStream.close`.
+method except `locks`, `semaphore`, `limiter`, `watch_task`, `stream`, `payload_as` and a stream's `close`.
 `FileLock` is another name for
 `Lock`. The [guide](../guides/python.md) has examples.
 
@@ -38,7 +38,8 @@ In the examples, `coord` is an open session, and `ask_model` stands for your own
 This page is generated from the package by `python/tests/test_reference.py`.
 """
 SECTIONS = {
-    "Sessions, locks and tasks": ["blocking.py", "_new_task.py", "_sync/semaphore.py", "_sync/events.py"],
+    "Sessions, locks and tasks": ["blocking.py", "_new_task.py", "_sync/semaphore.py"],
+    "Streams": ["_sync/chunks.py", "_sync/events.py"],
     "Definitions": ["_definition.py"],
     "Rate limits": ["_sync/limiter.py"],
     "Views": ["_sync/views.py"],

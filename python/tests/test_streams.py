@@ -6,6 +6,7 @@ import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import TimeoutError as FutureTimeout
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -94,6 +95,64 @@ async def test_reader_that_keeps_timing_out_misses_nothing(workspace):
         await worker
 
     assert values == list(range(20))
+
+
+def test_a_reader_tells_a_timeout_from_the_end(coord):
+    task_id = coord.create_task("reply")
+    task = coord.claim_task()
+
+    with coord.stream(task_id) as stream:
+        assert (stream.next(timeout=0.05), stream.has_ended) == (None, False)
+        task.step("write", task.emit, "Hello")
+        assert stream.next(timeout=PATIENCE).value == "Hello"
+        assert (stream.next(timeout=0), stream.has_ended) == (None, False)
+
+        task.complete()
+        assert (stream.next(timeout=None), stream.has_ended) == (None, True)
+
+
+def test_a_reader_that_never_waits_still_gets_every_chunk(coord):
+    task_id = coord.create_task("count")
+    coord.work(lambda task: task.step("count", lambda: [task.emit(number) for number in range(3)]), limit=1)
+
+    stream, values = coord.stream(task_id), []
+    while not stream.has_ended:
+        if chunk := stream.next(timeout=0):
+            values.append(chunk.value)
+    assert values == [0, 1, 2]
+
+
+def test_a_read_times_out_during_an_outage(home, monkeypatch):
+    with Service(home, monkeypatch.setenv) as service, CoordinationClient.session("reader", use_settings=True) as coord:
+        stream = coord.stream(coord.create_task("reply"))
+        service.redis("client", "pause", str(1000 * PATIENCE), "all")
+        assert (stream.next(timeout=0.05), stream.has_ended) == (None, False)
+
+
+def test_closing_a_stream_ends_a_read_in_another_thread(coord):
+    task_id = coord.create_task("reply")
+    stream = coord.stream(task_id)
+
+    with ThreadPoolExecutor() as pool:
+        reading = pool.submit(list, stream)
+        with pytest.raises(FutureTimeout):
+            reading.result(0.1)
+        stream.close()
+        assert reading.result(PATIENCE) == []
+
+    assert stream.has_ended and coord.tasks.get(task_id).status == "pending"
+
+
+@async_test
+async def test_asyncio_readers_time_out_and_close(workspace):
+    async with aio.CoordinationClient.session("amber") as coord:
+        async with coord.stream(await coord.create_task("reply")) as chunks, coord.events() as events:
+            reading = asyncio.create_task(chunks.next())
+            for stream in (chunks, events):
+                assert (await stream.next(timeout=0.05), stream.has_ended) == (None, False)
+
+        assert await reading is None
+        assert chunks.has_ended and events.has_ended
 
 
 def test_stream_ends_if_its_task_can_never_start(coord):

@@ -67,7 +67,7 @@ mod _native {
     #[pymodule_export]
     use super::session::{Message, Session, open};
     #[pymodule_export]
-    use super::stream::{TaskStream, open_stream};
+    use super::stream::TaskStream;
     #[pymodule_export]
     use super::task::Task;
     #[pymodule_export]

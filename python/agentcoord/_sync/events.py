@@ -22,6 +22,11 @@ class EventStream:
     def __init__(self, events: _native.Events) -> None:
         self._events: _native.Events | None = events
 
+    @property
+    def has_ended(self) -> bool:
+        """Whether the stream is closed."""
+        return self._events is None
+
     def next(self, timeout: Timeout = math.inf) -> Event | EventGap | None:
         """Returns the next item, or `None` if the stream is closed or the timeout expires first."""
         while (events := self._events) is not None:
