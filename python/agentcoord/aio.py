@@ -15,7 +15,7 @@ from . import _json, _native
 from ._async.chunks import TaskStream
 from ._async.events import EventStream
 from ._async.limiter import Limiter, Reservation
-from ._async.routing import Definitions, build_routes
+from ._async.routing import Definitions, build_routes, surround
 from ._async.semaphore import Permit, Semaphore
 from ._async.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
 from ._async.workflow import WorkflowMethods
@@ -29,7 +29,8 @@ from ._native import Ending, Message
 from ._new_task import NewTask, encode, warn_about_other_classes
 from ._session import absolute, create_temporary, delete_temporary, name_crash, no_variable, state_home, variable
 from ._worker import sigterm as _sigterm
-from ._worker.asyncio_pool import CANCELS_HANDLERS, Handler, Pool, StopEvent, check_arguments, wait_forever
+from ._worker.around import check_around, warn_about_shared_context
+from ._worker.asyncio_pool import CANCELS_HANDLERS, IS_ASYNC, Around, Handler, Pool, StopEvent, check_arguments, wait_forever
 from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
 from ._workflow.telemetry import is_collecting_spans, report_creation
@@ -529,6 +530,7 @@ class CoordinationClient:
         grace: Timeout = math.inf,
         lease: Duration | None = None,
         strict: bool = False,
+        around: Around[Task] | None = None,
     ) -> Worked:
         """Claims tasks and calls your handler for each one. If you pass `tags`, a task must have at least one of them.
 
@@ -547,6 +549,10 @@ class CoordinationClient:
 
         With `strict=True`, a likely mistake in a workflow fails its task, instead of only causing a warning.
 
+        `around` takes a task and returns a context manager, which surrounds each run and each cleanup in the handler's
+        own thread or asyncio task. It sees a wait as a normal exit, and can't swallow an exception. If it raises one
+        itself, the attempt fails. In `agentcoord.aio`, the context manager can also be asynchronous.
+
         `limit` is the maximum number of tasks to claim. With `until_empty=True`, the worker stops when none of its
         tasks is running or waiting, and there's nothing left to claim or retry. `until_done=True` also waits for the
         tasks that other workers are running, for delayed tasks, and for its own blocked tasks if they can still run.
@@ -560,6 +566,9 @@ class CoordinationClient:
         """
         routes = build_routes(handler, parse.words("tags", tags))
         check_arguments(routes.handler, until)
+        check_around(around, is_async=IS_ASYNC)
+        if around is None:
+            warn_about_shared_context(parse.integer("concurrency", concurrency))
         self._has_worked = True
         is_stopped = until is not None and until.is_set()
         options = {
@@ -576,7 +585,7 @@ class CoordinationClient:
         }
         try:
             with _sigterm.protect(lambda: _native.Worker(self._session, options)) as worker:
-                return await Pool(worker, routes.handler, functools.partial(Task, self), until).run()
+                return await Pool(worker, surround(routes.handler, around), functools.partial(Task, self), until).run()
         finally:
             if _sigterm.is_terminating():
                 await wait_forever()

@@ -32,6 +32,7 @@ In the examples, `coord` is an open session, and `ask_model` stands for your own
 | `Path`, `Paths` | a string or a path object; for `Paths`, also an iterable of them |
 | `Priority` | 1 to 5, `"low"`, `"normal"` or `"high"` |
 | `Handler[Task]` | a function that takes a `Task` |
+| `Around[Task]` | a function that takes a `Task` and returns a context manager |
 | `Definitions` | a `Definition`, or an iterable of them |
 | `StopEvent` | a `threading.Event`, or an `asyncio.Event` in `agentcoord.aio` |
 

@@ -332,6 +332,13 @@ impl Task {
         self.claim.get(py).is_ok_and(|claim| claim.task.is_suspended())
     }
 
+    /// Lets an error fail the attempt, even though a wait has ended the handler's run.
+    fn withdraw_suspension(&self, py: Python<'_>) {
+        if let Ok(claim) = self.claim.get(py) {
+            claim.task.withdraw_suspension();
+        }
+    }
+
     /// Ends the run, because the handler needs part of a step's exception that wasn't saved. This always raises.
     fn start_over(&self, py: Python<'_>, step: &str, reason: &str) -> PyResult<()> {
         // The handler has returned, so this is something like an error reporter.

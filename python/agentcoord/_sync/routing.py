@@ -1,5 +1,5 @@
 # Generated from _async/routing.py by `cargo xtask docs`. Don't edit it.
-"""Turns definitions into the one handler that a worker runs."""
+"""Turns definitions, and whatever surrounds their runs, into the one handler that a worker runs."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from .._waiting import run
 from .._bridge import parse
 from .._definition import Definition
-from .._worker.thread_pool import Handler, check_arguments
+from .._worker.thread_pool import Around, Handler, check_arguments, enter
 from ..errors import Fatal, InvalidInput
 
 if TYPE_CHECKING:
@@ -47,6 +47,35 @@ def build_routes(handler: Handler[Task] | Definitions, tags: list[str]) -> Route
 
     timeouts = {tag: each._timeout if tag == each.name else each._cleanup_timeout for tag, each in by_tag.items()}
     return Routes(route, list(by_tag), [(tag, timeout) for tag, timeout in timeouts.items() if timeout])
+
+
+def surround(handler: Handler[Task], around: Around[Task] | None) -> Handler[Task]:
+    """Runs a handler inside a context manager, which sees a wait as a normal exit and can't swallow an exception."""
+    if around is None:
+        return handler
+
+    def handle(task: Task) -> object:
+        escaped: list[BaseException] = []
+        try:
+            with enter(around(task)):
+                try:
+                    return handler(task)
+                except BaseException as error:
+                    escaped.append(error)
+                    # A framework may have wrapped the wait's exception in another.
+                    if not task._task.is_suspended:
+                        raise
+        except Exception:
+            # After a wait, this is the context manager's own error, which the worker would otherwise ignore.
+            task._task.withdraw_suspension()
+            raise
+        else:
+            raise escaped[0]
+        finally:
+            # The exception's traceback includes this frame. That cycle would keep the handler's locals alive.
+            escaped.clear()
+
+    return handle
 
 
 def _index_by_tag(definitions: Iterable[object]) -> dict[str, Definition[Any, Any]]:

@@ -6,7 +6,8 @@ import asyncio
 import functools
 import inspect
 import os
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager
 from typing import Generic, TypeVar
 
 from .. import _native
@@ -22,7 +23,11 @@ from .exits import fail_exiting_handlers, on_event_loops
 T = TypeVar("T")
 
 Handler = Callable[[T], Awaitable[object]]
+Manager = AbstractContextManager[object] | AbstractAsyncContextManager[object]
+Around = Callable[[T], Manager]
 StopEvent = asyncio.Event
+
+IS_ASYNC = True
 
 # Whether a handler is interrupted when it loses its task.
 CANCELS_HANDLERS = True
@@ -41,6 +46,17 @@ def check_arguments(handler: Handler[T], until: StopEvent | None) -> None:
         )
     if until is not None and not inspect.iscoroutinefunction(getattr(until, "wait", None)):
         raise TypeError(f"until must be an asyncio.Event, not {until!r}")
+
+
+@asynccontextmanager
+async def enter(manager: Manager) -> AsyncGenerator[None, None]:
+    """Enters either kind of context manager."""
+    if isinstance(manager, AbstractAsyncContextManager):
+        async with manager:
+            yield
+    else:
+        with manager:
+            yield
 
 
 async def wait_forever() -> None:

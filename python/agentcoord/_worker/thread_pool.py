@@ -9,6 +9,7 @@ import queue
 import threading
 import time
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from typing import Generic, Protocol, TypeVar
 
 from .. import _native
@@ -23,6 +24,9 @@ from .endings import after_raise, after_return
 T = TypeVar("T")
 
 Handler = Callable[[T], object]
+Around = Callable[[T], AbstractContextManager[object]]
+
+IS_ASYNC = False
 
 # Whether a handler is interrupted when it loses its task.
 CANCELS_HANDLERS = False
@@ -46,6 +50,11 @@ def check_arguments(handler: Handler[T], until: StopEvent | None) -> None:
         raise _asynchronous_handler(handler)
     if until is not None and not hasattr(until, "is_set"):
         raise TypeError(f"until must be a threading.Event, not {until!r}")
+
+
+def enter(manager: AbstractContextManager[object]) -> AbstractContextManager[object]:
+    """Returns the context manager, since a thread can only enter one kind."""
+    return manager
 
 
 def wait_forever() -> None:

@@ -11,7 +11,7 @@ from .._awaiting import run
 from .._bridge import parse
 from .._bridge.parse import Duration, Words
 from .._new_task import NewTask
-from .._worker.asyncio_pool import Handler
+from .._worker.asyncio_pool import Around, Handler
 from ..aio import CoordinationClient, Task, TempWorkspace
 from ..records import ApprovalDetail, TaskDetail
 
@@ -20,7 +20,8 @@ class WorkflowTest:
     """A context manager that runs `handler` on a task and its subtasks, in a temporary workspace.
 
     Each method that acts returns once they're all waiting or finished. They run in a real, strict worker, which retries
-    a failed attempt at once. Instead of a handler, you can pass definitions, whose cleanups then run too.
+    a failed attempt at once. Instead of a handler, you can pass definitions, whose cleanups then run too. `around` is
+    the same as for `work`.
     """
 
     coord: CoordinationClient
@@ -28,10 +29,13 @@ class WorkflowTest:
     task_id: str
     """The ID of the task that was started last."""
 
-    def __init__(self, handler: Handler[Task] | Definitions, *, capabilities: Words = ()) -> None:
+    def __init__(
+        self, handler: Handler[Task] | Definitions, *, capabilities: Words = (), around: Around[Task] | None = None
+    ) -> None:
         self._handler = list(handler) if isinstance(handler, Iterator) else handler
         self._tags = build_routes(self._handler, []).tags
         self._capabilities = capabilities
+        self._around = around
 
     async def __aenter__(self) -> WorkflowTest:
         self._workspace = TempWorkspace()
@@ -57,7 +61,7 @@ class WorkflowTest:
     async def run(self) -> None:
         """Runs whatever is ready. You only need this after changing something through `coord`."""
         while await run(self._driver.has_work()):
-            await self.coord.work(self._handler, limit=1, strict=True)
+            await self.coord.work(self._handler, limit=1, strict=True, around=self._around)
 
     async def task(self) -> TaskDetail:
         """Returns the task's current state, including what it's waiting for."""

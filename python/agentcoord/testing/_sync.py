@@ -12,7 +12,7 @@ from .._waiting import run
 from .._bridge import parse
 from .._bridge.parse import Duration, Words
 from .._new_task import NewTask
-from .._worker.thread_pool import Handler
+from .._worker.thread_pool import Around, Handler
 from ..blocking import CoordinationClient, Task, TempWorkspace
 from ..records import ApprovalDetail, TaskDetail
 
@@ -21,7 +21,8 @@ class WorkflowTest:
     """A context manager that runs `handler` on a task and its subtasks, in a temporary workspace.
 
     Each method that acts returns once they're all waiting or finished. They run in a real, strict worker, which retries
-    a failed attempt at once. Instead of a handler, you can pass definitions, whose cleanups then run too.
+    a failed attempt at once. Instead of a handler, you can pass definitions, whose cleanups then run too. `around` is
+    the same as for `work`.
     """
 
     coord: CoordinationClient
@@ -29,10 +30,13 @@ class WorkflowTest:
     task_id: str
     """The ID of the task that was started last."""
 
-    def __init__(self, handler: Handler[Task] | Definitions, *, capabilities: Words = ()) -> None:
+    def __init__(
+        self, handler: Handler[Task] | Definitions, *, capabilities: Words = (), around: Around[Task] | None = None
+    ) -> None:
         self._handler = list(handler) if isinstance(handler, Iterator) else handler
         self._tags = build_routes(self._handler, []).tags
         self._capabilities = capabilities
+        self._around = around
 
     def __enter__(self) -> WorkflowTest:
         self._workspace = TempWorkspace()
@@ -58,7 +62,7 @@ class WorkflowTest:
     def run(self) -> None:
         """Runs whatever is ready. You only need this after changing something through `coord`."""
         while run(self._driver.has_work()):
-            self.coord.work(self._handler, limit=1, strict=True)
+            self.coord.work(self._handler, limit=1, strict=True, around=self._around)
 
     def task(self) -> TaskDetail:
         """Returns the task's current state, including what it's waiting for."""

@@ -34,6 +34,14 @@ impl Task {
         })
     }
 
+    /// Lets a run that was suspended end with an error after all. Its next attempt comes back to the same wait.
+    #[doc(hidden)]
+    pub fn withdraw_suspension(&self) {
+        if self.is_suspended() {
+            self.run().replay().clear_halt();
+        }
+    }
+
     /// Records that the worker is about to cancel the handler, so that its running steps don't count as failed.
     #[doc(hidden)]
     pub fn interrupt(&self) {

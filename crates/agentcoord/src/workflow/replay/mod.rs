@@ -169,6 +169,10 @@ impl Replay {
         to_error(self.halt.get_or_insert(failure))
     }
 
+    pub(super) fn clear_halt(&mut self) {
+        self.halt = None;
+    }
+
     /// Ends the run, and makes the task fail without a retry.
     pub(super) fn fail_task(&mut self, name: &str, reason: impl Display) -> WorkflowError {
         self.halt_with(Failure::fatal(format!("step `{name}`: {reason}")))
