@@ -33,7 +33,7 @@ from ._worker.around import check_around, warn_about_shared_context
 from ._worker.asyncio_pool import CANCELS_HANDLERS, IS_ASYNC, Around, Handler, Pool, StopEvent, check_arguments, wait_forever
 from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
-from ._workflow.telemetry import is_collecting_spans, report_creation
+from ._workflow.telemetry import is_collecting_spans, report_sending, report_worker
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed
 from .records import LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
 
@@ -379,7 +379,7 @@ class CoordinationClient:
         Large batches are written in chunks of up to 100 tasks, so a call can fail partway through. If you give each
         task a `key`, you can repeat the call without creating duplicates.
         """
-        with report_creation() as trace_context:
+        with report_sending("create task") as trace_context:
             encoded = [encode(task, trace_context) for task in parse.several(tasks)]
             task_ids, stored = await run(self._session.create_tasks(encoded))
         warn_about_other_classes(encoded, task_ids, stored)
@@ -456,7 +456,8 @@ class CoordinationClient:
         """
         text = _json.encode("message", message) or "null"
         key = parse.optional(parse.text, "key", key)
-        return await run(self._session.send_to_task(parse.text("task_id", task_id), text, key))
+        with report_sending("send message") as trace_context:
+            return await run(self._session.send_to_task(parse.text("task_id", task_id), text, key, trace_context))
 
     async def redrive_task(self, task_id: str, *, from_start: bool = False, from_step: str | None = None) -> None:
         """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset.
@@ -563,28 +564,32 @@ class CoordinationClient:
 
         On SIGTERM, the tasks are released at once, or after `grace` if it's finite, and then the process dies. That only
         applies on the main thread, in a program that doesn't handle the signal itself.
+
+        If the worker stops with an error, it logs that as well as raising it.
         """
-        routes = build_routes(handler, parse.words("tags", tags))
-        check_arguments(routes.handler, until)
-        check_around(around, is_async=IS_ASYNC)
-        if around is None:
-            warn_about_shared_context(parse.integer("concurrency", concurrency))
-        self._has_worked = True
-        is_stopped = until is not None and until.is_set()
-        options = {
-            "tags": routes.tags,
-            "timeouts": routes.timeouts,
-            "is_tracing": is_collecting_spans(),
-            "concurrency": parse.integer("concurrency", concurrency),
-            "until_empty": parse.flag("until_empty", until_empty),
-            "until_done": parse.flag("until_done", until_done),
-            "strict": parse.flag("strict", strict),
-            "limit": 0 if is_stopped else parse.optional(parse.integer, "limit", limit),
-            "grace": parse.timeout("grace", grace),
-            "lease": parse.optional(parse.seconds, "lease", lease),
-        }
+        with report_worker():
+            routes = build_routes(handler, parse.words("tags", tags))
+            check_arguments(routes.handler, until)
+            check_around(around, is_async=IS_ASYNC)
+            if around is None:
+                warn_about_shared_context(parse.integer("concurrency", concurrency))
+            self._has_worked = True
+            is_stopped = until is not None and until.is_set()
+            options = {
+                "tags": routes.tags,
+                "timeouts": routes.timeouts,
+                "is_tracing": is_collecting_spans(),
+                "concurrency": parse.integer("concurrency", concurrency),
+                "until_empty": parse.flag("until_empty", until_empty),
+                "until_done": parse.flag("until_done", until_done),
+                "strict": parse.flag("strict", strict),
+                "limit": 0 if is_stopped else parse.optional(parse.integer, "limit", limit),
+                "grace": parse.timeout("grace", grace),
+                "lease": parse.optional(parse.seconds, "lease", lease),
+            }
+
         try:
-            with _sigterm.protect(lambda: _native.Worker(self._session, options)) as worker:
+            with report_worker(), _sigterm.protect(lambda: _native.Worker(self._session, options)) as worker:
                 return await Pool(worker, surround(routes.handler, around), functools.partial(Task, self), until).run()
         finally:
             if _sigterm.is_terminating():

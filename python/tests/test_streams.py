@@ -2,6 +2,9 @@
 
 import asyncio
 import json
+import os
+import re
+import signal
 import subprocess
 import threading
 import time
@@ -125,8 +128,10 @@ def test_a_reader_that_never_waits_still_gets_every_chunk(coord):
 def test_a_read_times_out_during_an_outage(home, monkeypatch):
     with Service(home, monkeypatch.setenv) as service, CoordinationClient.session("reader", use_settings=True) as coord:
         stream = coord.stream(coord.create_task("reply"))
-        service.redis("client", "pause", str(1000 * PATIENCE), "all")
+        server = int(re.search(r"process_id:(\d+)", service.redis("info", "server"))[1])
+        os.kill(server, signal.SIGSTOP)
         assert (stream.next(timeout=0.05), stream.has_ended) == (None, False)
+        os.kill(server, signal.SIGCONT)
 
 
 def test_closing_a_stream_ends_a_read_in_another_thread(coord):

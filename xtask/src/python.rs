@@ -8,7 +8,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use crate::{command, prerequisites, report};
+use crate::{command, prerequisites, report, setup};
 
 /// The packages that build the wheel and check types.
 const BUILD_TOOLS: [&str; 3] = ["maturin", "mypy", "pyright"];
@@ -20,12 +20,40 @@ const MAX_TEST_PROCESSES: usize = 16;
 pub(crate) struct Suite {
     /// The packages that it needs in addition to the tools.
     packages: &'static [&'static str],
+    /// The servers that it starts.
+    programs: &'static [Program],
     /// The directories to type-check. If there are none, `pyproject.toml` names them.
     sources: &'static [&'static str],
     /// The directories with the tests. If there are none, `pyproject.toml` names them.
     tests: &'static [&'static str],
     /// Whether its tests can run at the same time.
     is_parallel: bool,
+}
+
+/// A program, and the conda-forge package to install if it isn't on the `PATH`.
+struct Program {
+    name: &'static str,
+    package: &'static str,
+}
+
+const NGINX: Program = Program {
+    name: "nginx",
+    package: "nginx",
+};
+
+impl Program {
+    fn find_prefix(&self) -> Result<PathBuf> {
+        Ok(command::target_dir()?.join("tools").join(self.name))
+    }
+
+    fn provide(&self) -> Result<()> {
+        let prefix = self.find_prefix()?;
+        if command::installed(self.name) || prefix.join("bin").join(self.name).exists() {
+            return Ok(());
+        }
+        setup::install_with_micromamba(&prefix, self.package)
+            .with_context(|| format!("the tests need {} or micromamba on the PATH", self.name))
+    }
 }
 
 /// How AgentCoord gets into the virtual environment.
@@ -40,6 +68,7 @@ pub(crate) enum Install {
 /// The package's own tests.
 pub(crate) const PACKAGE: Suite = Suite {
     packages: &[],
+    programs: &[],
     sources: &[],
     tests: &[],
     is_parallel: true,
@@ -55,6 +84,7 @@ pub(crate) const FRAMEWORKS: Suite = Suite {
         "openai-agents",
         "pydantic-ai-slim[mcp,openai]",
     ],
+    programs: &[],
     sources: &[
         "compat/frameworks",
         "examples/frameworks",
@@ -67,14 +97,49 @@ pub(crate) const FRAMEWORKS: Suite = Suite {
 /// The support example's web page, which needs Chromium.
 pub(crate) const SUPPORT_PAGE: Suite = Suite {
     packages: &["selenium"],
+    programs: &[NGINX],
     sources: &["examples/support"],
     tests: &["python/tests/browser"],
     is_parallel: false,
 };
 
+/// The recipes for Django, Flask and FastAPI. One of their tests needs Chromium.
+pub(crate) const WEB: Suite = Suite {
+    packages: &["django", "flask-sqlalchemy", "gunicorn", "psycopg[binary]", "selenium"],
+    programs: &[
+        NGINX,
+        Program {
+            name: "postgres",
+            package: "postgresql",
+        },
+    ],
+    sources: &["examples/support"],
+    tests: &["python/tests/web"],
+    is_parallel: false,
+};
+
+/// The support example and the adapters, with a real model on this machine.
+pub(crate) const LOCAL_MODEL: Suite = Suite {
+    packages: &["gguf", "huggingface-hub", "openai-agents", "pydantic-ai-slim[openai]"],
+    programs: &[Program {
+        name: "llama-server",
+        package: "llama.cpp=*=cpu*",
+    }],
+    sources: &["examples/support"],
+    tests: &["python/tests/local_model"],
+    is_parallel: false,
+};
+
+/// Downloads the model for [`LOCAL_MODEL`], whose environment has to exist.
+pub(crate) fn download_model() -> Result<()> {
+    let script = "python/tests/local_model/small_model.py";
+    command::run(environment().program("python").arg(script))
+}
+
 /// The journey of a deployed service, which needs root to set up its containers.
 pub(crate) const DEPLOYMENT: Suite = Suite {
     packages: &[],
+    programs: &[],
     sources: &["examples/service"],
     tests: &["python/tests/deployment"],
     is_parallel: false,
@@ -109,6 +174,8 @@ impl Suite {
     /// Fails if something is missing from this machine. That doesn't indicate a problem with AgentCoord.
     pub(crate) fn prepare(&self) -> Result<()> {
         prerequisites::provide()?;
+        self.programs.iter().try_for_each(Program::provide)?;
+
         // Large packages are added to the existing environment.
         let is_new = self.packages.is_empty();
         environment().install(
@@ -150,6 +217,12 @@ impl Suite {
     fn run_pytest(&self, environment: &Environment, arguments: &[&str]) -> Result<()> {
         let mut pytest = environment.program("pytest");
         pytest.args(["--quiet", "--junit-xml=target/python/junit.xml"]);
+
+        let mut directories = Vec::from_iter(std::env::split_paths(&environment.path()));
+        for program in self.programs {
+            directories.push(program.find_prefix()?.join("bin"));
+        }
+        pytest.env("PATH", std::env::join_paths(directories)?);
 
         if self.is_parallel {
             // The slowest tests are next to each other, so idle processes have to take them from a busy one.

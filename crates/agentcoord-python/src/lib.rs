@@ -15,6 +15,7 @@ mod directory;
 mod ending;
 mod error;
 mod events;
+mod fate;
 mod holds;
 mod interpreter;
 mod limiter;

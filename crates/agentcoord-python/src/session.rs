@@ -325,9 +325,16 @@ impl Session {
         Ok(writer.call(move |client| async move { Ok(client.resume_tasks(convert::scope(tag, group)?).await?) }))
     }
 
-    fn send_to_task(&self, py: Python<'_>, id: String, message: String, key: Option<String>) -> PyResult<Call> {
+    fn send_to_task(
+        &self,
+        py: Python<'_>,
+        id: String,
+        json: String,
+        key: Option<String>,
+        trace: Option<String>,
+    ) -> PyResult<Call> {
         let writer = self.writer(py)?;
-        Ok(writer.call(move |client| async move { Ok(client.send_raw_to_task(&id, message, key).await?) }))
+        Ok(writer.call(move |client| async move { Ok(client.send_raw_to_task(&id, json, key, trace).await?) }))
     }
 
     fn redrive_task(&self, py: Python<'_>, id: String, from_start: bool, from_step: Option<String>) -> PyResult<Call> {

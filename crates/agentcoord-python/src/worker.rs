@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use agentcoord::{ClaimLost, CoordinationClient, Error, Failure, HandlerResult, WorkerSummary};
 use pyo3::prelude::*;
+use pyo3::types::PyList;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{Mutex, oneshot, watch};
 use tokio::task::JoinSet;
@@ -18,7 +19,8 @@ use crate::closing::{Endings, OpenSession};
 use crate::convert::{in_range, not_negative, seconds, time_limit};
 use crate::ending::Ending;
 use crate::error::{CallError, raise};
-use crate::interpreter::{from_list, to_object};
+use crate::fate::Fates;
+use crate::interpreter::{from_list, to_object, without_collector};
 use crate::record::{Object, fields, record};
 use crate::runtime::{Owned, lock, runtime};
 use crate::session::Session;
@@ -199,6 +201,7 @@ struct Running {
     /// Holds the worker's one task, which is aborted when this is dropped.
     run: Mutex<JoinSet<agentcoord::Result<WorkerSummary>>>,
     phase: watch::Sender<Phase>,
+    fates: Fates,
 }
 
 /// The arguments of `CoordinationClient.work`.
@@ -316,6 +319,10 @@ impl NativeWorker {
             .map_err(|error| raise(py, error))?;
         let worker = outlive_session(py, worker, &writer)?;
 
+        let fates = Fates::default();
+        let recorded = fates.clone();
+        let worker = worker.on_fate(move |task, fate| recorded.add(task, fate));
+
         let (sender, orders) = unbounded_channel();
         let abandoned = Arc::default();
         let endings = writer.open.endings.clone();
@@ -336,6 +343,7 @@ impl NativeWorker {
             orders: Mutex::new(orders),
             run: Mutex::new(run),
             phase,
+            fates,
         };
         let worker = Self {
             running: Owned::new(Arc::new(running)),
@@ -351,6 +359,12 @@ impl NativeWorker {
     #[getter]
     fn abandoned(&self) -> u64 {
         self.abandoned.load(Ordering::Relaxed)
+    }
+
+    /// Returns how the runs have ended that were recorded since the last call.
+    fn take_fates<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
+        let fates = self.running.get(py)?.fates.take();
+        without_collector(py, || PyList::new(py, fates))
     }
 
     /// Waits for orders and returns all that are queued. The list is empty once the worker has finished.

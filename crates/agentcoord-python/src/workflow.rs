@@ -200,7 +200,7 @@ impl Step {
         }))
     }
 
-    /// Returns the message, or `None` after a timeout.
+    /// Returns the message and its trace context, or `None` after a timeout.
     fn receive(&self, py: Python<'_>, timeout: f64) -> PyResult<Call> {
         let (task, call) = self.parts(py)?;
         Ok(Call::new(async move {

@@ -24,7 +24,7 @@ from .._workflow.steps import (
     replay_failure,
     waiting,
 )
-from .._workflow.telemetry import get_trace_context, report_step
+from .._workflow.telemetry import get_trace_context, link_to_sender, report_step
 from ..errors import Denied, InvalidInput, NoMessage
 from ..records import ApprovalOutcome, TaskOutcome
 
@@ -264,12 +264,15 @@ class WorkflowMethods:
 
     def _receive(self, step: _native.Step, name: str, timeout: Timeout) -> str:
         with waiting(self._task, step, "receive", name):
-            message = run(step.receive(parse.timeout("timeout", timeout)))
+            received = run(step.receive(parse.timeout("timeout", timeout)))
 
-        if message is None:
+        if received is None:
             error = NoMessage(f"no message arrived in time for `{name}`")
             mark(error, step.id)
             raise error
+
+        message, trace_context = received
+        link_to_sender(trace_context)
         return message
 
     def sleep(self, name: str, duration: Duration) -> None:

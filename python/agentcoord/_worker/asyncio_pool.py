@@ -15,7 +15,7 @@ from .._awaiting import run
 from .._bridge.calls import log_warnings
 from .._bridge.current_task import handling
 from .._workflow.failures.severity import is_interruption
-from .._workflow.telemetry import report_run
+from .._workflow.telemetry import RunReports
 from ..records import Worked
 from .endings import after_raise, after_return
 from .exits import fail_exiting_handlers, on_event_loops
@@ -32,7 +32,7 @@ IS_ASYNC = True
 # Whether a handler is interrupted when it loses its task.
 CANCELS_HANDLERS = True
 
-# How long the warnings of an idle worker can go unlogged.
+# How long the warnings and endings of an idle worker can go unreported.
 _LOG_INTERVAL = 0.25
 
 
@@ -81,6 +81,7 @@ class Pool(Generic[T]):
         self._wrap = wrap
         self._until = until
         self._process = os.getpid()
+        self._reports = RunReports(worker)
         self._running: dict[int, asyncio.Task[_native.Ending]] = {}
         self._jobs: dict[int, _native.Job] = {}
         self._cancelled: set[int] = set()
@@ -88,7 +89,7 @@ class Pool(Generic[T]):
     async def run(self) -> Worked:
         """Returns once the worker has finished and every handler that it hasn't abandoned has returned."""
         stopper = asyncio.create_task(self._stop_when_asked())
-        logger = asyncio.create_task(wait_forever())
+        logger = asyncio.create_task(self._keep_reporting())
         try:
             while orders := await run(self._worker.next_orders()):
                 for order in orders:
@@ -100,7 +101,16 @@ class Pool(Generic[T]):
         finally:
             stopper.cancel()
             logger.cancel()
-            await self._shut_down()
+            try:
+                await self._shut_down()
+            finally:
+                self._reports.close()
+
+    async def _keep_reporting(self) -> None:
+        while True:
+            await asyncio.sleep(_LOG_INTERVAL)
+            log_warnings()
+            self._reports.report_endings()
 
     async def _stop_when_asked(self) -> None:
         if self._until is not None:
@@ -114,6 +124,7 @@ class Pool(Generic[T]):
             job.finish(_native.Ending.release())
             return
 
+        self._reports.report_endings()
         task = job.task()
         running = asyncio.create_task(self._handle(task))
         self._running[task.token] = running
@@ -124,7 +135,7 @@ class Pool(Generic[T]):
 
     async def _handle(self, task: _native.Task) -> _native.Ending:
         try:
-            with handling(task), report_run(task):
+            with handling(task), self._reports.report_run(task):
                 return after_return(task, await self._handler(self._wrap(task)))
         except SystemExit as error:
             # Letting this out stops the event loop, which is also right in a child that the handler has forked.

@@ -16,7 +16,7 @@ from .. import _native
 from .._bridge.calls import CHECK_INTERVAL, log_warnings, run, run_signal_handlers, wait
 from .._bridge.current_task import handling
 from .._workflow.failures.severity import is_interruption
-from .._workflow.telemetry import report_run
+from .._workflow.telemetry import RunReports
 from ..errors import LeaseLost, SessionEnded
 from ..records import Worked
 from .endings import after_raise, after_return
@@ -83,6 +83,7 @@ class Pool(Generic[T]):
         self._wrap = wrap
         self._until = until
         self._context = contextvars.copy_context()
+        self._reports = RunReports(worker)
         self._started_threads = 0
         self._finished = threading.Event()
         self._aborted_by: BaseException | None = None
@@ -98,6 +99,7 @@ class Pool(Generic[T]):
         finally:
             self._finished.set()
             run(self._worker.shut_down())
+            self._reports.close()
 
         if self._aborted_by is not None:
             raise self._aborted_by
@@ -121,6 +123,7 @@ class Pool(Generic[T]):
 
         while True:
             self._start_threads()
+            self._reports.report_endings()
             try:
                 # A signal doesn't interrupt a wait on Windows, or if it's delivered to another thread.
                 finish = self._inbox.get(timeout=CHECK_INTERVAL)
@@ -160,6 +163,8 @@ class Pool(Generic[T]):
         if self._stop_if_asked() or task.is_lost:
             return _native.Ending.release()
 
+        # This keeps the end of the slot's last run ahead of this one's start in the log.
+        self._reports.report_endings()
         try:
             result = self._context.copy().run(self._call_handler, task)
         except BaseException as error:
@@ -175,7 +180,7 @@ class Pool(Generic[T]):
         return after_return(task, result)
 
     def _call_handler(self, task: _native.Task) -> object:
-        with handling(task), report_run(task):
+        with handling(task), self._reports.report_run(task):
             return self._handler(self._wrap(task))
 
     def _abort(self, error: BaseException) -> _native.Ending:

@@ -3,7 +3,9 @@
 use anyhow::Result;
 
 use crate::agents::{self, Which};
-use crate::python::{DEPLOYMENT, FRAMEWORKS, Install, PACKAGE, SUPPORT_PAGE, versions};
+use crate::python::{
+    DEPLOYMENT, FRAMEWORKS, Install, LOCAL_MODEL, PACKAGE, SUPPORT_PAGE, WEB, download_model, versions,
+};
 use crate::{
     api, browser, code_size, dist, docs, github, installers, lint, lua, macos, msrv, prerequisites, promtool, rusqlite,
     semver, servers, shared_build, site, test, tidy, windows,
@@ -106,6 +108,10 @@ pub(super) static STAGES: &[Stage] = &[
         SUPPORT_PAGE.test(Install::Workspace, &[])
     })
     .after(|| browser::prepare().and_then(|()| SUPPORT_PAGE.prepare())),
+    Stage::new(Tier::Full, "web", || WEB.test(Install::Workspace, &[]))
+        .after(|| browser::prepare().and_then(|()| WEB.prepare())),
+    Stage::new(Tier::Full, "local-model", || LOCAL_MODEL.test(Install::Workspace, &[]))
+        .after(|| LOCAL_MODEL.prepare().and_then(|()| download_model())),
     Stage::new(Tier::Full, "agents", agents::meet).after(|| agents::prepare(Which::Fast)),
     Stage::new(Tier::Full, "demo", test::demo),
     Stage::new(Tier::Full, "packages", dist::check).after(dist::prepare),

@@ -1,5 +1,5 @@
 -- workflow/send: sends a message to an unfinished task.
--- request {id, key, blob}
+-- request {id, key, blob, trace_context}
 -- returns {key, duplicate}
 
 return run_transaction(function(request)
@@ -21,6 +21,7 @@ return run_transaction(function(request)
     end
 
     local letter = {blob = request.blob, key = request.key, by = by, at = wall, arrived = now}
+    letter.trace_context = request.trace_context
     key_table.put(key_kinds.Letter, workflow.letter_name(record.id, sent), letter, limits.NEVER)
     key_table.put(key_kinds.Mailbox, record.id, {sent = sent}, limits.NEVER)
     if used_key then

@@ -62,12 +62,13 @@ impl Store {
             .map(|letter| Blob::name("task", task, &letter.blob))
             .collect();
         let contents = self.read_blobs(&names).await?;
-        let to_message = |(LetterRecord { by, at, arrived, .. }, json): (_, Option<String>)| {
+        let to_message = |(letter, json): (LetterRecord, Option<String>)| {
             Some(TaskMessage {
                 json: json?,
-                by,
-                at,
-                arrived,
+                by: letter.by,
+                at: letter.at,
+                arrived: letter.arrived,
+                trace_context: letter.trace_context,
             })
         };
         Ok(letters.into_iter().zip(contents).filter_map(to_message).collect())

@@ -22,6 +22,7 @@ use crate::{check, limits};
 /// # Behavior
 /// - `a_message_ends_only_the_wait_for_it`, whether it arrives before or during that wait.
 /// - `a_repeated_key_sends_nothing`, even after the task has finished.
+/// - `a_message_keeps_its_senders_trace_context`
 /// - `a_finished_or_full_task_refuses_messages`, and they're pruned with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -32,6 +33,9 @@ pub struct SendToTask {
     pub key: Option<String>,
     /// Names the message's blob.
     pub blob: Id,
+    /// The headers that identify the sender's span, as a JSON object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trace_context: Option<String>,
     /// The message, as JSON.
     #[serde(skip)]
     pub message: Option<String>,
@@ -45,6 +49,7 @@ impl SendToTask {
             id,
             key,
             blob: Id::random(),
+            trace_context: None,
             message: Some(message),
         }
     }
@@ -56,6 +61,7 @@ impl Verb for SendToTask {
 
     fn validate(&self) -> Result<()> {
         check::nonblank_text_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
+        check::nonblank_text_opt("trace_context", self.trace_context.as_deref(), limits::NOTE_BYTES)?;
         check::blob("message", self.message.as_deref().map(str::as_bytes))
     }
 
@@ -86,6 +92,8 @@ pub struct TaskMessage {
     pub at: WallMs,
     /// The same time on the [lease clock](crate::time).
     pub arrived: LeaseMs,
+    /// See [`SendToTask::trace_context`].
+    pub trace_context: Option<String>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -100,6 +108,7 @@ pub(crate) struct LetterRecord {
     pub(crate) by: String,
     pub(crate) at: WallMs,
     pub(crate) arrived: LeaseMs,
+    pub(crate) trace_context: Option<String>,
 }
 
 pub(crate) fn letter_name(task: &Id, number: u32) -> String {

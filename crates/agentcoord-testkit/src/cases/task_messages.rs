@@ -73,6 +73,20 @@ pub async fn a_repeated_key_sends_nothing(scene: Scene) {
     }
 }
 
+/// Checks a message with a trace context, and one without.
+pub async fn a_message_keeps_its_senders_trace_context(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let run = ada.start_workflow().await;
+    let mut traced = message(&run, 1);
+    traced.trace_context = Some(r#"{"traceparent":"request"}"#.to_owned());
+    ada.run(traced.clone()).await.expect("unfinished");
+    ada.run(message(&run, 2)).await.expect("unfinished");
+
+    let unread = scene.store().unread_messages(&run.id).await.expect("readable");
+    let contexts = Vec::from_iter(unread.into_iter().map(|message| message.trace_context));
+    assert_eq!(contexts, [traced.trace_context, None]);
+}
+
 /// Checks both refusals, and that a full mailbox is pruned along with its task.
 pub async fn a_finished_or_full_task_refuses_messages(scene: Scene) {
     let ada = scene.agent("ada").await;

@@ -286,6 +286,9 @@ impl Generator {
         let key = self.pick(&STEP_NAMES).to_owned();
         let mut body = SendToTask::new(task.id, self.random.below(100).to_string(), self.maybe(2, key));
         body.blob = self.random.id();
+        // Choosing by the random ID leaves the rest of the sequence as it is.
+        let is_traced = body.blob.as_str().as_bytes()[31].is_multiple_of(2);
+        body.trace_context = is_traced.then(|| r#"{"traceparent":"ü"}"#.to_owned());
         Some(self.encode(actor, body))
     }
 

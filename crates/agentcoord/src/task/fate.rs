@@ -35,6 +35,9 @@ const TIMEOUT_WINDOW: Duration = Duration::from_millis(limits::TIMEOUT_WINDOW);
 /// How many events are read at once while looking for the end of a claim.
 const EVENT_PAGE_SIZE: u64 = 100;
 
+/// Why a claim is lost if its lease runs out.
+const LEASE_EXPIRED: &str = "timed out: its lease expired";
+
 /// What became of a claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fate {
@@ -62,6 +65,13 @@ pub enum Fate {
 }
 
 impl Fate {
+    /// Returns whether the claim was lost because its lease ran out, as opposed to being cancelled or taken away.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_expired(&self) -> bool {
+        matches!(self, Self::Lost { reason, .. } if reason == LEASE_EXPIRED)
+    }
+
     pub(crate) fn session_ended() -> Self {
         Self::lost("the session ended")
     }
@@ -220,7 +230,7 @@ impl Task {
     pub(crate) async fn read_fate(&self, current: TaskRecord) -> Fate {
         let claimed = &self.detail.task;
         let expired = |is_dead| Fate::Lost {
-            reason: "timed out: its lease expired".to_owned(),
+            reason: LEASE_EXPIRED.to_owned(),
             is_dead,
         };
 

@@ -20,6 +20,9 @@ use crate::task::failure::{Failure, FailureCause};
 use crate::workflow::replay::{Event, Method, WorkflowError};
 use crate::workflow::run::Call;
 
+/// A message as JSON, and its sender's trace context. A replay only has the first.
+type Received = (String, Option<String>);
+
 impl CoordinationClient {
     /// Sends a message for a task to [receive](Task::receive). Await the builder to send it. That returns `false` if its
     /// [key](SendBuilder::key) has been used before.
@@ -38,9 +41,17 @@ impl CoordinationClient {
 
     /// Like [`CoordinationClient::send_to_task`], for a message that's already JSON.
     #[doc(hidden)]
-    pub async fn send_raw_to_task(&self, id: &str, json: String, key: Option<String>) -> Result<bool> {
+    pub async fn send_raw_to_task(
+        &self,
+        id: &str,
+        json: String,
+        key: Option<String>,
+        trace_context: Option<String>,
+    ) -> Result<bool> {
         let task = self.store().await?.tasks().find(&IdPrefix::parse("id", id)?).await?;
-        Ok(!self.run(SendToTask::new(task.record.id, json, key)).await?.duplicate)
+        let mut request = SendToTask::new(task.record.id, json, key);
+        request.trace_context = trace_context;
+        Ok(!self.run(request).await?.duplicate)
     }
 }
 
@@ -67,7 +78,7 @@ impl<'a> IntoFuture for SendBuilder<'a> {
     type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move { self.client.send_raw_to_task(&self.id, self.json?, self.key).await })
+        Box::pin(async move { self.client.send_raw_to_task(&self.id, self.json?, self.key, None).await })
     }
 }
 
@@ -96,10 +107,10 @@ impl Task {
         }
     }
 
-    /// Carries out [`Task::receive`]. Returns the message as JSON, or `None` after a timeout.
+    /// Carries out [`Task::receive`]. Returns `None` after a timeout.
     #[doc(hidden)]
     #[boxed]
-    pub async fn run_receive(&self, call: &Call, timeout: Duration) -> Result<Option<String>, WorkflowError> {
+    pub async fn run_receive(&self, call: &Call, timeout: Duration) -> Result<Option<Received>, WorkflowError> {
         let message = self.run_wait(call, self.receive_once(call, timeout)).await?;
         if message.is_none() {
             call.record(Event::Disappointed(call.id()))?;
@@ -107,9 +118,9 @@ impl Task {
         Ok(message)
     }
 
-    async fn receive_once(&self, call: &Call, timeout: Duration) -> Result<Option<String>, WorkflowError> {
+    async fn receive_once(&self, call: &Call, timeout: Duration) -> Result<Option<Received>, WorkflowError> {
         if let Some(message) = self.find_saved(call).await?.as_ref().and_then(|saved| saved.message()) {
-            return Ok(Some(message.to_owned()));
+            return Ok(Some((message.to_owned(), None)));
         }
 
         let client = self.patient_client();
@@ -149,14 +160,14 @@ impl Task {
                 // A worker that's late mustn't extend the timeout.
                 break message
                     .filter(|message| until.admits(message.arrived, message.at))
-                    .map(|message| message.json);
+                    .map(|message| (message.json, message.trace_context));
             }
             self.wait_for(call, WaitCause::Message, self.wait_for_message(number, left))
                 .await?;
             until = self.read_deadline(call).await?.unwrap_or(until);
         };
 
-        let outcome = format!("[{}]", message.as_deref().unwrap_or_default());
+        let outcome = format!("[{}]", message.as_ref().map_or("", |(json, _)| json));
         self.save_value(request, outcome, 0).await?;
         call.record(Event::Answered(message.is_some().then_some(number)))?;
         Ok(message)
@@ -218,7 +229,7 @@ impl<'a, T: DeserializeOwned> IntoFuture for ReceiveBuilder<'a, T> {
         } = self;
         Box::pin(async move {
             let call = task.open_in_rust(Method::Receive, &name).await?;
-            let Some(json) = call.watch(task.run_receive(&call, timeout)).await? else {
+            let Some((json, _)) = call.watch(task.run_receive(&call, timeout)).await? else {
                 let failure = Failure::fatal(format!("no message arrived in time for `{name}`"));
                 let source = FailureCause(failure.with_cause_ids(vec![call.id().to_owned()]));
                 return Err(WorkflowError::NoMessage { source });

@@ -46,6 +46,7 @@ pub(in crate::machine) fn send(txn: &mut Transaction<'_>, request: SendToTask) -
         by,
         at: txn.wall,
         arrived: txn.now,
+        trace_context: request.trace_context,
     };
     txn.put_typed(&letter_name(&task.id, sent), &letter, NEVER)?;
     txn.put_typed(task.id.as_str(), &MailboxRecord { sent }, NEVER)?;
