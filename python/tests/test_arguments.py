@@ -121,6 +121,8 @@ class Api:
             return limiter if cls == "Limiter" else limiter.take()
         elif cls == "EventStream":
             held.append(coord.events(since=0))
+        elif cls == "TaskStream":
+            return coord.stream(self.task_id)
         elif cls == "TempWorkspace":
             held.append(agentcoord.TempWorkspace())
         else:
