@@ -1,11 +1,25 @@
-"""A handler that lets Claude call a tool, and asks a person before each refund. Pass `support_agent` to `work`."""
+"""A handler that lets Claude call a tool, and asks a person before each refund.
+
+Pass `support_agent` to `work`, and `new_ticket(question)` to `create_task`. For a local model, set ANTHROPIC_BASE_URL.
+"""
+
+import os
 
 import anthropic
-from agentcoord import Denied, Fatal, Snooze, Task
+from agentcoord import Denied, Fatal, NewTask, Snooze, Task
 from anthropic.types import Message, MessageParam, ToolParam, ToolResultBlockParam, ToolUseBlock
 
-claude = anthropic.Anthropic()
+if "ANTHROPIC_BASE_URL" in os.environ:
+    # A local server needs no key, but the SDK insists on one.
+    os.environ.setdefault("ANTHROPIC_API_KEY", "unused")
+
+claude = anthropic.Anthropic(timeout=60)
 REFUND: ToolParam = {"name": "refund", "input_schema": {"type": "object", "properties": {"order": {"type": "string"}}}}
+
+
+def new_ticket(question: str) -> NewTask:
+    # The default of three attempts only lasts a few seconds. Ten outlast a restart of the model's server.
+    return NewTask("Support ticket", payload=question, max_attempts=10)
 
 
 def think(messages: list[MessageParam]) -> Message:

@@ -3,10 +3,15 @@
 First run `agentcoord init --host claude-code`, which installs hooks that lock the files that each agent edits."""
 
 import asyncio
+import os
 
 from claude_agent_sdk import ClaudeAgentOptions, ResultMessage, query
 
 from agentcoord.aio import CoordinationClient
+
+if "ANTHROPIC_BASE_URL" in os.environ and "ANTHROPIC_AUTH_TOKEN" not in os.environ:
+    # A local server needs no key, but Claude Code insists on one. It has its own timeout and retries.
+    os.environ.setdefault("ANTHROPIC_API_KEY", "unused")
 
 OPTIONS = ClaudeAgentOptions(setting_sources=["project"], permission_mode="acceptEdits")
 

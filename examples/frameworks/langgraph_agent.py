@@ -1,5 +1,6 @@
 """An agent that edits files: `python langgraph_agent.py JOB`. You can run several at once."""
 
+import os
 import sys
 from pathlib import Path
 
@@ -9,6 +10,10 @@ from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.prebuilt import ToolNode, tools_condition
 
 from agentcoord import CoordinationClient
+
+if "OPENAI_BASE_URL" in os.environ:
+    # A local server needs no key, but the SDK insists on one.
+    os.environ.setdefault("OPENAI_API_KEY", "unused")
 
 job = sys.argv[1]
 with CoordinationClient.session(name="editor", working_on=job) as coord:
@@ -22,7 +27,7 @@ with CoordinationClient.session(name="editor", working_on=job) as coord:
         Path(path).write_text(text.replace(old, new))
         return f"edited {path}"
 
-    model = ChatOpenAI(model="gpt-5").bind_tools([edit_file])
+    model = ChatOpenAI(model="gpt-5", timeout=120, max_retries=10).bind_tools([edit_file])
     graph = StateGraph(MessagesState)
     graph.add_node("model", lambda state: {"messages": [model.invoke(state["messages"])]})
     graph.add_node("tools", ToolNode([edit_file], handle_tool_errors=lambda error: str(error)))

@@ -5,6 +5,7 @@ It needs no checkpointer, because the graph runs again from the start, and saved
 """
 
 import asyncio
+import os
 import sys
 from dataclasses import dataclass, replace
 
@@ -14,7 +15,11 @@ from langchain_openai import ChatOpenAI
 from langgraph.graph import END, START, StateGraph
 from langgraph.runtime import Runtime
 
-model = ChatOpenAI(model="gpt-6.1-sol")
+if "OPENAI_BASE_URL" in os.environ:
+    # A local server needs no key, but the SDK insists on one.
+    os.environ.setdefault("OPENAI_API_KEY", "unused")
+
+model = ChatOpenAI(model="gpt-6.1-sol", timeout=120)
 
 
 @dataclass
@@ -64,7 +69,8 @@ async def write_post(task: Task) -> str:
 
 async def main(topic: str) -> None:
     async with CoordinationClient.session("writer", use_settings=True) as coord:
-        post = await coord.create_task(topic, tags="post", key=topic)
+        # The default of three attempts only lasts a few seconds. Ten outlast a restart of the model's server.
+        post = await coord.create_task(topic, tags="post", key=topic, max_attempts=10)
         await coord.work(write_post, "post", until_done=True, strict=True)
         print((await coord.wait_task(post)).result())
 

@@ -1,11 +1,20 @@
 """An agent that edits files: `python openai_agent.py JOB`. You can run several at once."""
 
+import os
 import sys
 from pathlib import Path
 
-from agents import Agent, Runner, function_tool
+from agents import Agent, Runner, function_tool, set_default_openai_client, set_tracing_disabled
+from openai import AsyncOpenAI
 
 from agentcoord import CoordinationClient
+
+if "OPENAI_BASE_URL" in os.environ:
+    # A local server needs no key, but the SDK insists on one.
+    os.environ.setdefault("OPENAI_API_KEY", "unused")
+    # The SDK would still upload its traces to OpenAI.
+    set_tracing_disabled(True)
+set_default_openai_client(AsyncOpenAI(timeout=120, max_retries=10))
 
 job = sys.argv[1]
 with CoordinationClient.session(name="editor", working_on=job) as coord:

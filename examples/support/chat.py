@@ -8,12 +8,17 @@ from agent import support
 from agentcoord import CoordinationClient, Refused
 
 
+def create_chat(coord: CoordinationClient) -> str:
+    # The default of three attempts only lasts a few seconds. Ten outlast a restart of the model's server.
+    return coord.create_task("Support chat", tags="support", max_attempts=10)
+
+
 def open_chat(coord: CoordinationClient) -> str:
     """Returns the ID of the unfinished chat, or starts a new one."""
     for task in coord.tasks.list(tags="support"):
         if task.finished_at is None:
             return task.id
-    return coord.create_task("Support chat", tags="support")
+    return create_chat(coord)
 
 
 def read_transcript(coord: CoordinationClient, chat_id: str) -> dict[str, str]:

@@ -15,6 +15,7 @@ from payments import REFUNDS
 def chat(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[WorkflowTest]:
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("ANTHROPIC_API_KEY", raising=False)
+    monkeypatch.delenv("ANTHROPIC_BASE_URL", raising=False)
     with WorkflowTest(support) as test:
         test.start()
         yield test

@@ -14,10 +14,19 @@ from threading import Thread
 from typing import Any
 
 from agent import support
-from agentcoord import CoordinationClient, InvalidInput, NotFound, Refused
-from chat import read_transcript
+from agentcoord import Chunk, CoordinationClient, InvalidInput, NotFound, Refused
+from chat import create_chat, read_transcript
 
 PAGE = Path(__file__).with_name("page.html")
+# A server only notices that a tab has been closed when it writes to it.
+KEEP_ALIVE_SECONDS = 5
+
+
+def format_event(chunk: Chunk | None) -> str:
+    if chunk is None:
+        return ": keep-alive\n\n"
+    data = json.dumps({"step": chunk.step, "value": chunk.value})
+    return f"id: {chunk.cursor}\nevent: {chunk.kind}\ndata: {data}\n\n"
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -40,7 +49,7 @@ class Handler(BaseHTTPRequestHandler):
             case "GET", [""]:
                 self.reply(PAGE.read_text(), "text/html; charset=utf-8")
             case "POST", ["chats"]:
-                self.reply(self.coord.create_task("Support chat", tags="support"))
+                self.reply(create_chat(self.coord))
             case "GET", ["chats", chat_id]:
                 self.reply(json.dumps(self.describe(chat_id)), "application/json")
             case "GET", ["chats", chat_id, "stream"]:
@@ -63,18 +72,18 @@ class Handler(BaseHTTPRequestHandler):
 
     def send_stream(self, chat_id: str) -> None:
         # A browser that reconnects sends the ID of the last event that it got.
-        chunks = self.coord.stream(chat_id, after=self.headers["Last-Event-ID"])
-        self.reply("retry: 500\n\n", "text/event-stream")
-
-        with suppress(ConnectionError):
-            for chunk in chunks:
-                data = json.dumps({"step": chunk.step, "value": chunk.value})
-                self.wfile.write(f"id: {chunk.cursor}\nevent: {chunk.kind}\ndata: {data}\n\n".encode())
+        with self.coord.stream(chat_id, after=self.headers["Last-Event-ID"]) as stream, suppress(ConnectionError):
+            self.reply("retry: 500\n\n", "text/event-stream")
+            while not stream.has_ended:
+                self.wfile.write(format_event(stream.next(timeout=KEEP_ALIVE_SECONDS)).encode())
             self.wfile.write(b"event: end\ndata: {}\n\n")
 
     def reply(self, body: str, content_type: str = "text/plain") -> None:
         self.send_response(HTTPStatus.OK)
         self.send_header("Content-Type", content_type)
+        self.send_header("Cache-Control", "no-cache")
+        # Otherwise, nginx would hold a stream's events back until its buffer was full.
+        self.send_header("X-Accel-Buffering", "no")
         self.end_headers()
         self.wfile.write(body.encode())
 

@@ -37,6 +37,7 @@ def run_chat(typed):
 
 def test_a_chat_continues_after_each_kill(coord, agentcoord, monkeypatch):
     monkeypatch.delenv("ANTHROPIC_API_KEY", raising=False)
+    monkeypatch.delenv("ANTHROPIC_BASE_URL", raising=False)
     with chatting("Hello") as chat:
         expect(chat, "What's your order number?")
     with chatting("It's 1001") as chat:
@@ -70,14 +71,17 @@ class Provider(BaseHTTPRequestHandler):
 
     def do_POST(self):
         prompts = self.server.prompts
-        prompts.append(json.loads(self.rfile.read(int(self.headers["content-length"])))["messages"][0]["content"])
+        messages = json.loads(self.rfile.read(int(self.headers["content-length"])))["messages"]
+        prompts.append([(message["role"], message["content"]) for message in messages])
         if len(prompts) == 2:
             self.server.is_stalled.set()
             self.rfile.read()  # This returns when the caller is killed.
             return
 
-        reply = {"text": "I'll ask.", "order_to_refund": 1001} if len(prompts) == 1 else {"text": "It's on its way."}
-        stream_reply(self, json.dumps(reply))
+        if len(prompts) == 1:
+            stream_reply(self, "I'll ask.", refund={"order": 1001})
+        else:
+            stream_reply(self, "It's on its way.")
 
 
 @pytest.fixture
@@ -86,7 +90,7 @@ def provider(monkeypatch):
         server.prompts = []
         server.is_stalled = threading.Event()
         monkeypatch.setenv("ANTHROPIC_BASE_URL", f"http://127.0.0.1:{server.server_port}")
-        monkeypatch.setenv("ANTHROPIC_API_KEY", "test")
+        monkeypatch.delenv("ANTHROPIC_API_KEY", raising=False)
         monkeypatch.setenv("NO_PROXY", "127.0.0.1")
         threading.Thread(target=server.serve_forever, daemon=True).start()
         yield server
@@ -104,6 +108,7 @@ def test_a_kill_only_repeats_the_model_call_in_flight(coord, agentcoord, provide
     assert "Agent: It's on its way." in run_chat("bye\n")
     assert not RECEIPT.exists()
 
-    question = "customer: My teapot leaks"
-    outcome = f"{question}\nagent: I'll ask.\nshop: We've refunded $24.50 for your teapot."
+    question = [("user", "My teapot leaks")]
+    report = "The shop reports: We've refunded $24.50 for your teapot."
+    outcome = [*question, ("assistant", "I'll ask."), ("user", report)]
     assert provider.prompts == [question, outcome, outcome]

@@ -1,7 +1,6 @@
 """Uses the support example's page in Chromium, while a scripted model streams its replies."""
 
 import os
-import shutil
 import subprocess
 import sys
 import threading
@@ -9,14 +8,16 @@ from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from queue import Queue
+from urllib.request import urlopen
 
 import pytest
 from claude import stream_reply
 from clients import PATIENCE
+from operations import eventually
 from ports import free_port
-from selenium import webdriver
 from selenium.common.exceptions import TimeoutException
 from selenium.webdriver.support.wait import WebDriverWait
+from web_tools import count_threads, open_browser, open_tab, run_nginx
 
 PROGRAM = Path(__file__).parents[3] / "examples/support/web.py"
 
@@ -28,13 +29,8 @@ class Model(BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers["content-length"]))
         self.server.replies.put(words := Queue())
 
-        def pieces():
-            yield '{"text": "'
-            yield from iter(words.get, None)
-            yield '"}'
-
         with suppress(ConnectionError):
-            stream_reply(self, pieces())
+            stream_reply(self, iter(words.get, None))
 
 
 @pytest.fixture
@@ -51,13 +47,7 @@ def next_reply(monkeypatch):
 
 @pytest.fixture
 def browser(next_reply):
-    options = webdriver.ChromeOptions()
-    for argument in ["--headless=new", "--no-sandbox", "--window-size=800,700", "--disable-background-networking"]:
-        options.add_argument(argument)
-    # Without a path, Selenium would try to download a driver.
-    driver = shutil.which("chromedriver")
-    assert driver, "chromedriver is missing; `cargo xtask setup` installs it"
-    with webdriver.Chrome(options, webdriver.ChromeService(driver)) as browser:
+    with open_browser() as browser:
         yield browser
 
 
@@ -65,7 +55,8 @@ def browser(next_reply):
 def serving(port):
     with subprocess.Popen([sys.executable, PROGRAM, str(port)], stdout=subprocess.PIPE, text=True) as server:
         try:
-            yield server.stdout.readline().split()[-1]
+            assert str(port) in server.stdout.readline()
+            yield server
         finally:
             server.kill()
 
@@ -93,8 +84,8 @@ def send(browser, message):
 
 def test_a_reply_is_right_after_a_reload_a_kill_and_stop(workspace, browser, next_reply):
     port = free_port()
-    with serving(port) as url:
-        browser.get(url)
+    with serving(port):
+        browser.get(f"http://127.0.0.1:{port}")
         send(browser, "Hello")
         reply = next_reply()
         reply.put("Good ")
@@ -130,3 +121,31 @@ def test_a_reply_is_right_after_a_reload_a_kill_and_stop(workspace, browser, nex
         browser.refresh()
         wait_until_shown(browser, "#ending")
         expect(browser, *conversation)
+
+
+def test_replies_stream_through_nginx_before_and_after_a_502(home, browser, next_reply):
+    port = free_port()
+    with run_nginx(port) as proxy:
+        with serving(port):
+            browser.get(proxy.url)
+            send(browser, "Hello")
+            next_reply().put("Good ")
+            expect(browser, "Hello", "Good ")
+
+        eventually(proxy.has_refused_a_stream)
+        with serving(port):
+            next_reply().put("Hi ")
+            expect(browser, "Hello", "Hi ")
+
+
+def test_closed_tabs_give_their_threads_back(home, next_reply):
+    port = free_port()
+    with serving(port) as server:
+        chat_id = urlopen(f"http://127.0.0.1:{port}/chats", b"").read().decode()
+        tabs = [open_tab(port, f"/chats/{chat_id}/stream") for _ in range(50)]
+        assert count_threads(server) > 50
+
+        for tab in tabs:
+            tab.close()
+        # The worker and the native module have about a dozen of their own.
+        eventually(lambda: count_threads(server) < 40)

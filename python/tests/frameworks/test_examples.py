@@ -59,8 +59,8 @@ def run(example: str, port: int) -> None:
     """Runs an example that can reach the scripted model, and has no key for another one."""
     url = f"http://127.0.0.1:{port}"
     variables = {name: os.environ[name] for name in ("HOME", "PATH")}
-    variables |= {"OPENAI_BASE_URL": f"{url}/v1", "OPENAI_API_KEY": "test", "OPENAI_AGENTS_DISABLE_TRACING": "1"}
-    variables |= {"ANTHROPIC_BASE_URL": url, "ANTHROPIC_API_KEY": "test", "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC": "1"}
+    variables |= {"OPENAI_BASE_URL": f"{url}/v1", "OPENAI_AGENTS_DISABLE_TRACING": "1"}
+    variables |= {"ANTHROPIC_BASE_URL": url, "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC": "1"}
     command = [sys.executable, str(EXAMPLES / example), JOB]
     done = subprocess.run(command, env=variables, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr

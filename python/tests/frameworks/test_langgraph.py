@@ -28,7 +28,8 @@ def wait_for_review(coord, events):
     return request.id
 
 
-def test_each_draft_is_written_once_despite_a_kill(coord, llm):
+def test_each_draft_is_written_once_despite_a_kill(coord, llm, monkeypatch):
+    monkeypatch.delenv("OPENAI_API_KEY")
     with coord.events() as events:
         with running_example():
             first = wait_for_review(coord, events)

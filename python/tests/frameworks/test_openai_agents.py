@@ -297,3 +297,14 @@ async def test_a_chat_completions_model_streams_and_keeps_its_usage(llm, ticket)
     llm.scripts["help"] = [call("look_up")]
     assert await ticket.finish(handle) == ("done", 36)
     assert [(chunk.step, chunk.value) for chunk in ticket.coord.stream(ticket.id)] == [("support/model-2", "done")]
+
+
+@pytest.mark.parametrize(("setting", "is_requested"), [(None, True), (False, False)])
+@async_test
+async def test_streaming_asks_any_server_for_token_counts(llm, ticket, setting, is_requested):
+    model = agents.OpenAIChatCompletionsModel("scripted", AsyncOpenAI())
+    config = agents.RunConfig(model_settings=agents.ModelSettings(include_usage=setting))
+    await work_once(run(model=model, stream=True, run_config=config))
+
+    [request] = map(json.loads, llm.requests)
+    assert request["stream_options"] == {"include_usage": is_requested}

@@ -1,8 +1,10 @@
 """The features that only Pydantic AI has."""
 
+import re
 from pathlib import Path
 
 import pytest
+from agentcoord import aio
 from agentcoord.frameworks.pydantic_ai import Durable
 from clients import async_test
 from opentelemetry.sdk.metrics import MeterProvider
@@ -12,6 +14,7 @@ from pydantic import BaseModel
 from pydantic_ai import Agent, ApprovalRequired, FunctionToolset, ModelRetry, RunContext, Tool, UsageLimits, UserError
 from pydantic_ai.capabilities import Hooks, Instrumentation, ModelFallback
 from pydantic_ai.mcp import MCPToolset
+from pydantic_ai.models.function import FunctionModel
 from pydantic_ai.models.instrumented import InstrumentationSettings
 from shop import call, effects, look_up, record, refund, work_once
 
@@ -250,3 +253,33 @@ async def test_two_runs_cannot_share_a_capability(ticket):
             await Agent(MODEL).run("help", capabilities=[durable])
 
     assert "give each run its own" in await ticket.fail(handle)
+
+
+@async_test
+async def test_the_guide_shows_only_the_reply_that_the_validator_accepts(ticket):
+    replies = iter([["Go ", "away"], ["Good ", "day"]])
+
+    async def reply(messages, info):
+        for word in next(replies):
+            yield word
+
+    agent = Agent(FunctionModel(stream_function=reply))
+
+    @agent.output_validator
+    def require_manners(text: str) -> str:
+        if "away" in text:
+            raise ModelRetry("Be polite")
+        return text
+
+    async def handle(task):
+        return (await agent.run("help", capabilities=[Durable(task, "support", stream=True)])).output
+
+    await work_once(handle)
+    guide = (Path(__file__).parents[3] / "docs/guides/frameworks.md").read_text()
+    [block] = [block for block in re.findall(r"```python\n(.*?)```", guide, re.DOTALL) if "def follow_reply" in block]
+    exec(block, variables := {})
+
+    async with aio.CoordinationClient.session("reader") as coord:
+        shown = [text async for text in variables["follow_reply"](coord, ticket.id)]
+    assert shown == ["Go ", "Go away", "Good ", "Good day"]
+    assert ticket.outcome().result() == "Good day"
