@@ -1,15 +1,13 @@
 """An orderly close isn't a crash."""
 
-import re
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 from agentcoord import CoordinationClient
 from clients import PATIENCE
-
-GUIDE = Path(__file__).parents[2] / "docs/guides/python.md"
+from operations import eventually
+from web_guide import HOLD, find_command, list_model_calls, write_files
 
 PRELUDE = """
 import asyncio, os, sys, threading
@@ -81,14 +79,13 @@ async def serve():
 
 
 def test_the_guides_fastapi_app_is_deployed_at_no_cost(coord: CoordinationClient) -> None:
-    [app] = [block for block in re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL) if "FastAPI" in block]
-    Path("web.py").write_text(app.replace("await asyncio.sleep(", "print('started', flush=True); await asyncio.sleep("))
-    task_id = coord.create_task("job")
+    write_files("chat.py", "events.py")
+    HOLD.touch()
+    task_id = coord.create_task("job", tags="answer", payload="tides")
 
-    command = [sys.executable, "-m", "uvicorn", "web:app", "--port", "0"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as server:
+    with subprocess.Popen([*find_command("uvicorn"), "--port", "0"], stderr=subprocess.PIPE, text=True) as server:
         try:
-            assert server.stdout is not None and server.stdout.readline() == "started\n"
+            eventually(list_model_calls)
             assert server.stderr is not None and any("Uvicorn running" in line for line in server.stderr)
         finally:
             server.terminate()

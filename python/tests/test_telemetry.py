@@ -6,7 +6,7 @@ import re
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
 import pytest
 from agentcoord import Fatal, Snooze, Suspended, aio, define
@@ -274,7 +274,7 @@ def test_only_the_run_that_receives_a_message_links_to_its_sender(coord, spans):
     task_id = coord.create_task("chat")
     run_once(coord, chat)
     for is_traced in (True, False, True):
-        with tracer.start_as_current_span("POST /messages") if is_traced else suppress():
+        with tracer.start_as_current_span("POST /messages") if is_traced else nullcontext():
             coord.send_to_task(task_id, "Hello")
         run_once(coord, chat)
 
