@@ -19,7 +19,7 @@ def test_repr_is_short_and_hides_the_password(home, redis):
     subprocess.run(["redis-cli", "-p", str(redis), *add_user], check=True, capture_output=True)
 
     with CoordinationClient.session("amber", redis_url=f"redis://app:{PASSWORD}@127.0.0.1:{redis}") as coord:
-        coord.create_task("Work", payload="x" * 100_000)
+        task_id = coord.create_task("Work", payload="x" * 100_000)
         with CoordinationClient.session("heron", redis_url=f"redis://app:{PASSWORD}@127.0.0.1:{redis}") as other:
             other.post_thread("News", "Hello", to="amber")
 
@@ -28,7 +28,7 @@ def test_repr_is_short_and_hides_the_password(home, redis):
         with coord.lock_file("a") as lock, semaphore.acquire() as permit, TempWorkspace() as temporary:
             values = [coord, coord.agents, coord.tasks, coord.board, coord.approvals, coord.audit, coord.events()]
             values += [semaphore, lock, permit, temporary, coord.claim_task(), coord.inbox()[0]]
-            values += [coord.request_approval("deploy", "Ship it"), agentcoord.NewTask("Work")]
+            values += [coord.request_approval("deploy", "Ship it"), agentcoord.NewTask("Work"), coord.stream(task_id)]
             values += [limiter, limiter.take(), agentcoord.define(name="work")(lambda task: None)]
 
     for value in values:

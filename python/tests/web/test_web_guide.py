@@ -191,10 +191,11 @@ def test_flask_loses_no_write_and_no_thread(coord, postgres, monkeypatch):
         with urlopen(f"http://127.0.0.1:{port}{path}", timeout=PATIENCE) as events:
             worker.terminate()
             HOLD.unlink()
+            worker.wait(PATIENCE)
+            assert coord.wait_task(coord.tasks.find(f"order/{order}"), timeout=0).is_completed
             lines = events.read().decode().splitlines()
         values = [json.loads(line.removeprefix("data:")) for line in lines if line.startswith("data:")]
         assert values == ["About ", "order 1", None]
-        worker.wait(PATIENCE)
 
         with running(find_command("flask")) as worker:
             reasons = {attempt.reason for attempt in finish_tasks(coord, 100)}
