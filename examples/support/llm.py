@@ -55,7 +55,8 @@ def ask_server(history: list[Line], emit: Callable[[str], None]) -> Reply:
             messages.append({"role": "assistant", "content": line.text})
         else:
             prefix = "The shop reports: " if line.speaker == "shop" else ""
-            messages.append({"role": "user", "content": prefix + line.text})
+            # The API refuses a blank message.
+            messages.append({"role": "user", "content": prefix + (line.text.strip() or "...")})
 
     with (
         # A local server needs no key, but the SDK insists on one.

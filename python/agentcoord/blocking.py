@@ -31,7 +31,16 @@ from ._new_task import NewTask, encode, warn_about_other_classes
 from ._session import absolute, create_temporary, delete_temporary, name_crash, no_variable, state_home, variable
 from ._worker import sigterm as _sigterm
 from ._worker.around import check_around, warn_about_shared_context
-from ._worker.thread_pool import CANCELS_HANDLERS, IS_ASYNC, Around, Handler, Pool, StopEvent, check_arguments, wait_forever
+from ._worker.thread_pool import (
+    CANCELS_HANDLERS,
+    IS_ASYNC,
+    Around,
+    Handler,
+    Pool,
+    StopEvent,
+    check_arguments,
+    wait_forever,
+)
 from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
 from ._workflow.telemetry import is_collecting_spans, report_sending, report_worker
