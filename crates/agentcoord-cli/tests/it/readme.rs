@@ -418,7 +418,8 @@ fn shell_blocks_are_known() {
 /// Returns the line numbers of the shell blocks that don't run, and don't say why.
 fn find_unmarked_shell_blocks(text: &str) -> Vec<usize> {
     // Any other language counts as a shell, so a new one can't slip through.
-    const OTHER_LANGUAGES: [&str; 8] = [
+    const OTHER_LANGUAGES: [&str; 9] = [
+        "js",
         "json",
         "markdown",
         "python",
