@@ -157,7 +157,8 @@ def test_listing_a_group_reads_no_other_groups_tasks(home, monkeypatch, tmp_path
             before = count_commands()
             assert len(coord.tasks.list(group="chat")) == 3
             assert len(coord.tasks.list(group="chat", tags="b")) == 2
-            listed = subprocess.check_output(["agentcoord", "-o", "id", "tasks", "--group=chat", "--all"], text=True)
+            command = ["agentcoord", "-o", "id", "tasks", "--group=chat", "--since=1h"]
+            listed = subprocess.check_output(command, text=True)
             assert sorted(listed.split()) == sorted(own)
             assert count_commands() - before < 800
     finally:

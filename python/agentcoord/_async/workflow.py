@@ -231,8 +231,8 @@ class WorkflowMethods:
         ```
 
         Returns their outcomes in the same order, including any failures. After `timeout`, the remaining subtasks carry
-        on, and are returned as `unfinished`. Cancelling this task cancels its subtasks too. If you don't catch the error
-        from an outcome's `result()`, this task fails without a retry.
+        on, and are returned as `unfinished`. Cancelling this task cancels its subtasks too. If you don't catch the
+        error from an outcome's `result()`, this task fails without a retry.
         """
         tasks = list(parse.several(new_tasks))
         with open_wait(self._task, "subtasks", name) as step:

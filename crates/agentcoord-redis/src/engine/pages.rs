@@ -94,13 +94,16 @@ impl RedisEngine {
         // Older streams have expired, or this connection has deleted them before.
         let since = self.streams_trimmed_at.load(Ordering::Relaxed);
         let since = since.max(cutoff.saturating_sub(limits::STREAM_TTL));
+        if since > cutoff {
+            return Ok(0);
+        }
         let mut unread = Range {
             from: index::finished(Table::Task, since, "").0,
             to: index::finished(Table::Task, cutoff + 1, "").0,
         };
 
         let mut deleted = 0;
-        while since <= cutoff {
+        loop {
             let tasks = self.scan(&unread, TRIM_BATCH).await?;
             let Some(last) = tasks.last() else { break };
             unread = unread.after(last);

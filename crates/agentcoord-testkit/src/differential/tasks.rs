@@ -207,7 +207,7 @@ impl Generator {
         let mut turn = FilteredTurn::from(TurnTasks { ends, claim });
         for _ in 0..self.random.below(4) {
             let tag = self.pick_claim_tags().pop().unwrap_or_default();
-            turn.skipped.push(SkippedGroup::new(&tag, self.pick(&GROUPS).as_ref()));
+            turn.skipped.push(SkippedGroup::new(&tag, self.pick(&GROUPS)));
         }
         self.encode(actor, turn)
     }

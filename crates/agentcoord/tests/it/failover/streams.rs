@@ -121,11 +121,13 @@ async fn a_step_that_redis_has_lost_is_reset_before_it_runs_again() {
     assert_eq!(read_next(&mut stream).await, "draft: first");
     server.restart_from_backup();
     say(&task, "sign", &["regards"]).await;
+    say(&task, "send", &["sent"]).await;
     assert_eq!(read_next(&mut stream).await, "sign: regards");
+    assert_eq!(read_next(&mut stream).await, "send: sent");
     task.release().await.unwrap();
 
     let task = claim(&coord).await;
-    for step in ["greet", "draft", "sign"] {
+    for step in ["greet", "draft", "sign", "send"] {
         say(&task, step, &["second"]).await;
     }
     task.complete(()).await.unwrap();

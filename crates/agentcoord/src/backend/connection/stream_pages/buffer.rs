@@ -33,9 +33,9 @@ pub(crate) struct Buffer {
     inherited: Vec<String>,
     /// The one among them that's saved.
     last_saved: Option<String>,
-    /// The steps that this run has streamed and saved before that one.
-    saved_earlier: Vec<String>,
     unsaved: HashMap<String, Stage>,
+    /// Whether a reader may have values from any step, without the stored pages showing that.
+    may_repeat_any_step: bool,
     /// What isn't in a page yet.
     pending: VecDeque<(String, Entry)>,
     /// The first one may have been sent. If so, its number is taken.
@@ -68,7 +68,16 @@ impl Buffer {
         }
     }
 
+    /// Has each step begin with a reset. Redis has lost some pages, so it may have lost their saved steps too.
+    pub(crate) fn record_lost_pages(&mut self) {
+        self.may_repeat_any_step = true;
+    }
+
     pub(crate) fn push_value(&mut self, step: &str, json: String) {
+        if self.may_repeat_any_step && !self.unsaved.contains_key(step) {
+            self.pending.push_back((step.to_owned(), Entry::Reset));
+        }
+
         let stage = self.unsaved.entry(step.to_owned()).or_insert(Stage::Emitting);
         if *stage != Stage::Emitting {
             return;
@@ -108,7 +117,6 @@ impl Buffer {
             && let Some(earlier) = self.last_saved.replace(step.to_owned())
         {
             self.inherited.retain(|step| *step != earlier);
-            self.saved_earlier.push(earlier);
         }
     }
 
@@ -126,8 +134,6 @@ impl Buffer {
     /// Like [`Buffer::seal`], at the end of the run. The extra page lets readers notice if the last one is lost.
     pub(crate) fn close(&mut self) {
         self.seal();
-        // Redis may have lost any of this run's steps, along with their pages. The next run has to reset those.
-        self.inherited.append(&mut self.saved_earlier);
         self.add_page(true);
     }
 

@@ -26,7 +26,6 @@ pub(crate) struct Page {
     pub(crate) steps: Vec<String>,
     /// How many steps it inherits: the unsaved ones that have values in earlier pages, and the latest saved one that
     /// does. A retry that forgets any saved step forgets that one too, so the last page shows whether a reset is due.
-    /// A run's last page inherits all the steps that the run has streamed.
     #[serde(rename = "i")]
     pub(crate) inherited: usize,
     /// Each with the index of its step.

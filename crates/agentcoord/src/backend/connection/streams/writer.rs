@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::ids::Token;
-use agentcoord_core::stream::NewPage;
+use agentcoord_core::stream::{NewPage, PageId};
 use agentcoord_core::{Disposition, Result, boxed};
 use agentcoord_fs::is_disk_full;
 use agentcoord_redis::is_out_of_memory;
@@ -51,11 +51,17 @@ impl StreamWriter {
             ));
         }
 
-        let writer = Self::new(
-            connection,
-            task,
-            Buffer::resume(token.0, last.as_ref(), &streamed, saved),
-        );
+        let mut buffer = Buffer::resume(token.0, last.as_ref(), &streamed, saved);
+        if let Some(last) = last.filter(|page| page.id.number > 1) {
+            let last_run = connection
+                .read_pages_from(task, PageId { number: 1, ..last.id })
+                .await?;
+            if (last_run.len() as u64) < last.id.number {
+                buffer.record_lost_pages();
+            }
+        }
+
+        let writer = Self::new(connection, task, buffer);
         writer.send_soon();
         Ok(writer)
     }
