@@ -142,9 +142,12 @@ def test_django_survives_a_restart_of_postgres_and_a_deploy(coord, postgres):
         settings.write(DJANGO_SETTINGS.format(port=postgres.port))
     Path("store/urls.py").write_text(DJANGO_URLS)
     Path("shop/models.py").write_text(DJANGO_MODELS)
-    write_files("shop/tasks.py", "shop/views.py", "shop/management/commands/worker.py")
+    write_files("shop/tasks.py", "shop/views.py", "shop/management/commands/worker.py", "shop/tests.py")
     for command in ["makemigrations", "migrate"]:
         subprocess.run(["python", "manage.py", command], check=True)
+
+    subprocess.run(["python", "manage.py", "test", "--keepdb"], check=True)
+    assert coord.tasks.list() == []
 
     port = free_port()
     with running(["gunicorn", "store.wsgi", "--preload", "--workers=2", f"--bind=127.0.0.1:{port}"], port):
@@ -181,6 +184,8 @@ def test_flask_loses_no_write_and_no_thread(coord, postgres, monkeypatch):
     with running(gunicorn, port) as server, running(find_command("flask")) as worker:
         [_, order, *_] = start_held_orders(coord, port, range(100))
         path = f"/orders/{order}/stream"
+        [(task_key,)] = postgres.query(f'select task_key from "order" where id = {order}')
+        eventually(lambda: not postgres.query("select 1 from pg_stat_activity where state = 'idle in transaction'"))
 
         # The second round needs every thread that the first has used.
         for _ in range(2):
@@ -192,16 +197,20 @@ def test_flask_loses_no_write_and_no_thread(coord, postgres, monkeypatch):
             worker.terminate()
             HOLD.unlink()
             worker.wait(PATIENCE)
-            assert coord.wait_task(coord.tasks.find(f"order/{order}"), timeout=0).is_completed
+            assert coord.wait_task(coord.tasks.find(task_key), timeout=0).is_completed
             lines = events.read().decode().splitlines()
         values = [json.loads(line.removeprefix("data:")) for line in lines if line.startswith("data:")]
-        assert values == ["About ", "order 1", None]
+        assert values == ["About ", "order 1", "completed"]
 
         with running(find_command("flask")) as worker:
             reasons = {attempt.reason for attempt in finish_tasks(coord, 100)}
             assert reasons == {"ConnectionError: the model is overloaded"}
             shut_down(worker)
         require_summaries(postgres, '"order"', 100)
+
+        [(orphan,)] = postgres.query("""insert into "order" (task_key) values ('none') returning id""")
+        with pytest.raises(HTTPError, match="404"):
+            urlopen(f"http://127.0.0.1:{port}/orders/{orphan}/stream")
 
         # An open stream doesn't keep the server from stopping.
         [order] = create_orders(port, [100])
@@ -245,6 +254,14 @@ def test_fastapi_is_deployed_behind_nginx_while_a_browser_reads(coord, monkeypat
             HOLD.unlink()
             expect("All about tides")
             assert finish_tasks(coord, 1) == []
+
+            HOLD.touch()
+            doomed = json.load(urlopen(f"{proxy.url}/questions?question=storms", b""))["id"]
+            follow = FILES["follow.js"] + "follow(arguments[0], text => window.reply = text)"
+            browser.execute_script(follow, f"/questions/{doomed}/stream")
+            expect("All about ")
+            coord.cancel_task(doomed)
+            expect("Sorry, something went wrong.")
             shut_down(server)
 
     assert coord.wait_task(task_id).result() == "All about tides"
