@@ -30,12 +30,14 @@ function groups.with_tag(tags, name)
 end
 
 -- Records the group of a new task, if it has one.
-function groups.enroll(record, options)
+function groups.enroll(key, record, options)
     if options.group then
         groups.start_history(record.seq)
+        groups.add_to_roster('members', options.group, key)
 
         local member = {group = options.group, limit = options.group_limit or 1, seq = record.seq}
         member.replaces = options.replace
+        member.is_listed = true
         key_table.put(key_kinds.Membership, record.id, member, limits.NEVER)
     end
 end
@@ -149,10 +151,10 @@ function groups.admit(name, group)
     key_table.put(key_kinds.Group, name, group, limits.NEVER)
 end
 
--- A roster lists a group's tasks that are 'outside' its line or 'finished', or the 'cleanups' that it's waiting for.
+-- A roster lists all a group's 'members', those that are 'outside' its line, or the 'cleanups' that it's waiting for.
 
--- Records that the rosters of finished tasks are complete from this new task on, unless that has been recorded before,
--- or a process of the last release could still finish it.
+-- Records that the groups list every finished task from this new one on, unless that has been recorded before, or a
+-- process of the last release is still running.
 function groups.start_history(seq)
     if not key_table.get(key_kinds.HistoryStart, '') and not groups.may_have_outdated_process() then
         local has_earlier_members = key_table.list_all(key_kinds.Membership, 1)[1]
@@ -209,7 +211,7 @@ function groups.delete_membership(key, record)
     elseif groups.may_wait_outside(record, member) then
         groups.remove_from_roster('outside', member.group, key)
     end
-    groups.remove_from_roster('finished', member.group, key)
+    groups.remove_from_roster('members', member.group, key)
     delete('key', key_kinds.Membership.prefix .. record.id)
 end
 

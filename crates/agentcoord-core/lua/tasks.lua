@@ -41,7 +41,7 @@ function task.insert(new, created_by, options, holder)
     record.has_dependencies = #new.depends_on > 0 or nil
 
     if options then
-        groups.enroll(record, options)
+        groups.enroll(key, record, options)
         cleanups.keep_options(record.id, options)
     end
 
@@ -105,7 +105,9 @@ function task.finish_task(key, record, status)
     end
 
     if member then
-        groups.add_to_roster('finished', member.group, key)
+        if not member.is_listed then
+            groups.add_to_roster('members', member.group, key)
+        end
         if member.replaces and task.has_failed(record) then
             groups.add_to_roster('outside', member.group, key)
         elseif groups.may_wait_outside(record, member) then

@@ -164,7 +164,7 @@ impl Listing<'_> {
         is_new
     }
 
-    /// Adds those of some tasks that belong on the page, and ends the page earlier if there are too many.
+    /// Adds those of some tasks that belong on the page, and ends the page once it's full.
     fn merge(&mut self, tasks: HashMap<String, TaskRecord>) {
         for (key, record) in tasks {
             let place = (record.status, (record.order(), key));
@@ -176,7 +176,7 @@ impl Listing<'_> {
         }
 
         self.items.sort_by(|(one, _), (other, _)| one.cmp(other));
-        if self.filter.limit > 0 && self.items.len() > self.filter.limit {
+        if self.filter.limit > 0 && self.items.len() >= self.filter.limit {
             self.items.truncate(self.filter.limit);
             self.end = self.items.last().map(|(place, _)| place.clone());
         }

@@ -22,12 +22,13 @@ impl Store {
             return Ok(None);
         };
 
+        // These have the unfinished tasks, whichever release has created them.
         let mut lists = vec![
             KeyKind::Position.entries_under(Hold::Group.folder(name)),
             Roster::Outside.entries(name),
         ];
         if statuses.iter().any(|status| status.is_final()) {
-            lists.push(Roster::Finished.entries(name));
+            lists.push(Roster::Members.entries(name));
         }
         let (listed, earlier) = try_join(
             try_join_all(lists.into_iter().map(|list| self.scan_all(list))),

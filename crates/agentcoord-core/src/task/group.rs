@@ -36,11 +36,13 @@ pub(crate) enum Roster {
     Outside,
     /// The cleanups that have to finish before it admits another task.
     Cleanups,
-    /// Its tasks that have finished, until they're deleted. Some may have been retried since. See [`HistoryStart`].
-    Finished,
+    /// All its tasks, until they're deleted. One that an earlier release has created is only added when it finishes.
+    /// See [`HistoryStart`].
+    Members,
 }
 
-/// Says from which task on the groups' [`Roster::Finished`] is complete. An earlier release doesn't add to it.
+/// Says from which task on the groups' [`Roster::Members`] has every finished task. An earlier release doesn't
+/// add to it.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct HistoryStart {
     /// Tasks with a lower sequence number may be missing.
@@ -52,7 +54,7 @@ impl Roster {
         let kind = match self {
             Self::Outside => "outside",
             Self::Cleanups => "cleanups",
-            Self::Finished => "finished",
+            Self::Members => "members",
         };
         // Without the length, the folder for `chat` would contain the one for `chat/42`.
         format!("{kind}/{}:{group}", group.len())
@@ -80,6 +82,8 @@ pub struct Membership {
     pub(crate) seq: u64,
     /// Whether it was created with `replace`, so that the next such task supersedes it even if it has failed.
     pub(crate) replaces: bool,
+    /// Whether it was added to [`Roster::Members`] when it was created.
+    pub(crate) is_listed: bool,
 }
 
 impl Membership {

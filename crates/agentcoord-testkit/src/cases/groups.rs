@@ -226,6 +226,11 @@ pub async fn a_groups_listing_has_its_tasks_wherever_they_are(scene: Scene) {
         let mut listed = Vec::new();
         loop {
             let page = scene.store().tasks().list(&filter).await.expect("readable");
+            assert_eq!(
+                page.cursor.is_some(),
+                page.items.len() == filter.limit,
+                "a full page has a cursor"
+            );
             listed.extend(page.items.into_iter().map(|task| task.key));
             filter.cursor = page.cursor;
             if filter.cursor.is_none() {
@@ -237,6 +242,7 @@ pub async fn a_groups_listing_has_its_tasks_wherever_they_are(scene: Scene) {
     assert_eq!(list(&["in-group:acme"], &[]).await.len(), 10);
     for statuses in [
         &[][..],
+        &[TaskStatus::Completed, TaskStatus::Failed, TaskStatus::Cancelled],
         &[TaskStatus::Blocked],
         &[TaskStatus::Failed, TaskStatus::Pending],
     ] {

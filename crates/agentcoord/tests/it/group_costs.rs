@@ -42,7 +42,7 @@ async fn listing_and_cancelling_a_group_read_no_other_task() {
     );
 }
 
-/// A process of the last release finishes tasks without listing them, and its record doesn't say otherwise.
+/// A process of the last release creates and finishes tasks without listing them, and its record doesn't say otherwise.
 #[tokio::test]
 async fn tasks_that_finish_during_a_deploy_are_listed_too() {
     let server = RedisServer::start();
@@ -60,7 +60,7 @@ async fn tasks_that_finish_during_a_deploy_are_listed_too() {
     old.claim_task([]).await.unwrap().unwrap().complete(()).await.unwrap();
     let unlist = "local index = redis.call('KEYS', '*:index')[1] \
                   for _, entry in ipairs(redis.call('ZRANGE', index, 0, -1)) do \
-                      if string.find(entry, 'roster/finished', 1, true) then return redis.call('ZREM', index, entry) end \
+                      if string.find(entry, 'roster/members', 1, true) then return redis.call('ZREM', index, entry) end \
                   end";
     assert_eq!(server.command(&["EVAL", unlist, "0"]), ":1");
     assert_eq!(list_group(&client, "chat").await, 1);
@@ -71,4 +71,7 @@ async fn tasks_that_finish_during_a_deploy_are_listed_too() {
         .await
         .unwrap();
     assert_eq!(list_group(&client, "chat").await, 2);
+
+    // This release lists a task from the start, so it doesn't matter which release finishes it.
+    assert_eq!(server.command(&["EVAL", unlist, "0"]), ":1");
 }

@@ -50,7 +50,9 @@ pub(super) fn finish_task(
     }
 
     let Some(member) = &member else { return Ok(()) };
-    Roster::Finished.add(txn, &member.group, key)?;
+    if !member.is_listed {
+        Roster::Members.add(txn, &member.group, key)?;
+    }
     if member.replaces && status.has_failed() {
         Roster::Outside.add(txn, &member.group, key)?;
     } else if group::may_wait_outside(&task, member) {

@@ -16,17 +16,24 @@ use crate::task::{Group, Hold, Membership, Roster, TaskOptions, TaskStatus};
 use crate::time::NEVER;
 
 /// Records the group of a new task, if it has one.
-pub(super) fn enroll(txn: &mut Transaction<'_>, task: &TaskRecord, options: &TaskOptions) -> TransactionResult<()> {
+pub(super) fn enroll(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    task: &TaskRecord,
+    options: &TaskOptions,
+) -> TransactionResult<()> {
     let Some(group) = options.group.clone() else {
         return Ok(());
     };
     start_history(txn, task.seq)?;
+    Roster::Members.add(txn, &group, key)?;
 
     let member = Membership {
         group,
         limit: options.group_limit.unwrap_or(1),
         seq: task.seq,
         replaces: options.replace,
+        is_listed: true,
     };
     txn.put_typed(task.id.as_str(), &member, NEVER)
 }
@@ -139,7 +146,7 @@ pub(in crate::machine) fn delete_membership(
     if may_wait_outside(task, &member) {
         Roster::Outside.remove(txn, &member.group, key)?;
     }
-    Roster::Finished.remove(txn, &member.group, key)?;
+    Roster::Members.remove(txn, &member.group, key)?;
     txn.delete::<KeyRecord>(&KeyKind::Membership.key(&task.id))
 }
 

@@ -131,7 +131,7 @@ pub(super) fn insert(
     };
 
     if let Some(options) = options {
-        group::enroll(txn, &task, options)?;
+        group::enroll(txn, &key, &task, options)?;
         cleanup::keep_options(txn, &task.id, options)?;
     }
 

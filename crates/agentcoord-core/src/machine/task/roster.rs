@@ -29,8 +29,8 @@ impl Roster {
     }
 }
 
-/// Records that the rosters of finished tasks are complete from this new task on, unless that has been recorded before,
-/// or a process of the last release could still finish it.
+/// Records that the groups list every finished task from this new one on, unless that has been recorded before, or a
+/// process of the last release is still running.
 pub(super) fn start_history(txn: &mut Transaction<'_>, seq: u64) -> TransactionResult<()> {
     if txn.get_typed::<HistoryStart>("")?.is_some() || may_have_outdated_process(txn)? {
         return Ok(());
