@@ -164,3 +164,15 @@ def test_listing_a_group_reads_no_other_groups_tasks(home, monkeypatch, tmp_path
     finally:
         server.terminate()
         server.wait()
+
+
+def test_the_cli_pages_through_a_group_and_retries_it(coord, agentcoord):
+    own = coord.create_tasks([NewTask("Reply", group="chat")] * 3)
+    other = coord.create_task("Reply", group="other")
+    # The page is exactly full after the ready task.
+    assert own[0] in agentcoord("tasks", "--group=chat", "--limit=1")
+
+    while task := coord.claim_task():
+        task.fail("401", retry=False)
+    assert "retried 3 tasks" in agentcoord("tasks", "retry", "--group=chat", "--yes")
+    assert coord.tasks.get(other).status == "failed"

@@ -2,6 +2,7 @@
 
 import random
 import re
+import shlex
 import signal
 import sys
 from pathlib import Path
@@ -283,3 +284,19 @@ def test_notify_says_once_that_redis_is_down_and_again_when_it_is_back(service, 
 
     data("--as", "web", "approvals", "request", "test", "after")
     assert "after" in notifications.get(timeout=PATIENCE)
+
+
+def test_a_failing_tenant_is_named_although_its_tasks_take_turns(service, web, agentcoord):
+    Path("broken").touch()
+    queue = Queue(service, web, "search", "outage")
+    tasks = queue.add(30, group="acme", group_limit=2)
+
+    def is_reported():
+        # An edit makes a task ready anew, as getting a place in its group does.
+        for task in web.tasks.list(group="acme", status="pending"):
+            web.edit_task(task.id, title="work")
+        return "tasks pause --group acme" in agentcoord("inbox")
+
+    eventually(is_reported)
+    [command] = re.findall(r"`agentcoord (tasks --group [^`]*)`", " ".join(agentcoord("inbox").split()))
+    assert tasks[0] in agentcoord(*shlex.split(command))

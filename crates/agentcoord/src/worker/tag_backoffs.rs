@@ -252,8 +252,13 @@ impl TagBackoffs {
         let mut is_explained = false;
         let mut has_given_up = false;
         for kind in self.of_task(task) {
-            starts_pause |= kind.backoff.record_failure(&suspect, claimed_at, now);
-            is_explained |= kind.backoff.suspects_outage();
+            // A group that's known to be failing is no new sign of an outage, however quiet the others are.
+            let own_backoff = group.and_then(|group| kind.groups.find(group));
+            let is_known = own_backoff.is_some_and(|backoff| backoff.suspects_outage());
+            if !is_known || kind.backoff.suspects_outage() {
+                starts_pause |= kind.backoff.record_failure(&suspect, claimed_at, now);
+            }
+            is_explained |= is_known || kind.backoff.suspects_outage();
 
             if kind.backoff.has_given_up() {
                 has_given_up = true;
@@ -261,6 +266,7 @@ impl TagBackoffs {
                 kind.groups.forget_all();
             } else if let Some(backoff) = group.and_then(|group| kind.groups.find(group)) {
                 starts_pause |= backoff.record_failure(&own_suspect, claimed_at, now);
+                has_given_up |= backoff.has_given_up();
             }
         }
 

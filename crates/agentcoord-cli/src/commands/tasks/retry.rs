@@ -18,6 +18,7 @@ use crate::error::CliError;
 use crate::operations::runs::{note_how_to_continue, point_to_feedback};
 use crate::operations::tasks::bulk;
 use crate::operations::tasks::lookup::{change_task, find_task, resolve_task_ids};
+use crate::operations::tasks::scope::select_tags;
 use crate::output::text::{count, task_label};
 use crate::output::{Answer, IntoAnswer, Page, Render, Total, items};
 
@@ -35,7 +36,7 @@ You can also retry a task that's blocked because one of its dependencies was del
 dependency.")]
 pub(crate) struct Args {
     /// Task IDs, unique prefixes or labels
-    #[arg(value_name = "ID", required_unless_present_any = ["dead", "tags", "error", "like"])]
+    #[arg(value_name = "ID", required_unless_present_any = ["dead", "tags", "group", "error", "like"])]
     ids: Vec<String>,
     /// Retry every dead task: those that ran out of attempts or lost too many workers
     #[arg(long, conflicts_with = "ids")]
@@ -46,13 +47,16 @@ pub(crate) struct Args {
     /// Retry this task, and the others that have failed in the same way within the last day
     #[arg(long, value_name = "ID", conflicts_with = "ids")]
     like: Option<String>,
-    /// Don't ask before retrying the tasks that --error, --like or --tag selects
+    /// Don't ask before retrying the tasks that --error, --group, --like or --tag selects
     #[arg(long, short)]
     yes: bool,
     /// Retry the failed and dead tasks with this tag, skipping rejected ones unless you add --error; repeat to match
     /// any of several
     #[arg(long = "tag", value_name = "TAG", conflicts_with = "ids")]
     tags: Vec<String>,
+    /// Retry the failed and dead tasks in this group, skipping rejected ones unless you add --error
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["ids", "tags"])]
+    group: Option<String>,
     /// Forget the saved steps, and cancel the task's pending approval and unfinished subtasks. This also works on a
     /// task that's waiting for an approval, subtasks, a message or a timer
     #[arg(long)]
@@ -128,7 +132,8 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
     } else {
         args.ids.is_empty()
     };
-    let mut selection = bulk::select(context, args.tags.clone(), args.error.as_deref(), args.like.as_deref()).await?;
+    let tags = select_tags(args.tags.clone(), args.group.clone())?;
+    let mut selection = bulk::select(context, tags, args.error.as_deref(), args.like.as_deref()).await?;
     if args.dead {
         selection = selection.dead();
     }

@@ -62,7 +62,7 @@ fn explain(tasks: &OverdueTasks) -> (String, String) {
     let retag = |tag: &str| format!("`agentcoord tasks edit {example} --tag {tag}`");
 
     match &tasks.cause {
-        Holdup::Stalled { workers, stall } => explain_stall(workers, stall),
+        Holdup::Stalled { workers, stall } => explain_stall(workers, stall, tasks.failing_group.as_deref()),
         Holdup::Exited(last) => (
             format!("{} has exited, and nothing has replaced it", last.name),
             format!(
@@ -95,14 +95,11 @@ fn explain(tasks: &OverdueTasks) -> (String, String) {
     }
 }
 
-fn explain_stall(workers: &[String], stall: &Stall) -> (String, String) {
+fn explain_stall(workers: &[String], stall: &Stall, failing_group: Option<&str>) -> (String, String) {
     let first = &workers[0];
     let all = brief_list(workers, MAX_LISTED_NAMES);
     let (cause, advice) = match stall {
-        Stall::BackingOff => (
-            "is backing off, because its tasks keep failing".to_owned(),
-            "fix what they fail on; `agentcoord tasks --status scheduled --status dead` has the errors".to_owned(),
-        ),
+        Stall::BackingOff => explain_backoff(failing_group),
         Stall::Waiting(wait) => (
             format!("is waiting for {wait}"),
             "see what's in the way with `agentcoord tasks limiters`, or for a lock, `agentcoord locks`".to_owned(),
@@ -121,6 +118,24 @@ fn explain_stall(workers: &[String], stall: &Stall) -> (String, String) {
         1 => (format!("{first} {cause}"), advice),
         number => (format!("all {number} workers have stalled: {first} {cause}"), advice),
     }
+}
+
+fn explain_backoff(failing_group: Option<&str>) -> (String, String) {
+    let Some(name) = failing_group else {
+        return (
+            "is backing off, because its tasks keep failing".to_owned(),
+            "fix what they fail on; `agentcoord tasks --status scheduled --status dead` has the errors".to_owned(),
+        );
+    };
+
+    let group = shell_quote(name);
+    (
+        format!("is backing off from group {name}, whose tasks keep failing"),
+        format!(
+            "fix what they fail on, or `agentcoord tasks pause --group {group}`; \
+             `agentcoord tasks --group {group} --error '*'` lists the ones that have failed"
+        ),
+    )
 }
 
 pub(super) fn describe_schedule(schedule: &Schedule) -> IncidentRow {

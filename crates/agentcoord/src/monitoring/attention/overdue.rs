@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use agentcoord_core::agent::{ANY_TAG, AgentState, LastWorker, LiveWorker, WorkerActivity, Workforce};
 use agentcoord_core::record::TaskRecord;
-use agentcoord_core::task::{ReadyQueue, ReadyTask};
+use agentcoord_core::task::{ReadyQueue, ReadyTask, TaskScope};
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Error, Result, Store, boxed};
 use agentcoord_util::suggest;
@@ -35,6 +35,8 @@ pub struct OverdueTasks {
     pub since: WallMs,
     /// Why.
     pub cause: Holdup,
+    /// The example's group, if a worker is backing off from that group in particular.
+    pub failing_group: Option<String>,
 }
 
 /// Why a ready task isn't being taken.
@@ -90,7 +92,7 @@ pub(super) async fn find_overdue(
     threshold: u64,
 ) -> Result<Vec<OverdueTasks>> {
     let mut queues = store.ready_queues().await?;
-    queues.retain(|queue| queue.first.iter().any(|task| task.since + threshold <= now));
+    queues.retain(|queue| queue.first.iter().any(|task| earliest_holdup(task) + threshold <= now));
     if queues.is_empty() {
         return Ok(Vec::new());
     }
@@ -110,14 +112,35 @@ pub(super) async fn find_overdue(
         for task in queue.first.iter().filter(|task| !is_reported(&task.record)) {
             held_up.extend(staff.explain(task).await?.map(|(since, cause)| (since, cause, task)));
         }
-        let tasks = summarize(queue, held_up);
+        let tasks = summarize(queue, held_up, &staff);
         overdue.extend(tasks.filter(|tasks| tasks.since + threshold <= now));
     }
     Ok(overdue)
 }
 
+/// Returns since when a task may have been held up. A failing group's tasks take turns, so none stays ready for long.
+fn earliest_holdup(task: &ReadyTask) -> WallMs {
+    match task.record.facts().group() {
+        Some(_) => task.record.created_at,
+        None => task.since,
+    }
+}
+
+/// Returns whether a worker is backing off from a task's group in particular.
+fn is_group_failing(task: &TaskRecord, activity: &WorkerActivity) -> bool {
+    let tag = task
+        .facts()
+        .group()
+        .and_then(|name| TaskScope::group(name).to_tag().ok());
+    tag.is_some_and(|tag| activity.backoffs.iter().any(|backoff| backoff.tag == tag))
+}
+
 /// Summarizes the held-up tasks in a queue's sample. If the whole sample is held up, so is the queue.
-fn summarize(queue: &ReadyQueue, held_up: Vec<(WallMs, Holdup, &ReadyTask)>) -> Option<OverdueTasks> {
+fn summarize(
+    queue: &ReadyQueue,
+    held_up: Vec<(WallMs, Holdup, &ReadyTask)>,
+    staff: &Staff<'_>,
+) -> Option<OverdueTasks> {
     let (count, is_partial) = if held_up.len() == queue.first.len() && queue.tag != ANY_TAG {
         (queue.count, queue.is_partial)
     } else {
@@ -128,6 +151,10 @@ fn summarize(queue: &ReadyQueue, held_up: Vec<(WallMs, Holdup, &ReadyTask)>) -> 
     let facts = task.record.facts();
     // Its own queue may have been among too many to read.
     let own_tag = facts.own_tags().into_iter().next().filter(|_| queue.tag == ANY_TAG);
+    let is_failing = staff
+        .live
+        .iter()
+        .any(|(_, activity)| is_group_failing(&task.record, activity));
     Some(OverdueTasks {
         tag: own_tag.unwrap_or_else(|| queue.tag.clone()),
         tags: task.record.tags.clone(),
@@ -138,6 +165,11 @@ fn summarize(queue: &ReadyQueue, held_up: Vec<(WallMs, Holdup, &ReadyTask)>) -> 
         cleanup_of: facts.cleanup_of().map(str::to_owned),
         since,
         cause,
+        failing_group: if is_failing {
+            facts.group().map(str::to_owned)
+        } else {
+            None
+        },
     })
 }
 
@@ -209,7 +241,7 @@ impl<'a> Staff<'a> {
             return Ok(self.explain_absence(task));
         }
 
-        let mut since = task.since;
+        let mut since = 0;
         for (worker, activity) in &able {
             let Some(stalled_since) = self.find_stall(task, worker, activity) else {
                 return Ok(None);
@@ -233,7 +265,12 @@ impl<'a> Staff<'a> {
         let backoffs = activity.backoffs.iter();
         let applicable = backoffs.filter(|backoff| backoff.applies_to(&task.record.tags));
         let failing_since = applicable.map(|backoff| activity.reported_at.saturating_sub(backoff.lasted));
-        let since = failing_since.fold(activity.active_until, u64::min).max(task.since);
+        let waiting_since = if is_group_failing(&task.record, activity) {
+            earliest_holdup(task)
+        } else {
+            task.since
+        };
+        let since = failing_since.fold(activity.active_until, u64::min).max(waiting_since);
 
         // Only the worker's own word counts. It may have done a lot since its last heartbeat.
         (since + self.threshold <= activity.reported_at).then_some(since)

@@ -106,6 +106,23 @@ fn a_group_backs_off_alone_until_five_groups_have_failed() {
 }
 
 #[test]
+fn groups_that_have_broken_one_by_one_never_add_up_to_an_outage() {
+    let now = Instant::now();
+    let mut backoffs = TagBackoffs::new(words("a b"), PauseLimits::BATCH);
+    for group in 1..=6 {
+        fail_groups(&mut backoffs, &format!("a:{group} ").repeat(5), now);
+        backoffs.record_success(&grouped_task("a:healthy"));
+    }
+
+    fail_groups(&mut backoffs, "a:1 a:2 a:3 a:4 a:5 a:6", now);
+    assert_eq!(backoffs.healthy_tags(), Some(words("a b")));
+    assert_eq!(
+        (backoffs.overall.resume_at(), backoffs.paused_groups(now).len()),
+        (None, 6)
+    );
+}
+
+#[test]
 fn a_failing_group_is_remembered_among_many_but_not_once_it_has_no_tasks() {
     let now = Instant::now();
     let mut backoffs = TagBackoffs::new(words("a"), PauseLimits::BATCH);
