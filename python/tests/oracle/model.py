@@ -6,7 +6,7 @@ import asyncio
 import inspect
 from dataclasses import dataclass, field
 
-from agentcoord import Denied, Fatal, NoMessage, Snooze, TaskOutcome
+from agentcoord import Denied, Fatal, NoMessage, Snooze, TaskFailed, TaskOutcome
 
 from .interpreter import Handler, World
 
@@ -24,6 +24,10 @@ class Failure:
 
 class Restart(BaseException):
     pass
+
+
+def is_from_subtask(error):
+    return error is not None and (isinstance(error, TaskFailed) or is_from_subtask(error.__cause__))
 
 
 class Model(World):
@@ -50,6 +54,8 @@ class Model(World):
             except Snooze as snooze:
                 self.end_try(snooze)
             except Exception as error:
+                if is_from_subtask(error):
+                    return "failed", None
                 step = self.end_try(error)
                 charges.append(None if step in self.results else step)
                 if sum(step not in self.results for step in charges) >= program["max_attempts"]:

@@ -131,6 +131,7 @@ const OTHER_ROWS: &[&str] = &[
     "The claim is lost |",
     "Redis is down or full",
     "A subtask ",
+    "The error from a subtask's",
     "`Denied` escapes",
     "The task is cancelled",
     "History is pruned",
