@@ -145,6 +145,23 @@ def test_the_guides_recurring_task_survives_a_deploy_and_a_failure_until_its_cus
     assert (synced, left) == (["acme"] * 3, [])
 
 
+def test_a_retry_of_the_guides_recurring_task_does_not_bring_back_a_cancelled_run(coord):
+    calls = []
+
+    def sync_mailbox(customer):
+        calls.append(customer)
+        if len(calls) == 1:
+            [successor] = coord.tasks.list(status="blocked")
+            coord.cancel_task(successor.id)
+            raise ConnectionError("the mail server is down")
+
+    recipe = load_recipe("sync_mailbox", sync_mailbox=sync_mailbox, is_subscribed=lambda customer: True)
+    recipe["queue_sync"](coord, "acme")
+    coord.work([recipe["sync"]], limit=2)
+
+    assert sorted(task.status for task in coord.tasks.list()) == ["cancelled", "completed"]
+
+
 def test_an_unknown_kind_of_rerun_is_refused(coord):
     with pytest.raises(TypeError, match='True, False or "queue"'):
         coord.create_task("Index", key="notes.md", rerun="later")
