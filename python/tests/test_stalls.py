@@ -292,7 +292,7 @@ def test_a_failing_tenant_is_named_although_its_tasks_take_turns(service, web, a
     tasks = queue.add(30, group="acme", group_limit=2)
 
     def is_reported():
-        # An edit makes a task ready anew, as getting a place in its group does.
+        # An edit resets how long a task has been ready, as getting a place in its group does.
         for task in web.tasks.list(group="acme", status="pending"):
             web.edit_task(task.id, title="work")
         return "tasks pause --group acme" in agentcoord("inbox")
