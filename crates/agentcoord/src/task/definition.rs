@@ -145,7 +145,7 @@ impl<P, R> Definition<P, R> {
         self.with_cleanup()
     }
 
-    /// Sets the default for [`TaskSpec::group_limit`], for those of its tasks that you put in a group.
+    /// Sets the default for [`TaskSpec::group_limit`], which only applies to the tasks that you put in a group.
     #[must_use]
     pub const fn group_limit(mut self, limit: u32) -> Self {
         self.settings.group_limit = Some(limit);
