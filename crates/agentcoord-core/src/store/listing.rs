@@ -164,7 +164,7 @@ impl Listing<'_> {
         is_new
     }
 
-    /// Adds those of some tasks that belong on the page, and ends the page once it's full.
+    /// Adds the given tasks that belong on the page, and ends the page once it's full.
     fn merge(&mut self, tasks: HashMap<String, TaskRecord>) {
         for (key, record) in tasks {
             let place = (record.status, (record.order(), key));

@@ -1,4 +1,4 @@
-//! Finds a group's tasks without reading those of other groups.
+//! Finds a group's tasks without reading any other group's.
 
 use std::collections::BTreeSet;
 

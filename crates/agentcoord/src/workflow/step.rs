@@ -269,7 +269,7 @@ impl Task {
 
         let save = async { Ok(self.patient_client().run(request).await?) };
         match self.within_session(save).await {
-            // The refusal means that the claim has ended in another way, or that no cleanup is waiting for it.
+            // The refusal means that the claim was lost for another reason, or that no cleanup is waiting for it.
             Ok(_) | Err(WorkflowError::Backend(Error::Stale { .. })) => {}
             Err(error) => {
                 tracing::warn!(task = self.id(), %error, "could not save step `{}` for its cleanup", call.name());
