@@ -6,16 +6,19 @@ import asyncio
 import functools
 import inspect
 import itertools
+import sys
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator
 from contextlib import AbstractAsyncContextManager, suppress
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 from weakref import WeakKeyDictionary
 
 from ._bridge.calls import log_warnings
 from ._bridge.dispatcher import start
 from ._locks.decorator import lock_around_async
 from ._native import Call, Step
+from ._native import Task as NativeTask
+from ._workflow.unawaited import record_discarded
 
 if TYPE_CHECKING:
     from ._async.events import EventStream
@@ -23,6 +26,7 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 T = TypeVar("T")
+F = TypeVar("F", bound="Callable[..., Coroutine[Any, Any, Any]]")
 M = TypeVar("M", bound="AbstractAsyncContextManager[Any, Any]")
 
 lock_around = lock_around_async
@@ -30,6 +34,8 @@ lock_around = lock_around_async
 _lanes = itertools.count(1)
 _tasks: WeakKeyDictionary[asyncio.Task[Any], int] = WeakKeyDictionary()
 
+# How often a call that may be held back reports that its event loop is running, in seconds.
+_PULSE_INTERVAL = 0.04
 # Enough for a task's end to reach whatever is waiting for it, through a `wait_for` and a `gather` or two.
 _REACTION_ITERATIONS = 8
 # For each handler, a future that's done once it has reacted to its latest outcome.
@@ -49,6 +55,27 @@ async def run(call: Call[T]) -> T:
     return call.take()
 
 
+async def run_in_turn(step: Step, call: Call[T]) -> T:
+    """Awaits a part of a step or a wait that a replay may hold back, until the calls before it have been made.
+
+    The replay gives up on those after a while. Time doesn't count towards that while the event loop is blocked.
+    """
+    loop = asyncio.get_running_loop()
+    next_pulse: asyncio.Handle | None = None
+
+    def pulse() -> None:
+        nonlocal next_pulse
+        if step.record_pulse():
+            next_pulse = loop.call_later(_PULSE_INTERVAL, pulse)
+
+    pulse()
+    try:
+        return await run(call)
+    finally:
+        if next_pulse is not None:
+            next_pulse.cancel()
+
+
 async def resolve(result: object) -> object:
     """Returns what a step's function has produced, which has to be awaited if the function is asynchronous."""
     return await result if inspect.isawaitable(result) else result
@@ -59,7 +86,7 @@ async def hand_over(handler: object, step: Step) -> None:
 
     Otherwise, two steps could end in the same iteration of the event loop, which a replay wouldn't repeat.
     """
-    if not step.has_rivals:
+    if not step.is_concurrent:
         return
 
     loop = asyncio.get_running_loop()
@@ -96,14 +123,13 @@ def lane() -> str:
     return f"task-{number if task is None else _tasks.setdefault(task, number)}"
 
 
-class Pending(Coroutine[Any, Any, M]):
-    """A coroutine that can also be entered with `async with`."""
-
-    def __init__(self, work: Coroutine[Any, Any, M]) -> None:
+class _CoroutineWrapper(Coroutine[Any, Any, T]):
+    def __init__(self, work: Coroutine[Any, Any, T]) -> None:
         self._work = work
 
-    def __await__(self) -> Generator[Any, Any, M]:
-        return self._work.__await__()
+    def __await__(self) -> Generator[Any, Any, T]:
+        # As a generator, this keeps the wrapper alive while it's being awaited.
+        return (yield from self._work.__await__())
 
     def send(self, value: Any) -> Any:
         return self._work.send(value)
@@ -113,6 +139,38 @@ class Pending(Coroutine[Any, Any, M]):
 
     def close(self) -> None:
         self._work.close()
+
+
+class _WatchedApproval(_CoroutineWrapper[T]):
+    """A coroutine that's recorded if it's discarded without having been awaited, cancelled or closed."""
+
+    def __init__(self, work: Coroutine[Any, Any, T], task: NativeTask, name: object) -> None:
+        super().__init__(work)
+        self._task = task
+        self._name = name
+
+    def __del__(self) -> None:
+        if inspect.getcoroutinestate(self._work) == inspect.CORO_CREATED:
+            record_discarded(self._task, self._name)
+
+
+def must_be_awaited(method: F) -> F:
+    """Makes a task fail before its next call if its handler discards the method's coroutine."""
+
+    @functools.wraps(method)
+    def begin(self: Any, /, name: object, *args: object, **kwargs: object) -> Coroutine[Any, Any, Any]:
+        return _WatchedApproval(method(self, name, *args, **kwargs), self._task, name)
+
+    # Mocks and frameworks ask whether a method is asynchronous.
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(begin)
+    else:
+        vars(begin)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    return cast(F, begin)
+
+
+class Pending(_CoroutineWrapper[M]):
+    """A coroutine that can also be entered with `async with`."""
 
     async def __aenter__(self) -> M:
         self._result = await self._work

@@ -7,16 +7,24 @@ import sys
 import threading
 from contextlib import AbstractContextManager, nullcontext
 from contextvars import ContextVar
+from typing import TypeVar
 from weakref import WeakKeyDictionary
 
 from ._bridge.calls import run as run
 from ._locks.decorator import lock_around as lock_around
-from ._native import Step
+from ._native import Call, Step
+
+T = TypeVar("T")
 
 _numbers = itertools.count(1)
 _threads: WeakKeyDictionary[threading.Thread, int] = WeakKeyDictionary()
 # A lock can outlive a job on a pool's thread, too. `asyncio.to_thread` gives each job a copy of its caller's context.
 _lane: ContextVar[str] = ContextVar("agentcoord lane", default="")
+
+
+def run_in_turn(step: Step, call: Call[T]) -> T:
+    """The same as `run`, because no other task can block this thread."""
+    return run(call)
 
 
 def resolve(result: object) -> object:

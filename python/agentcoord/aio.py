@@ -43,6 +43,7 @@ from ._worker.asyncio_pool import (
 from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
 from ._workflow.telemetry import is_collecting_spans, report_sending, report_worker
+from ._workflow.unawaited import require_awaited
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed
 from .records import LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
 
@@ -836,7 +837,6 @@ class Task(WorkflowMethods):
     def __init__(self, client: CoordinationClient, task: _native.Task) -> None:
         self._session = client._session
         self._task = task
-        self._main_lane = lane()
         self.client: CoordinationClient = client
         """The client that claimed the task, for creating other tasks or getting a limiter."""
         self.id: str = task.id
@@ -873,6 +873,7 @@ class Task(WorkflowMethods):
 
     async def complete(self, result: object = None) -> None:
         """Completes the task with an optional result. Raises `LeaseLost` if you no longer hold the claim."""
+        require_awaited(self._task)
         await run(self._task.end(Ending.complete(_json.encode("result", result))))
 
     async def fail(self, reason: str | BaseException, *, retry: bool = True) -> None:

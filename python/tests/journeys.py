@@ -47,3 +47,9 @@ class Service:
 
     def step(self, task, name):
         return task.step(name, self, name)
+
+
+async def work_until_done(handler, **options):
+    """Runs a strict asyncio worker until every task has finished."""
+    async with aio.CoordinationClient.session("asyncio") as coord:
+        await asyncio.wait_for(coord.work(handler, until_done=True, strict=True, **options), PATIENCE)

@@ -1,5 +1,6 @@
 """The programs and recipes in the guide to workflows, the README's workflow, and the example service."""
 
+import asyncio
 import json
 import re
 import runpy
@@ -7,6 +8,7 @@ import subprocess
 import sys
 import threading
 import time
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import make_dataclass
@@ -15,10 +17,13 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
-from agentcoord import CoordinationClient, NewTask, Task
+from agentcoord import CoordinationClient, NewTask, NoMessage, Task
 from agentcoord.testing import WorkflowTest
 from clients import PATIENCE
-from journeys import finish
+from journeys import finish, work_until_done
+
+if sys.version_info < (3, 11):
+    from exceptiongroup import BaseExceptionGroup
 
 ROOT = Path(__file__).parents[2]
 BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/workflows.md").read_text(), re.DOTALL)
@@ -161,3 +166,43 @@ def test_a_semaphore_can_still_serve_as_a_quota(coord):
         started = time.monotonic()
         list(pool.map(wait_for_quota, [coord, other] * 3, [600] * 6))
         assert time.monotonic() - started >= 0.6
+
+
+@pytest.mark.parametrize("is_stopped", [True, False])
+def test_a_message_stops_an_agent_between_turns(coord, is_stopped):
+    task_id = coord.create_task("Help")
+
+    def ask_model(turns):
+        if is_stopped and len(turns) == 1:
+            coord.send_to_task(task_id, "stop")
+        return "Thinking"
+
+    coord.work(load("run_agent", NoMessage=NoMessage, ask_model=ask_model), limit=1, strict=True)
+    task = coord.tasks.get(task_id)
+    assert (task.result, task.warnings) == (["Thinking"] * (2 if is_stopped else 6), [])
+
+
+def test_one_retry_repeats_all_of_a_batchs_failed_steps(coord):
+    calls = Counter()
+
+    async def fetch(url):
+        calls[url] += 1
+        if url != "b" and calls[url] == 1:
+            raise ConnectionError("503")
+        return url.upper()
+
+    fetch_all = load("fetch_all", asyncio=asyncio, fetch=fetch, BaseExceptionGroup=BaseExceptionGroup)
+
+    async def handle(task):
+        # A later step settles the failures, so that only those that escape are repeated.
+        try:
+            return await fetch_all(task, ["a", "b", "c"])
+        except Exception as error:
+            group = error
+        await task.step("later", int)
+        raise group
+
+    task_id = coord.create_task("Read", backoff=0.001)
+    asyncio.run(work_until_done(handle))
+    task = coord.tasks.get(task_id)
+    assert (task.result, task.attempt, task.warnings) == (["A", "B", "C"], 2, [])

@@ -59,6 +59,16 @@ def count_calls_per_try(events):
     return [Counter(name for name in calls.split() if name.startswith("step")) for calls in tries]
 
 
+def has_right_warnings(warnings, program, model):
+    """Only an undo, or a notifier that looks like one, may get a warning, unless a deploy has moved a call."""
+    # The list also has the advice for a retry by hand, and counts the unread messages.
+    allowed = ["escaped after", "ordinary retry", "a retry asks", "without receiving"]
+    if any(kind in str(program) for kind in ("only_in", "swap_in")):
+        allowed += ["in another order", "without reaching"]
+    others = [text for text in warnings if not any(part in text for part in allowed)]
+    return not others and any("escaped after" in text for text in warnings) == model.has_suspected_undo
+
+
 def test_generated_handlers_behave_as_if_they_ran_straight_through(coord):
     programs = {seed: generate(seed) for seed in range(FIRST, FIRST + COUNT)}
     models = {seed: Model(program) for seed, program in programs.items()}
@@ -84,9 +94,12 @@ def test_generated_handlers_behave_as_if_they_ran_straight_through(coord):
         # Every fault of a step passes. Unless there's a message, this check doesn't rely on the model's rules.
         is_hopeless = model.denials or model.has_failed_subtask or model.count("gave up")
         must_recover = task.max_attempts > 3 and not is_hopeless and not model.has_kept_escaped_failure
-        if actual != expected or (must_recover and task.status != "completed"):
+        is_right = actual == expected and has_right_warnings(task.warnings, programs[seed], model)
+        if not is_right or (must_recover and task.status != "completed"):
             wrong.append(seed)
-            print(f"seed {seed}: {programs[seed]}\nexpected {expected}\n but got {actual}\n{task.error}\n")
+            print(
+                f"seed {seed}: {programs[seed]}\nexpected {expected}\n but got {actual}\n{task.error}\n{task.warnings}\n"
+            )
 
     print(f"{len(wrong)} wrong, {kills} kills, {Counter(model.status for model in models.values())}")
     assert not wrong

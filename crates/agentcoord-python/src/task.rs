@@ -188,7 +188,7 @@ impl Drop for Delivery {
 }
 
 /// A claimed task. Once it's accepted, it stays claimed until it's finished, or its lease or session expires.
-#[pyclass(frozen, module = "agentcoord._native")]
+#[pyclass(frozen, weakref, module = "agentcoord._native")]
 pub(crate) struct Task {
     claim: Owned<Arc<Claim>>,
     /// Notices a lost claim until Python drops the task. It's empty if a worker does that.

@@ -53,7 +53,6 @@ impl Step {
         name: &str,
         enclosing: Option<String>,
         section: Option<String>,
-        is_side_branch: bool,
     ) -> PyResult<Py<Self>> {
         let method = match kind {
             "step" => Method::Step,
@@ -68,7 +67,6 @@ impl Step {
         let mut caller = WorkflowCaller::default();
         caller.enclosing = enclosing;
         caller.section = section;
-        caller.is_side_branch = is_side_branch;
 
         let task = task.claimed(py)?;
         let call = task
@@ -139,14 +137,25 @@ impl Step {
         }
     }
 
+    fn record_handling(&self, py: Python<'_>, #[pyo3(from_py_with = from_list)] failures: Vec<String>) {
+        if let Ok((_, call)) = self.parts(py) {
+            call.record_handling(failures);
+        }
+    }
+
+    /// Reports that the event loop is running, and returns whether to keep doing so.
+    fn record_pulse(&self, py: Python<'_>) -> bool {
+        self.parts(py).is_ok_and(|(_, call)| call.record_pulse())
+    }
+
     #[getter]
     fn after_cancelled(&self, py: Python<'_>) -> PyResult<Option<String>> {
         Ok(self.parts(py)?.1.after_cancelled().map(str::to_owned))
     }
 
     #[getter]
-    fn has_rivals(&self, py: Python<'_>) -> bool {
-        self.parts(py).is_ok_and(|(_, call)| call.has_rivals())
+    fn is_concurrent(&self, py: Python<'_>) -> bool {
+        self.parts(py).is_ok_and(|(_, call)| call.is_concurrent())
     }
 
     #[getter]

@@ -69,5 +69,5 @@ pub use {
     crate::testing::TestDriver,
     crate::worker::{ClaimLost, HandlerResult},
     crate::workflow::{replay::Caller as WorkflowCaller, run::Call as WorkflowCall},
-    crate::workflow::step::Replay as StepReplay,
+    crate::workflow::step::SavedOutcome as StepReplay,
 };

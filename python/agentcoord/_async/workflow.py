@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast, overload
 
 from .. import _json, _native
-from .._awaiting import hand_over, lane, resolve, run
+from .._awaiting import hand_over, must_be_awaited, resolve, run_in_turn
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
@@ -24,6 +24,7 @@ from .._workflow.steps import (
     waiting,
 )
 from .._workflow.telemetry import get_trace_context, link_to_sender, report_step
+from .._workflow.unawaited import require_awaited
 from ..errors import Denied, InvalidInput, NoMessage
 from ..records import ApprovalOutcome, TaskOutcome
 
@@ -41,7 +42,6 @@ class WorkflowMethods:
 
     _session: _native.Session
     _task: _native.Task
-    _main_lane: str
 
     @overload
     async def step(self, name: str, function: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
@@ -86,7 +86,7 @@ class WorkflowMethods:
     ) -> object:
         from .._workflow.results.codec import ResultCodec
 
-        with open_step(self._task, name, lane() == self._main_lane) as step:
+        with open_step(self._task, name) as step:
             codec = ResultCodec(step, name, cls, function, args, kwargs)
             if (saved := await self._replay(step, name)) is not None:
                 return codec.decode(saved)
@@ -97,7 +97,7 @@ class WorkflowMethods:
                     result = await resolve(function(*args, **kwargs))
                 except BaseException as error:
                     if is_failure(error):
-                        await run(step.wait_for_turn())
+                        await run_in_turn(step, step.wait_for_turn())
                         await hand_over(self, step)
                         record_failure(step, error)
                     raise
@@ -154,16 +154,17 @@ class WorkflowMethods:
             codec.check_call()
             # If this part is cancelled, the calls inside record that.
             result = await resolve(function(*args, **kwargs))
+            require_awaited(self._task)
             with record_cancellation(step):
                 return cast(T, await self._save(codec, result))
 
     async def _replay(self, step: _native.Step, name: str) -> str | None:
         """Returns a saved result, or raises a saved exception. If there's neither, the function has to be called."""
-        saved, failure = await run(step.replay())
+        saved, failure = await run_in_turn(step, step.replay())
         while failure is not None:
             await hand_over(self, step)
             replay_failure(self._task, step, name, failure)
-            saved, failure = await run(step.replay())
+            saved, failure = await run_in_turn(step, step.replay())
 
         if saved is not None:
             await hand_over(self, step)
@@ -172,10 +173,11 @@ class WorkflowMethods:
     async def _save(self, codec: ResultCodec, result: object) -> object:
         # Saving comes first, so that a mistake in the type doesn't lose the result.
         saved = codec.encode(result)
-        await run(codec.step.save(saved))
+        await run_in_turn(codec.step, codec.step.save(saved))
         await hand_over(self, codec.step)
         return codec.read_back(saved, result)
 
+    @must_be_awaited
     async def approval(
         self,
         name: str,
@@ -211,7 +213,7 @@ class WorkflowMethods:
                 quorum=parse.integer("quorum", quorum),
                 expires_in=parse.optional(parse.seconds, "expires_in", expires_in),
             )
-            outcome, summary = await run(call)
+            outcome, summary = await run_in_turn(step, call)
 
         if outcome.status != "approved":
             raise Denied(summary, status=outcome.status, by=outcome.by, note=outcome.note, outcome=outcome)
@@ -239,7 +241,7 @@ class WorkflowMethods:
             trace_context = get_trace_context()
             encoded = [encode(task, trace_context, is_subtask=True) for task in tasks]
             call = step.subtasks(self._session, encoded, parse.timeout("timeout", timeout))
-            return await run(call)
+            return await run_in_turn(step, call)
 
     async def receive(self, name: str, timeout: Timeout = None) -> Any:
         """Takes the task's oldest unread message, and saves it under `name`. Use `send_to_task` to send one.
@@ -277,7 +279,7 @@ class WorkflowMethods:
 
     async def _receive(self, step: _native.Step, name: str, timeout: Timeout) -> str:
         with waiting(self._task, step, "receive", name):
-            received = await run(step.receive(parse.timeout("timeout", timeout)))
+            received = await run_in_turn(step, step.receive(parse.timeout("timeout", timeout)))
 
         if received is None:
             error = NoMessage(f"no message arrived in time for `{name}`")
@@ -298,4 +300,4 @@ class WorkflowMethods:
         from `task.lock_file`.
         """
         with open_wait(self._task, "sleep", name) as step:
-            await run(step.sleep(parse.time_left("duration", duration)))
+            await run_in_turn(step, step.sleep(parse.time_left("duration", duration)))

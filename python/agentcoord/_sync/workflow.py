@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 
 from .. import _json, _native
-from .._waiting import hand_over, lane, resolve, run
+from .._waiting import hand_over, resolve, run_in_turn
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
@@ -25,6 +25,7 @@ from .._workflow.steps import (
     waiting,
 )
 from .._workflow.telemetry import get_trace_context, link_to_sender, report_step
+from .._workflow.unawaited import require_awaited
 from ..errors import Denied, InvalidInput, NoMessage
 from ..records import ApprovalOutcome, TaskOutcome
 
@@ -42,7 +43,6 @@ class WorkflowMethods:
 
     _session: _native.Session
     _task: _native.Task
-    _main_lane: str
 
     def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls `function` and saves its result, unless the task has already saved a step with this name.
@@ -81,7 +81,7 @@ class WorkflowMethods:
     ) -> object:
         from .._workflow.results.codec import ResultCodec
 
-        with open_step(self._task, name, lane() == self._main_lane) as step:
+        with open_step(self._task, name) as step:
             codec = ResultCodec(step, name, cls, function, args, kwargs)
             if (saved := self._replay(step, name)) is not None:
                 return codec.decode(saved)
@@ -92,7 +92,7 @@ class WorkflowMethods:
                     result = resolve(function(*args, **kwargs))
                 except BaseException as error:
                     if is_failure(error):
-                        run(step.wait_for_turn())
+                        run_in_turn(step, step.wait_for_turn())
                         hand_over(self, step)
                         record_failure(step, error)
                     raise
@@ -109,9 +109,7 @@ class WorkflowMethods:
         """
         self._task.emit(find_enclosing_step(self._task), _json.encode("value", value, has_shape=False) or "null")
 
-    def section(
-        self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
-    ) -> T:
+    def section(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls `function`, which may use steps and waits, and saves its result. Later runs then skip it whole.
 
         ```python
@@ -141,16 +139,17 @@ class WorkflowMethods:
             codec.check_call()
             # If this part is cancelled, the calls inside record that.
             result = resolve(function(*args, **kwargs))
+            require_awaited(self._task)
             with record_cancellation(step):
                 return cast(T, self._save(codec, result))
 
     def _replay(self, step: _native.Step, name: str) -> str | None:
         """Returns a saved result, or raises a saved exception. If there's neither, the function has to be called."""
-        saved, failure = run(step.replay())
+        saved, failure = run_in_turn(step, step.replay())
         while failure is not None:
             hand_over(self, step)
             replay_failure(self._task, step, name, failure)
-            saved, failure = run(step.replay())
+            saved, failure = run_in_turn(step, step.replay())
 
         if saved is not None:
             hand_over(self, step)
@@ -159,7 +158,7 @@ class WorkflowMethods:
     def _save(self, codec: ResultCodec, result: object) -> object:
         # Saving comes first, so that a mistake in the type doesn't lose the result.
         saved = codec.encode(result)
-        run(codec.step.save(saved))
+        run_in_turn(codec.step, codec.step.save(saved))
         hand_over(self, codec.step)
         return codec.read_back(saved, result)
 
@@ -198,15 +197,13 @@ class WorkflowMethods:
                 quorum=parse.integer("quorum", quorum),
                 expires_in=parse.optional(parse.seconds, "expires_in", expires_in),
             )
-            outcome, summary = run(call)
+            outcome, summary = run_in_turn(step, call)
 
         if outcome.status != "approved":
             raise Denied(summary, status=outcome.status, by=outcome.by, note=outcome.note, outcome=outcome)
         return outcome
 
-    def subtasks(
-        self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None
-    ) -> list[TaskOutcome]:
+    def subtasks(self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None) -> list[TaskOutcome]:
         """Creates subtasks once, and waits until each has finished or can never run, in the way that `sleep` describes.
 
         ```python
@@ -226,7 +223,7 @@ class WorkflowMethods:
             trace_context = get_trace_context()
             encoded = [encode(task, trace_context, is_subtask=True) for task in tasks]
             call = step.subtasks(self._session, encoded, parse.timeout("timeout", timeout))
-            return run(call)
+            return run_in_turn(step, call)
 
     def receive(self, name: str, timeout: Timeout = None) -> Any:
         """Takes the task's oldest unread message, and saves it under `name`. Use `send_to_task` to send one.
@@ -264,7 +261,7 @@ class WorkflowMethods:
 
     def _receive(self, step: _native.Step, name: str, timeout: Timeout) -> str:
         with waiting(self._task, step, "receive", name):
-            received = run(step.receive(parse.timeout("timeout", timeout)))
+            received = run_in_turn(step, step.receive(parse.timeout("timeout", timeout)))
 
         if received is None:
             error = NoMessage(f"no message arrived in time for `{name}`")
@@ -285,4 +282,4 @@ class WorkflowMethods:
         from `task.lock_file`.
         """
         with open_wait(self._task, "sleep", name) as step:
-            run(step.sleep(parse.time_left("duration", duration)))
+            run_in_turn(step, step.sleep(parse.time_left("duration", duration)))

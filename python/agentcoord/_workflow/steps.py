@@ -13,11 +13,12 @@ from .._bridge import parse
 from .._bridge.current_task import acting_for
 from ..errors import InvalidInput, Suspended
 from ..records import StepKind
-from .failures.causes import find_causes, is_cancellation, mark, mark_timeout
+from .failures.causes import find_causes, find_handled, is_cancellation, mark, mark_timeout
 from .failures.rebuilding import CannotRebuild, rebuild
 from .failures.saving import save
 from .failures.severity import is_interruption
 from .telemetry import report_wait
+from .unawaited import require_awaited
 
 
 class _Enclosing:
@@ -46,19 +47,19 @@ _step = _Enclosing("step")
 _section = _Enclosing("section")
 
 
-def open_call(task: _native.Task, kind: str, name: str, is_side_branch: bool = False) -> closing[_native.Step]:
-    step = _native.Step(task, kind, parse.text("name", name), _step.get(task), _section.get(task), is_side_branch)
-    if cancelled := step.after_cancelled:
-        mark_timeout(sys.exc_info()[1], cancelled)
+def open_call(task: _native.Task, kind: str, name: str) -> closing[_native.Step]:
+    require_awaited(task)
+    step = _native.Step(task, kind, parse.text("name", name), _step.get(task), _section.get(task))
+    if (handled := sys.exc_info()[1]) is not None:
+        if cancelled := step.after_cancelled:
+            mark_timeout(handled, cancelled)
+        step.record_handling(find_handled(handled))
     return closing(step)
 
 
 @contextmanager
-def open_step(task: _native.Task, name: str, is_main_branch: bool) -> Generator[_native.Step, None, None]:
-    """Surrounds a step. `is_main_branch` says whether the caller is the handler's own thread or asyncio task."""
-    is_side_branch = not is_main_branch and sys.exc_info()[1] is None
-    opened = open_call(task, "step", name, is_side_branch)
-    with opened as step, _step.enter(task, name), acting_for(task), record_cancellation(step):
+def open_step(task: _native.Task, name: str) -> Generator[_native.Step, None, None]:
+    with open_call(task, "step", name) as step, _step.enter(task, name), acting_for(task), record_cancellation(step):
         yield step
 
 

@@ -21,6 +21,8 @@ class Generator:
             "max_attempts": self.random.choice([3, 12, 12]),
             # The numbers of the opportunities at which the worker is killed. A third crash would be fatal.
             "kills": self.random.sample(range(16), self.random.choice([0, 0, 1, 2])),
+            # Whether another task blocks the event loop in the middle of a batch's first two replays.
+            "has_busy_neighbor": self.random.randrange(6) == 0,
             "early_messages": [self.name("early") for _ in range(self.random.choice([0, 0, 1, 3]))],
         }
 
@@ -31,6 +33,15 @@ class Generator:
         """Returns a function that fails a few times, and then works."""
         fails = self.random.choice([0, 0, 1, 1, 2])
         return {"name": self.name("step"), "fails": fails, "fault": self.random.choice(faults)}
+
+    def branch(self, fails):
+        """Returns several steps. At most one fails, so that timing can't affect how many tries a batch takes."""
+        steps = [
+            {"name": self.name("step"), "fails": 0, "fault": "down", "millis": self.random.choice([0, 3, 20])}
+            for _ in range(self.random.randint(1, 3))
+        ]
+        self.random.choice(steps)["fails"] = self.random.choice([0, fails])
+        return steps
 
     def question(self):
         return {"name": self.name("ask"), "verdict": self.random.choice(["approve", "approve", "reject"])}
@@ -59,7 +70,7 @@ class Generator:
     def statement(self, depth):
         choose = self.random.choice
         kinds = ["step", "step", "step", "loop", "approval", "sleep", "subtasks", "receive", "receive"]
-        kinds += ["timeout", "gather", "tools"] if self.client == "asyncio" else []
+        kinds += ["timeout", "gather", "tools", "batch", "batch"] if self.client == "asyncio" else []
         kinds += ["catch", "catch", "catch", "catch", "cleanup"] * (2 - depth)
 
         match kind := choose(kinds):
@@ -71,6 +82,11 @@ class Generator:
                 return [kind, self.call(), choose([2, 3]), choose([True, False])]
             case "gather":
                 return [kind, [self.call() for _ in range(3)], choose([True, False])]
+            case "batch":
+                fails = choose([0, 1, 1, 2])
+                branches = [self.branch(fails) for _ in range(choose([2, 4]))]
+                how = choose(["gather", "semaphore", "stream"])
+                return [kind, self.name("step"), branches, how, choose(["nothing", "first", "all"])]
             case "tools":
                 return [kind, [[self.question(), {**self.call(), "fails": 0}] for _ in range(2)]]
             case "approval":

@@ -5,6 +5,9 @@ import sys
 
 from agentcoord import Denied, Fatal, NewTask, NoMessage, Snooze, Suspended, TaskFailed
 
+if sys.version_info < (3, 11):
+    from exceptiongroup import ExceptionGroup
+
 FAULTS = {"down": ConnectionError, "missing": KeyError, "snooze": lambda text: Snooze(0.001, text)}
 
 
@@ -24,6 +27,12 @@ class World:
         pass
 
     def restart(self):
+        pass
+
+    async def pause(self, _millis):
+        pass
+
+    def maybe_block_loop(self):
         pass
 
 
@@ -126,6 +135,49 @@ class Handler:
         for outcome in await asyncio.gather(*map(self.call, calls), return_exceptions=True):
             if isinstance(outcome, BaseException if raises else Suspended):
                 raise outcome
+            self.note(outcome)
+
+    async def batch(self, name, branches, how, raises):
+        """Runs branches of several steps to their ends, saves the order of their results, and then raises."""
+        permits = asyncio.Semaphore(2 if how == "semaphore" else len(branches))
+        order, outcomes = [], {}
+
+        async def act(call):
+            await self.world.pause(call["millis"])
+            return self.function(call, is_alone=False)
+
+        async def run(number, branch):
+            async with permits:
+                for call in branch:
+                    was_called = self.world.count(call["name"])
+                    try:
+                        outcomes[number] = await self.task.step(call["name"], act, call)
+                    except ConnectionError as error:
+                        outcomes[number] = error
+                        return
+                    order.append(call["name"])
+                    if was_called and call is not branch[-1]:
+                        self.world.maybe_block_loop()
+                        await self.task.progress(call["name"])
+
+        # These two steps settle the failures before and inside the batch, whatever the timing.
+        await self.task.step(f"{name}-before", int)
+        running = [asyncio.ensure_future(run(*each)) for each in enumerate(branches)]
+        try:
+            for finished in asyncio.as_completed(running) if how == "stream" else running:
+                await finished
+        finally:
+            await asyncio.gather(*running, return_exceptions=True)
+        tries = self.world.count("end of try")
+        saved_tries, saved_order = await self.task.step(f"{name}-after", lambda: [tries, order])
+        if saved_tries == tries and saved_order != order:
+            self.world.record(f"{name}-changed-its-order")
+
+        outcomes = [outcomes[number] for number in sorted(outcomes)]
+        errors = [outcome for outcome in outcomes if isinstance(outcome, Exception)]
+        if errors and raises != "nothing":
+            raise errors[0] if raises == "first" else ExceptionGroup("some branches failed", errors)
+        for outcome in outcomes:
             self.note(outcome)
 
     async def tools(self, tools):

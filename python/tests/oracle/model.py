@@ -4,6 +4,7 @@ starts it again.
 
 import asyncio
 import inspect
+import sys
 from dataclasses import dataclass, field
 
 from agentcoord import Denied, Fatal, NoMessage, Snooze, TaskFailed, TaskOutcome
@@ -16,6 +17,8 @@ class Failure:
     step: str
     error: BaseException
     followers: list = field(default_factory=list)
+    # Whether another step has finished in this run, inside an `except` or `finally` for the error.
+    has_reaction: bool = False
 
     @property
     def is_cancellation(self):
@@ -36,7 +39,7 @@ class Model(World):
         self.results, self.failures, self.seen = {}, [], []
         self.denials, self.has_failed_subtask = set(), False
         self.unread, self.received = list(program["early_messages"]), {}
-        self.has_kept_escaped_failure = False
+        self.has_kept_escaped_failure = self.has_suspected_undo = False
         # How often each step had been called when it timed out, by try. That spares the real run a race with a timer.
         self.timeouts = {}
         self.status, self.result = asyncio.run(self.run(program))
@@ -64,21 +67,34 @@ class Model(World):
     def restart(self):
         raise Restart
 
+    def find_causes(self, error):
+        if error is None or isinstance(error, Fatal):
+            return []
+        if found := [one for one in self.seen if one.error is error]:
+            return found[:1]
+        earlier = error.__context__ if isinstance(error, Snooze) else error.__cause__
+        return [one for inner in [earlier, *getattr(error, "exceptions", ())] for one in self.find_causes(inner)]
+
     def end_try(self, error):
         """Forgets some failures, and returns the step that the attempt was spent on."""
-        escaped = None
-        while error and not (escaped := next((one for one in self.seen if one.error is error), None)):
-            error = error.__context__ if isinstance(error, Snooze) else error.__cause__
-            error = None if isinstance(error, Fatal) else error
-
+        causes = self.find_causes(error)
         forgotten = [one for one in self.failures if not one.followers]
-        if escaped and self.denials.union(self.received).intersection(escaped.followers):
-            self.has_kept_escaped_failure = True
-        elif escaped:
+        for escaped in causes:
+            if self.denials.union(self.received).intersection(escaped.followers):
+                self.has_kept_escaped_failure = True
+                continue
+            self.has_suspected_undo |= escaped.has_reaction and not isinstance(error, Snooze)
             neighbors = [one for one in self.failures if one.followers[:1] == escaped.followers[:1]]
             forgotten += [one for one in neighbors if one is escaped or one.is_cancellation]
         self.failures = [one for one in self.failures if one not in forgotten]
-        return escaped.step if escaped else forgotten[-1].step if forgotten else None
+        return causes[0].step if causes else forgotten[-1].step if forgotten else None
+
+    def list_handled(self):
+        handled, error = [], sys.exc_info()[1]
+        while error is not None:
+            handled += self.find_causes(error)
+            error = error.__context__
+        return handled
 
     def save(self, name, result, after):
         if name not in self.results:
@@ -94,22 +110,26 @@ class Model(World):
         return self.results[name]
 
     async def step(self, name, function, *arguments):
-        after = list(self.seen)
+        after, handled = list(self.seen), self.list_handled()
         await asyncio.sleep(0)
         failure = next((one for one in self.failures if one.step == name and one not in self.seen), None)
         try:
             if failure and failure.is_cancellation:
                 await asyncio.Event().wait()
             if failure:
+                # A real replay has a new exception, without this one's past.
+                failure.error.__context__ = None
                 raise failure.error
             if name not in self.results:
                 result = function(*arguments)
                 self.save(name, await result if inspect.isawaitable(result) else result, after)
+            for one in handled:
+                one.has_reaction |= one.step != name
             return self.results[name]
         except BaseException as error:
             if not failure:
                 self.failures.append(failure := Failure(name, error))
-            failure.error = error
+            failure.error, failure.has_reaction = error, False
             self.seen.append(failure)
             raise
 
@@ -118,6 +138,9 @@ class Model(World):
         if verdict == "reject":
             self.denials.add(name)
             raise Denied("no", status="rejected")
+
+    async def progress(self, _note):
+        pass
 
     async def sleep(self, _name, _duration):
         pass

@@ -5,6 +5,7 @@ import logging
 import os
 import signal
 import sys
+import time
 from pathlib import Path
 
 from agentcoord import CoordinationClient, Fatal, aio
@@ -21,6 +22,7 @@ class RealWorld(World):
     def __init__(self, task):
         self.task = task
         self.events = read_events(task.id)
+        self.has_blocked = False
 
     def record(self, event):
         super().record(event)
@@ -31,6 +33,16 @@ class RealWorld(World):
         self.record("opportunity")
         if self.count("opportunity") in self.task.payload["kills"]:
             os.kill(os.getpid(), signal.SIGKILL)
+
+    async def pause(self, millis):
+        await asyncio.sleep(millis / 1000)
+
+    def maybe_block_loop(self):
+        if self.task.payload["has_busy_neighbor"] and not self.has_blocked and self.count("blocked") < 2:
+            self.record("blocked")
+            self.has_blocked = True
+            # That's longer than it takes a replay to stall.
+            asyncio.get_running_loop().call_soon(time.sleep, 1.3)
 
     async def wait_for_timeout(self, running, name):
         calls = self.task.payload["timeouts"].get(f"{self.count('end of try')}/{name}")

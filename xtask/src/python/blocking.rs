@@ -23,13 +23,15 @@ const MODULES: [(&str, &str); 10] = [
 ];
 
 /// The replacements, in the order they're applied.
-const DIFFERENCES: [(&str, &str); 23] = [
+const DIFFERENCES: [(&str, &str); 25] = [
     ("._awaiting import", "._waiting import"),
     ("..aio import", "..blocking import"),
     ("._async.", "._sync."),
     (".asyncio_pool import", ".thread_pool import"),
     (" pending, run", " run"),
     ("    @pending\n", ""),
+    (" must_be_awaited,", ""),
+    ("    @must_be_awaited\n", ""),
     ("import Awaitable, ", "import "),
     (", overload", ""),
     ("Awaitable[T] | T", "T"),

@@ -72,12 +72,20 @@ impl PartialEq for Failure {
 
 impl Failure {
     fn new(reason: impl Display, policy: RetryPolicy) -> Self {
-        // The alternate form is how `anyhow` and its relatives include their causes.
+        // The alternate form is how `anyhow` and its relatives include their causes. `is_cause_wanted` explains the sign.
         Self {
-            reason: sanitize_reason(&format!("{reason:#}")),
+            reason: sanitize_reason(&format!("{reason:-#}")),
             policy,
             source: Box::default(),
         }
+    }
+
+    /// Returns whether a workflow's error should be formatted with its cause.
+    ///
+    /// It never is as the reason of a new failure, because a waiting task may have shown that text in an approval, and
+    /// has to show the same text again. That case is marked with the `-` flag, which the standard library doesn't use.
+    pub(crate) fn is_cause_wanted(f: &fmt::Formatter<'_>) -> bool {
+        f.alternate() && !f.sign_minus()
     }
 
     /// Creates a retryable failure. The task will be retried if it has attempts left.
@@ -109,10 +117,12 @@ impl Failure {
     /// Says that this failure comes from the error of a step or a wait, so that a retry repeats that call.
     ///
     /// `?` does this for you. You only need it if you replace the error, and have saved another step since, as in
-    /// `Failure::snooze(delay, "rate limited").caused_by(error)`.
+    /// `Failure::snooze(delay, "rate limited").caused_by(error)`. Call it with each of a batch's errors to repeat them
+    /// all in one retry.
     #[must_use]
-    pub fn caused_by(self, error: impl IntoFailure) -> Self {
-        self.with_cause_ids(error.into_failure().source.causes)
+    pub fn caused_by(mut self, error: impl IntoFailure) -> Self {
+        self.source.causes.extend(error.into_failure().source.causes);
+        self
     }
 
     /// Like [`Failure::caused_by`], given the IDs of the calls, approvals or subtasks.
@@ -146,7 +156,7 @@ impl Failure {
         )
     }
 
-    fn with_causes(error: &dyn Error) -> Self {
+    pub(crate) fn with_causes(error: &dyn Error) -> Self {
         let mut reason = error.to_string();
         let mut policy = RetryPolicy::Retry;
         let mut causes = Vec::new();
@@ -185,6 +195,10 @@ impl Failure {
     #[must_use]
     pub fn is_retry(&self) -> bool {
         self.policy == RetryPolicy::Retry
+    }
+
+    pub(crate) fn is_fatal(&self) -> bool {
+        self.policy == RetryPolicy::Fatal
     }
 
     pub(crate) fn policy(&self) -> &RetryPolicy {

@@ -17,8 +17,9 @@ use tokio::time::Instant;
 use crate::backend::connection::Asked;
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause};
-use crate::workflow::replay::{ApprovalOutcome, Event, History, Method, WorkflowError};
+use crate::workflow::replay::{Event, History, Method};
 use crate::workflow::run::Call;
+use crate::workflow::{ApprovalOutcome, WorkflowError};
 
 impl Task {
     /// Asks people to approve an action, and waits for their decision, in the way that [`Task::sleep`] describes.
@@ -158,7 +159,12 @@ impl Task {
             // Without a payload or a diff, the description is all that people saw.
             if request.payload.is_none() && request.diff.is_none() && request.description != stored.approval.description
             {
-                call.record(Event::Reworded(&stored.approval.key))?;
+                call.record(Event::LikelyMistake(&format!(
+                    "its description differs from the one that people saw in approval {}; make the details in a step, \
+                     and pass them as the payload. To ask again, run {}",
+                    stored.approval.key,
+                    call.redo_command()
+                )))?;
             }
 
             let asked = Asked::with_key(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use agentcoord_core::{Result, boxed, json};
 use serde::Serialize;
 
-use super::replay::WorkflowError;
+use super::WorkflowError;
 use super::run::Call;
 use crate::backend::connection::streams::StreamWriter;
 use crate::task::Task;
@@ -45,7 +45,7 @@ impl Task {
             return Err(self.halt_fatally("`emit` only works inside a step, because a replay would repeat it"));
         };
         // Whatever a step leaves running has nothing to add to it.
-        if !self.run().replay().is_running(step) {
+        if !self.run().replay().open.is_running(step) {
             return Ok(());
         }
 
@@ -79,7 +79,7 @@ impl Task {
 
         async move {
             stream.flush().await?;
-            run.replay().record_stream();
+            run.replay().history.record_stream();
             write_log.await
         }
     }

@@ -6,12 +6,13 @@ use agentcoord_core::{Error, Result, boxed, limits};
 
 use crate::task::Task;
 use crate::task::failure::{Failure, Outcome, RetryPolicy};
-use crate::workflow::replay::{Headway, Stage, WorkflowError};
+use crate::workflow::WorkflowError;
+use crate::workflow::replay::{Headway, Stage};
 
 impl Task {
     /// Returns the failure that a wait or a fatal misuse has ended this run with.
     pub(crate) fn halt(&self) -> Option<Failure> {
-        self.run.get()?.replay().halt().cloned()
+        self.run.get()?.replay().halt.clone()
     }
 
     /// Describes the wait that has ended this run.
@@ -38,7 +39,7 @@ impl Task {
     #[doc(hidden)]
     pub fn withdraw_suspension(&self) {
         if self.is_suspended() {
-            self.run().replay().clear_halt();
+            self.run().replay().halt = None;
         }
     }
 
@@ -51,15 +52,15 @@ impl Task {
     pub(crate) fn headway(&self) -> Headway {
         self.run
             .get()
-            .map(|run| run.replay().headway().clone())
+            .map(|run| run.replay().headway.clone())
             .unwrap_or_default()
     }
 
     /// Returns how many attempts count towards the limit and the backoff, once this one has failed.
     pub(crate) fn counted_attempts(&self) -> u32 {
-        self.run
-            .get()
-            .map_or(self.attempt(), |run| run.replay().counted_attempts())
+        self.run.get().map_or(self.attempt(), |run| {
+            run.replay().history.counted_attempts(self.attempt())
+        })
     }
 
     /// Refuses to let the program finish a task whose run has been halted.
@@ -109,7 +110,7 @@ impl Task {
         if let Some(run) = self.run.get().filter(|_| !is_released) {
             run.advance(Stage::Draining);
             // A step that takes longer will run again.
-            let finished = run.wait_until(|replay| !replay.has_running_steps());
+            let finished = run.wait_until(|replay| !replay.open.has_steps());
             drop(tokio::time::timeout(Duration::from_millis(limits::STEP_GRACE), finished).await);
         }
         let outcome = self.conclude(Err(self.halt().unwrap_or(failure))).await;

@@ -17,7 +17,8 @@ use crate::messaging::events::StreamItem;
 use crate::session::{CoordinationClient, timeout_millis};
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause};
-use crate::workflow::replay::{Event, Method, WorkflowError};
+use crate::workflow::WorkflowError;
+use crate::workflow::replay::{Event, Method};
 use crate::workflow::run::Call;
 
 /// A message as JSON, and its sender's trace context. A replay only has the first.
@@ -113,7 +114,7 @@ impl Task {
     pub async fn run_receive(&self, call: &Call, timeout: Duration) -> Result<Option<Received>, WorkflowError> {
         let message = self.run_wait(call, self.receive_once(call, timeout)).await?;
         if message.is_none() {
-            call.record(Event::Disappointed(call.id()))?;
+            call.record(Event::Unsuccessful(call.id()))?;
         }
         Ok(message)
     }
@@ -132,7 +133,7 @@ impl Task {
             return Ok(None);
         }
 
-        let number = self.run().replay().first_unread_message();
+        let number = self.run().replay().history.first_unread_message();
         let request = SaveStep {
             total: number,
             ..self.save_request(call)

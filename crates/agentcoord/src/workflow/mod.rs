@@ -21,6 +21,7 @@
 mod approval;
 mod emit;
 mod ending;
+mod error;
 mod messages;
 mod progress;
 mod redo;
@@ -40,13 +41,13 @@ use agentcoord_core::workflow::{KnownSteps, SaveCallLog, SaveStep, SaveTimedStep
 use agentcoord_core::{Result, Store, boxed};
 use agentcoord_system::polling::keep_polling;
 pub use approval::TaskApprovalBuilder;
+pub use error::{ApprovalOutcome, WorkflowError};
 pub use messages::{ReceiveBuilder, SendBuilder};
-pub use replay::{ApprovalOutcome, WorkflowError};
 #[doc(hidden)]
 pub use replay::{EarlierCalls, Method};
 pub use subtasks::SubtasksBuilder;
 
-use self::replay::{Caller, History, Replay};
+use self::replay::{Caller, Context, History, Replay};
 use self::run::{Call, Run, WorkerMode, save_alone};
 use crate::backend::connection::streams::StreamWriter;
 use crate::session::CoordinationClient;
@@ -74,7 +75,7 @@ impl Task {
     pub async fn list_earlier_calls(&self, prefix: &str) -> Result<EarlierCalls, WorkflowError> {
         self.within_session(async { Ok(self.load(self.patient_client()).await?) })
             .await?;
-        Ok(self.run().replay().list_earlier(prefix))
+        Ok(self.run().replay().history.list_earlier(prefix))
     }
 
     /// Adds a warning to the task. Its earlier calls have to have been read.
@@ -91,8 +92,12 @@ impl Task {
 
     fn run(&self) -> &Arc<Run> {
         self.run.get_or_init(|| {
-            let is_strict = self.worker_mode.get().is_some_and(|mode| mode.is_strict);
-            Arc::new(Run::new(Replay::new(self.id(), self.attempt(), is_strict)))
+            Arc::new(Run::new(Replay::new(Context {
+                task: self.id().to_owned(),
+                attempt: self.attempt(),
+                is_in_worker: self.is_in_worker(),
+                is_strict: self.worker_mode.get().is_some_and(|mode| mode.is_strict),
+            })))
         })
     }
 
@@ -205,7 +210,7 @@ impl Task {
     /// Stores the call log, if it has changed.
     #[boxed]
     async fn store_log(&self) -> Result<()> {
-        if self.run().replay().is_stored() {
+        if self.run().replay().history.is_stored() {
             return Ok(());
         }
         self.write_log().await
@@ -217,13 +222,13 @@ impl Task {
         let (client, id, token) = (self.patient_client(), self.detail().task.id.clone(), self.token());
         let write = async move {
             let _storing = run.storing.lock().await;
-            let Some(draft) = run.replay().draft()? else {
+            let Some(draft) = run.replay().history.draft()? else {
                 return Ok(());
             };
             client
                 .run(SaveCallLog::new(id, token, draft.record, draft.entries))
                 .await?;
-            run.replay().mark_stored(draft.version);
+            run.replay().history.mark_stored(draft.version);
             Ok(())
         };
         async move { keep_polling(write).await }

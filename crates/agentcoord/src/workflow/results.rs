@@ -7,7 +7,8 @@ use agentcoord_core::{Result, json, limits};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::replay::{Method, WorkflowError};
+use super::WorkflowError;
+use super::replay::Method;
 use super::run::Call;
 
 /// This has the form of Python's typed results, so that earlier releases fail on it too.

@@ -7,7 +7,8 @@ use agentcoord_core::json;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::replay::{Method, WorkflowError};
+use super::WorkflowError;
+use super::replay::Method;
 use super::results::allows_null;
 use super::step::ENCLOSING_SECTION;
 use crate::task::Task;

@@ -9,7 +9,8 @@ use agentcoord_core::workflow::SaveStep;
 use futures_util::FutureExt;
 
 use crate::task::Task;
-use crate::workflow::replay::{Event, Method, WorkflowError};
+use crate::workflow::WorkflowError;
+use crate::workflow::replay::{Event, Method};
 use crate::workflow::run::Call;
 
 impl Task {
@@ -21,11 +22,14 @@ impl Task {
     /// A Tokio timeout around a wait can't fire in a worker, because its timer ends with the handler. That goes for a
     /// timer in `select!` too. The other waits have their own timeouts, and for a sleep, pass the shorter duration.
     ///
+    /// A wait can't win a race against steps either, because it lets them finish first. If you drop it while it's doing
+    /// that, the task gets a warning.
+    ///
     /// # Errors
     /// - `Suspended` if the handler has to return.
     /// - `Fatal` if this run has already used the name, or if the wait is inside a step, beside another wait, or under
     ///   one of the task's locks. A wait first lets the running steps finish, so it also fails, after a minute, if you've
-    ///   stopped polling one of them, as in the body of a loop over `buffered` steps.
+    ///   stopped polling one of them, such as the pinned loser of a race, or a `buffered` step in the body of a loop.
     /// - `Backend` if the claim has been lost.
     pub async fn sleep(&self, name: impl AsRef<str>, duration: Duration) -> Result<(), WorkflowError> {
         let call = self.open_in_rust(Method::Sleep, name.as_ref()).await?;

@@ -18,9 +18,10 @@ use tracing::{Instrument, info_span};
 use crate::session::Mark;
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause, IntoFailure};
-use crate::workflow::replay::{Caller, Event, Fault, Method, Poller, Stage, UNPROMISED, WorkflowError};
+use crate::workflow::WorkflowError;
+use crate::workflow::replay::{Caller, Event, Fault, Method, ORDERED_BY_LOG, Poller, Stage};
 use crate::workflow::results::allows_null;
-use crate::workflow::run::Call;
+use crate::workflow::run::{Call, TICK};
 
 tokio::task_local! {
     /// The claim and the name of the step whose function is running.
@@ -35,7 +36,7 @@ const CANCELLATION_MARGIN: Duration = Duration::from_secs(5);
 /// What an earlier run has saved for a try of a step.
 #[derive(Debug)]
 #[non_exhaustive]
-pub enum Replay {
+pub enum SavedOutcome {
     /// Its result, as JSON text.
     Result(String),
     /// The failure of a Rust function.
@@ -99,7 +100,7 @@ impl Task {
                 return Ok(saved);
             }
 
-            // If this ended in its first poll, `select!` would never open a rival that an earlier run has let win.
+            // If this ended in its first poll, `select!` would never open another step that an earlier run has let win.
             tokio::task::yield_now().await;
 
             let span = info_span!("step", name = call.name(), task = self.id());
@@ -125,10 +126,10 @@ impl Task {
         loop {
             match self.replay_step(call).await? {
                 None => return Ok(None),
-                Some(Replay::Result(json)) => return Ok(Some(Ok(json))),
-                Some(Replay::Panic(message)) => return Ok(Some(Err(Box::new(message)))),
-                Some(Replay::Error(failure)) => return Err(step_error(call, failure)),
-                Some(Replay::Exception(_)) => call.discard_failure("it's a Python exception")?,
+                Some(SavedOutcome::Result(json)) => return Ok(Some(Ok(json))),
+                Some(SavedOutcome::Panic(message)) => return Ok(Some(Err(Box::new(message)))),
+                Some(SavedOutcome::Error(failure)) => return Err(step_error(call, failure)),
+                Some(SavedOutcome::Exception(_)) => call.discard_failure("it's a Python exception")?,
             }
         }
     }
@@ -163,11 +164,13 @@ impl Task {
     /// Returns the saved outcome of this try of a step. If there's none, the function may be called.
     #[doc(hidden)]
     #[boxed]
-    pub async fn replay_step(&self, call: &Call) -> Result<Option<Replay>, WorkflowError> {
+    pub async fn replay_step(&self, call: &Call) -> Result<Option<SavedOutcome>, WorkflowError> {
         let replay = async {
             self.load(self.patient_client()).await?;
             if let Some(outcome) = self.find_outcome(call).await? {
                 call.wait_for_turn().await;
+                // After a halt, outcomes are no longer in order.
+                self.run().replay().require_running(true)?;
                 return Ok(Some(outcome));
             }
             if call.method() == Method::Section {
@@ -183,29 +186,42 @@ impl Task {
         self.within_session(replay).await
     }
 
-    async fn find_outcome(&self, call: &Call) -> Result<Option<Replay>, WorkflowError> {
+    async fn find_outcome(&self, call: &Call) -> Result<Option<SavedOutcome>, WorkflowError> {
         loop {
             let (fault, saved) = self.run().replay().look_up(call.name())?;
             if call.method() == Method::Section {
                 call.wake_next();
             }
             let Some(fault) = fault else {
-                return Ok(saved.and_then(|saved| saved.value.clone()).map(Replay::Result));
+                return Ok(saved.and_then(|saved| saved.value.clone()).map(SavedOutcome::Result));
             };
             if let Some(message) = fault.panic_message() {
-                return Ok(Some(Replay::Panic(message.to_owned())));
+                return Ok(Some(SavedOutcome::Panic(message.to_owned())));
             }
 
             match fault {
-                Fault::Error { reason, policy, .. } => return Ok(Some(Replay::Error(policy.to_failure(&reason)))),
-                Fault::Exception(exception) => return Ok(Some(Replay::Exception(exception))),
+                Fault::Error { reason, policy, .. } => {
+                    return Ok(Some(SavedOutcome::Error(policy.to_failure(&reason))));
+                }
+                Fault::Exception(exception) => return Ok(Some(SavedOutcome::Exception(exception))),
                 Fault::Cancelled { after_ms } => {
                     // The run that first waited for this timeout has already paid for it.
                     let _stopped = self.client().stop_lease();
-                    let limit = 2 * Duration::from_millis(after_ms) + CANCELLATION_MARGIN;
-                    let draining = self.run().wait_until(|replay| replay.stage() == Stage::Draining);
-                    if tokio::time::timeout(limit, draining).await.is_ok() {
-                        return Err(WorkflowError::Suspended);
+                    let overdue = async {
+                        tokio::time::sleep(2 * Duration::from_millis(after_ms)).await;
+                        let mut waited = Duration::ZERO;
+                        while waited < CANCELLATION_MARGIN {
+                            if call.tick().await {
+                                waited += TICK;
+                            }
+                        }
+                    };
+                    tokio::select! {
+                        biased;
+                        () = self.run().wait_until(|replay| replay.stage == Stage::Draining) => {
+                            return Err(WorkflowError::Suspended);
+                        }
+                        () = overdue => {}
                     }
                     call.discard_failure("an earlier run cancelled the step, but this one hasn't")?;
                 }
@@ -217,12 +233,7 @@ impl Task {
     /// [discards](Call::discard_failure) it.
     #[doc(hidden)]
     pub fn start_over(&self, step: &str, reason: &str) -> WorkflowError {
-        let error = self.run().replay().start_over(step, reason);
-        if self.is_in_worker() {
-            WorkflowError::Suspended
-        } else {
-            error
-        }
+        self.run().replay().start_over(step, reason)
     }
 
     /// Saves a step's result, which is JSON text, and waits until the handler may have it.
@@ -261,7 +272,7 @@ impl Task {
     async fn save_for_cleanup(&self, call: &Call, result: String) {
         let step = SaveStep {
             // The handler never gets this result, so it has no place in the order.
-            total: UNPROMISED,
+            total: ORDERED_BY_LOG,
             ..self.save_request(call)
         };
         let mut request = SaveTimedStep::new(step.with_value(result), millis(call.elapsed()));
@@ -291,7 +302,6 @@ impl Task {
         let caller = Caller {
             enclosing: self.enclosing_step(),
             section: self.read_enclosing(&ENCLOSING_SECTION),
-            is_side_branch: false,
             poller: if self.is_in_handlers_task() {
                 Poller::Handler
             } else {

@@ -16,7 +16,8 @@ use crate::session::timeout_millis;
 use crate::task::Task;
 use crate::task::failure::is_truncated;
 use crate::task::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
-use crate::workflow::replay::{Event, Method, WorkflowError};
+use crate::workflow::WorkflowError;
+use crate::workflow::replay::{Event, Method};
 use crate::workflow::run::Call;
 
 /// The subtasks that hadn't completed when the wait ended, by short ID. This is the step's saved value, because those
@@ -82,7 +83,7 @@ impl Task {
         for outcome in &mut outcomes {
             match &outcome.kind {
                 OutcomeKind::Completed { result } => outcome.is_cut = result.as_deref().is_some_and(is_truncated),
-                _ => call.record(Event::Disappointed(&outcome.id))?,
+                _ => call.record(Event::Unsuccessful(&outcome.id))?,
             }
         }
         Ok(outcomes)
@@ -97,7 +98,7 @@ impl Task {
         let earlier = self.find_saved(call).await?;
         let mut digest = digest_list(&tasks);
         if let Some(earlier) = earlier
-            && self.run().replay().has_other_list(call.name(), &digest)
+            && self.run().replay().history.has_other_list(call.name(), &digest)
         {
             digest = self.digest_without_new_defaults(&tasks, &earlier.targets).await?;
         }

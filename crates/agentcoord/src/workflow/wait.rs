@@ -10,7 +10,8 @@ use agentcoord_core::workflow::SavedStep;
 
 use crate::task::Task;
 use crate::task::claim_check::stale_claim_error;
-use crate::workflow::replay::{Event, WorkflowError};
+use crate::workflow::WorkflowError;
+use crate::workflow::replay::Event;
 use crate::workflow::run::Call;
 
 impl Task {
@@ -22,6 +23,7 @@ impl Task {
     ) -> Result<T, WorkflowError> {
         let outcome = self.within_session(wait).await.map_err(|error| call.escalate(error))?;
         call.wait_for_turn().await;
+        self.run().replay().require_running(true)?;
         Ok(outcome)
     }
 
@@ -54,7 +56,7 @@ impl Task {
             return Err(call.fail_task(describe(path)));
         }
         match locks.find_taken_by(self.token()) {
-            Some(path) if self.is_in_worker() => call.record(Event::Suspect(&describe(path))),
+            Some(path) if self.is_in_worker() => call.record(Event::LikelyMistake(&describe(path))),
             _ => Ok(()),
         }
     }

@@ -16,9 +16,9 @@ def mark(error: BaseException, *call_ids: str) -> None:
     vars(error)[MARK] = call_ids
 
 
-def mark_timeout(error: BaseException | None, call_id: str) -> None:
+def mark_timeout(error: BaseException, call_id: str) -> None:
     """Marks the timeout that's being handled. A task group between it and the step raises a cancellation of its own."""
-    for candidate in (error, error and _find_earlier(error)):
+    for candidate in (error, _find_earlier(error)):
         if candidate is not None and is_cancellation(candidate):
             vars(candidate).setdefault(MARK, (call_id,))
 
@@ -52,6 +52,14 @@ def find_causes(error: BaseException | None) -> list[str]:
         elif not isinstance(error, Fatal):
             pending += [_find_earlier(error), *group_members(error)]
     return causes
+
+
+def find_handled(innermost: BaseException) -> list[str]:
+    """Like `find_causes`, for the exception that's being handled, and those of any `except` blocks around it."""
+    errors = [innermost]
+    while (outer := errors[-1].__context__) is not None and not any(outer is error for error in errors):
+        errors.append(outer)
+    return [cause for error in errors for cause in find_causes(error)]
 
 
 def _identify(error: BaseException) -> list[str]:

@@ -7,17 +7,22 @@ use agentcoord_core::record::TaskRecord;
 use agentcoord_core::workflow::FailureSite;
 
 use super::Replay;
+use super::open_calls::Poller;
 use crate::task::failure::{Failure, RetryPolicy};
 
 impl Replay {
     /// Updates the call log for a run that has completed its task.
     pub(in crate::workflow) fn end_with_success(&mut self) {
         self.history.set_advice(None);
+        // This includes an open one, since Python may still be cancelling the loser of a race.
+        if let Some(wait) = self.waits.blocked.pop_first() {
+            self.warn_about_dropped_wait(&wait);
+        }
 
         let unfinished = self.history.earlier_steps().filter(|step| step.value.is_none());
         let skipped = unfinished
             .map(|step| &step.name)
-            .filter(|name| !self.tries.contains_key(*name));
+            .filter(|name| !self.names.tries.contains_key(*name));
         if let Some(wait) = skipped.min() {
             self.warn(&format!(
                 "the task completed without reaching `{wait}`, which it had been waiting for; decide whether to wait \
@@ -38,7 +43,7 @@ impl Replay {
 
         match failure.policy() {
             // A run without any call only records where it failed.
-            _ if self.tries.is_empty() => {}
+            _ if self.names.tries.is_empty() => {}
             RetryPolicy::Wait(_) => {}
             RetryPolicy::PutBack => self.history.forget_escaped(failure.causes()),
             RetryPolicy::Retry | RetryPolicy::Fatal | RetryPolicy::Snooze(_) => failure = self.end_try(failure),
@@ -50,7 +55,7 @@ impl Replay {
     fn find_site(&self, failure: &Failure) -> FailureSite {
         let step = self.history.escaped_steps(failure.causes()).into_iter().next();
         let waits = self.find_escaped_waits(failure);
-        let has_rejection = waits.iter().any(|wait| self.rejected_waits.contains(wait));
+        let has_rejection = waits.iter().any(|wait| self.waits.rejected.contains(wait));
 
         let mut site = FailureSite::default();
         site.is_rejected = step.is_none() && !failure.is_retry() && has_rejection;
@@ -66,7 +71,7 @@ impl Replay {
         let text = failure.reason().replace('`', "");
         let is_named = |id: &str| failure.is_retry() && text.contains(&format!("task {id} "));
 
-        let escaped = self.bad_outcomes.iter();
+        let escaped = self.waits.unsuccessful.iter();
         let escaped = escaped.filter(|(id, _)| failure.causes().contains(id) || is_named(id));
         escaped.map(|(_, wait)| wait.clone()).collect()
     }
@@ -79,7 +84,7 @@ impl Replay {
         self.history.set_ended_by(steps.iter().chain(&waits).cloned().collect());
 
         if let Some(mistake) = self.find_undo_mistake(&failure) {
-            if self.is_strict {
+            if self.context.is_strict {
                 self.history.forget_unsettled();
                 return Failure::fatal(format!("{mistake}. The error was: {failure}"));
             }
@@ -90,7 +95,7 @@ impl Replay {
         let unsettled = self.history.forget_unsettled();
         let failed_step = steps.into_iter().next().or(unsettled);
         if let Some(step) = failed_step.as_ref().filter(|_| failure.is_retry()) {
-            self.history.charge(self.attempt, step);
+            self.history.charge(self.context.attempt, step);
             self.headway.failed_step = Some(step.clone());
         }
 
@@ -115,10 +120,8 @@ impl Replay {
 
     /// Returns whether a failure is the error from asking one of this task's own subtasks for a result that it lacks.
     fn is_from_subtask(&self, failure: &Failure) -> bool {
-        let mut incomplete = self
-            .bad_outcomes
-            .iter()
-            .filter(|(_, wait)| self.history.is_subtasks(wait));
+        let unsuccessful = self.waits.unsuccessful.iter();
+        let mut incomplete = unsuccessful.filter(|(_, wait)| self.history.is_subtasks(wait));
 
         incomplete.any(|(id, _)| {
             // `?` keeps only the text of a Rust error.
@@ -130,16 +133,19 @@ impl Replay {
         })
     }
 
+    /// Looks for a step that has reacted to the escaped error, and so may have undone what a retry will skip.
     fn find_undo_mistake(&self, failure: &Failure) -> Option<String> {
-        if matches!(failure.policy(), RetryPolicy::Snooze(_)) {
+        let (step, (undo, poller)) = self.history.find_reaction(failure.causes())?;
+        // In concurrent Rust, the next step may just as well be another branch's.
+        let is_evidence = *poller == Poller::Python || self.open.concurrent_scopes.is_empty();
+        if !is_evidence || !failure.is_retry() {
             return None;
         }
-        let (step, undo) = self.history.find_undone(failure.causes())?;
         Some(format!(
-            "the error of step `{step}` escaped after step `{undo}` had run. If that undid something, a retry doesn't \
-             restore it, so raise a fatal error instead, and use `--from-step` with the step that was undone. If it \
-             didn't, let the error escape before the next step, or use a worker that isn't strict. In a retry, its \
-             result comes last, so name later steps after their items, not their positions"
+            "the error of step `{step}` escaped after step `{undo}` had run. If `{undo}` undid an earlier step, a retry \
+             won't repeat that step, so raise a fatal error instead, and retry by hand with `--from-step`. If it only \
+             notifies someone, move it to a cleanup. Otherwise, let the error escape before the next step, or use a \
+             worker that isn't strict"
         ))
     }
 

@@ -1,12 +1,13 @@
 //! What can happen to a call between its opening and its end.
 
+use std::collections::{BTreeSet, HashMap, HashSet};
+
 use agentcoord_core::Error;
 use agentcoord_core::approval::ApprovalStatus;
 
 use super::log::{FailedTry, Fault};
-use super::open_call::{Handover, Method};
-use super::{Replay, WorkflowError};
-use crate::task::failure::Failure;
+use super::open_calls::{Delivery, Method};
+use super::{Replay, Stage, WorkflowError};
 
 /// Something that has happened to an open call.
 pub(in crate::workflow) enum Event<'a> {
@@ -14,22 +15,28 @@ pub(in crate::workflow) enum Event<'a> {
     Saved,
     /// A step has failed, or the handler has given up on it. `causes` are the IDs of the calls that led to that.
     Failed { fault: Fault, causes: &'a [String] },
-    /// The failure that this try was given can't be replayed, for this reason.
-    Unusable(&'a str),
     /// People have decided the request with this short ID.
     Decided { id: &'a str, status: ApprovalStatus },
     /// A wait has taken the message with this number, or has timed out.
     Answered(Option<u32>),
-    /// The handler has read the wait's message as a type, and has met this problem, if any.
-    Read(Option<&'a str>),
     /// The wait returns a subtask with this ID that hasn't completed, or has the ID of its own call and no message.
-    Disappointed(&'a str),
+    Unsuccessful(&'a str),
     /// The handler has asked for `count` subtasks, with this digest.
     Listed { count: u32, digest: String },
-    /// The handler has reworded the request with this short ID, whose description is all that people saw.
-    Reworded(&'a str),
     /// The handler has probably made this mistake.
-    Suspect(&'a str),
+    LikelyMistake(&'a str),
+}
+
+/// What has happened to this run's waits.
+#[derive(Default)]
+pub(super) struct Waits {
+    /// The wait that returned each denied approval and incomplete subtask, by its short ID.
+    pub(super) unsuccessful: HashMap<String, String>,
+    pub(super) rejected: HashSet<String>,
+    /// The wait for a message that has begun, and hasn't been answered.
+    pub(super) open_receive: Option<String>,
+    /// Those that are behind running steps, or that were when the handler dropped them.
+    pub(super) blocked: BTreeSet<String>,
 }
 
 impl Replay {
@@ -38,72 +45,64 @@ impl Replay {
         match event {
             Event::Saved => {
                 self.history.record_saved(name);
-                self.headway.has_saved_step |= self.open[name].method == Method::Step;
+                self.headway.has_saved_step |= self.open.get(name).method == Method::Step;
             }
             Event::Failed { fault, causes } => self.record_fault(name, fault, causes),
-            Event::Unusable(reason) => return self.discard_failure(name, reason),
             Event::Decided { id, status } => {
                 self.history.record_verdict(name, status == ApprovalStatus::Approved);
                 if status == ApprovalStatus::Rejected {
-                    self.rejected_waits.insert(name.to_owned());
+                    self.waits.rejected.insert(name.to_owned());
                 }
                 if status != ApprovalStatus::Approved {
-                    self.bad_outcomes.insert(id.to_owned(), name.to_owned());
+                    self.waits.unsuccessful.insert(id.to_owned(), name.to_owned());
                 }
             }
             Event::Answered(number) => {
-                self.open_receive = None;
+                self.waits.open_receive = None;
                 self.history.record_answer(name, number);
             }
-            Event::Read(problem) => return self.check_reading(name, problem),
-            Event::Disappointed(id) => drop(self.bad_outcomes.insert(id.to_owned(), name.to_owned())),
+            Event::Unsuccessful(id) => drop(self.waits.unsuccessful.insert(id.to_owned(), name.to_owned())),
             Event::Listed { count, digest } => return self.check_list(name, count, digest),
-            Event::Reworded(id) => {
-                let mistake = format!(
-                    "its description differs from the one that people saw in approval {id}; make the details in a \
-                     step, and pass them as the payload. To ask again, run {}",
-                    self.redo_command(name)
-                );
-                return self.report_mistake(name, &mistake);
-            }
-            Event::Suspect(mistake) => return self.report_mistake(name, mistake),
+            Event::LikelyMistake(mistake) => return self.report_mistake(name, mistake),
         }
         Ok(())
     }
 
     fn record_fault(&mut self, name: &str, fault: Fault, causes: &[String]) {
         let is_cancellation = matches!(fault, Fault::Cancelled { .. });
-        let was_held = is_cancellation && self.cancel_turn(name);
+        let was_held = is_cancellation && self.cancel_delivery(name);
         if self.is_over() {
             return;
         }
 
         let now = self.tick();
-        let call = &self.open[name];
+        let call = self.open.get(name);
         let mut tried = FailedTry {
             step: name.to_owned(),
             enclosing: call.caller.enclosing.clone(),
             count: 1,
             saved_before: 0,
-            is_concurrent: self.is_concurrent,
-            is_side_branch: call.caller.is_side_branch,
+            is_concurrent: !self.open.concurrent_scopes.is_empty(),
+            is_side_branch: false,
             fault,
             number: None,
             calls: vec![call.id.clone()],
             opened_at: call.opened_at,
             seen_at: Some(now),
             is_new: true,
+            reaction: None,
         };
+        // A saved result that has lost a race has to lose it in later runs too.
+        let is_own_outcome = call.has_started || (was_held && call.has_result && call.is_concurrent);
         if is_cancellation {
-            self.last_cancelled = Some(call.id.clone());
-        } else if call.has_rivals {
+            self.open.last_cancelled = Some(call.id.clone());
+        } else if call.is_concurrent {
             tried.number = Some(self.history.order.number_failure());
         }
 
-        // A saved result that has lost a race has to lose it in later runs too.
-        if call.has_started || (was_held && call.has_result && call.has_rivals) {
+        if is_own_outcome {
             self.history.record_failure(tried, causes);
-        } else if self.has_history {
+        } else if self.stage > Stage::Loading {
             self.cancel_unstarted(tried);
         } else {
             self.early_cancellations.push(tried);
@@ -125,9 +124,11 @@ impl Replay {
 
     /// Forgets the failure that a call has been given, so that its step runs again. If that isn't allowed, this fails
     /// the task.
-    pub(super) fn discard_failure(&mut self, name: &str, reason: &str) -> Result<(), WorkflowError> {
+    pub(in crate::workflow) fn discard_failure(&mut self, name: &str, reason: &str) -> Result<(), WorkflowError> {
         let problem = format!("its earlier failure can't be rebuilt ({reason})");
-        if self.is_strict || !self.history.discard_failure(&self.open[name].id) {
+        let id = &self.open.get(name).id;
+        let is_mistake = !self.history.may_follow_from_forgotten_failure(id);
+        if (is_mistake && self.context.is_strict) || !self.history.discard_failure(id) {
             let redo = self.redo_command(name);
             let reason = format!(
                 "{problem}; catch that error inside the step. To then repeat the step and everything after it, run {redo}"
@@ -135,24 +136,44 @@ impl Replay {
             return Err(self.fail_task(name, reason));
         }
 
-        self.call_mut(name).handover = Handover::default();
-        self.warn(&format!(
-            "step `{name}` runs again, because {problem}; catch that error inside the step"
-        ));
+        self.open.get_mut(name).delivery = Delivery::NotReady;
+        if is_mistake {
+            self.warn(&format!(
+                "step `{name}` runs again, because {problem}; catch that error inside the step"
+            ));
+        }
         Ok(())
     }
 
     /// Ends the run, because the handler needs part of a replayed exception that wasn't saved. The next run discards
     /// that failure.
     pub(in crate::workflow) fn start_over(&mut self, step: &str, reason: &str) -> WorkflowError {
-        self.history.mark_unusable(step, reason);
-        self.halt_with(Failure::put_back(format!(
-            "the failure of step `{step}` can't be rebuilt ({reason}); release the task"
-        )))
+        self.history.edit_log().unusable.insert(step.into(), reason.into());
+        self.restart(format!("the failure of step `{step}` can't be rebuilt ({reason})"))
+    }
+
+    /// Records that a wait can't go ahead yet, if any steps are running.
+    pub(in crate::workflow) fn record_blocked_wait(&mut self, name: &str) {
+        if self.open.has_steps() {
+            self.waits.blocked.insert(name.to_owned());
+        }
+    }
+
+    /// Call this once the handler has carried on without the wait, because an error that ends it drops waits too.
+    pub(super) fn warn_about_dropped_wait(&mut self, wait: &str) {
+        self.warn(&format!(
+            "the handler dropped `{wait}` while it was waiting for steps to finish. A wait can't win a race against \
+             steps. To limit a step's time, put a timeout inside it. To stop on request, cancel the task, or call \
+             `receive` with a timeout of zero between the steps"
+        ));
     }
 
     /// Keeps a deploy that changes a message's type from changing whether the handler has acted on the message.
-    fn check_reading(&mut self, name: &str, problem: Option<&str>) -> Result<(), WorkflowError> {
+    pub(in crate::workflow) fn check_reading(
+        &mut self,
+        name: &str,
+        problem: Option<&str>,
+    ) -> Result<(), WorkflowError> {
         match (self.history.settle_reading(name, problem.is_none()), problem) {
             (true, Some(problem)) => {
                 let reason = format!(
@@ -172,22 +193,17 @@ impl Replay {
         }
     }
 
-    /// Returns whether an earlier run has recorded another digest for a list of subtasks.
-    pub(in crate::workflow) fn has_other_list(&self, name: &str, digest: &str) -> bool {
-        self.history.subtask_list(name).is_some_and(|earlier| earlier != digest)
-    }
-
     /// Records a new list of subtasks, or compares it with the one that the subtasks were created from.
     fn check_list(&mut self, name: &str, count: u32, digest: String) -> Result<(), WorkflowError> {
         let saved = self.history.earlier(name);
         let Some(saved) = saved.filter(|saved| saved.value.is_some() || !saved.targets.is_empty()) else {
-            self.history.record_subtask_list(name, digest);
+            self.history.edit_log().subtask_lists.insert(name.to_owned(), digest);
             return Ok(());
         };
 
         // An earlier release has only saved the length.
         let has_same_length = saved.subtask_count() == Some(count);
-        if has_same_length && !self.has_other_list(name, &digest) {
+        if has_same_length && !self.history.has_other_list(name, &digest) {
             return Ok(());
         }
         let mistake = format!(
@@ -200,7 +216,7 @@ impl Replay {
 
     /// Reports a likely mistake. In a strict worker, that fails the task.
     fn report_mistake(&mut self, name: &str, mistake: &str) -> Result<(), WorkflowError> {
-        if self.is_strict {
+        if self.context.is_strict {
             return Err(self.fail_task(name, mistake));
         }
         self.warn(&format!("step `{name}`: {mistake}"));

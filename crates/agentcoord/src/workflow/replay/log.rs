@@ -7,6 +7,7 @@ use std::time::Duration;
 use agentcoord_core::time::millis;
 use serde::{Deserialize, Serialize};
 
+use super::open_calls::Poller;
 use crate::task::failure::{Failure, PANIC_PREFIX, RetryPolicy};
 
 /// What a replay needs besides the saved steps.
@@ -21,7 +22,7 @@ pub(super) struct CallLog {
     pub(super) forgotten: BTreeMap<String, usize>,
     /// The steps whose failures can't be rebuilt, and why.
     pub(super) unusable: BTreeMap<String, String>,
-    /// The saved steps that a replay doesn't reach, such as those inside another step.
+    /// The steps that a replay doesn't reach, among those that an earlier release saved without a number.
     pub(super) unreached: BTreeSet<String>,
     /// A digest of each list of subtasks, by the call's name.
     pub(super) subtask_lists: BTreeMap<String, String>,
@@ -37,10 +38,15 @@ pub(super) struct CallLog {
     pub(super) sections: BTreeMap<String, BTreeSet<String>>,
     /// The [order](super::order) of concurrent outcomes, by their enclosing step. Earlier releases don't store it.
     pub(super) order: Option<BTreeMap<String, StoredOrder>>,
-    /// The calls that had rivals and no promise. Unless the order lists them, the handler has never got their outcomes.
-    pub(super) unpromised: BTreeSet<String>,
-    /// How many runs were ended because the handler had cancelled a call while its outcome was held back.
-    pub(super) false_starts: u32,
+    /// The concurrent calls whose own numbers don't give their order. If the order doesn't list one, it wasn't delivered.
+    #[serde(rename = "unpromised")]
+    pub(super) ordered_by_log: BTreeSet<String>,
+    /// How many runs were restarted because the handler had cancelled a call while its outcome was held back.
+    #[serde(rename = "false_starts")]
+    pub(super) timed_out_replays: u32,
+    /// Whether a run has been restarted after a [stall](super::turns), and no call has acted since.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_stalled: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -96,9 +102,9 @@ impl Entry {
 #[serde(rename_all = "snake_case")]
 pub(super) enum Role {
     Step,
-    /// A step in a [side branch](super::Caller::is_side_branch).
+    /// The same as `Step`. Only earlier releases write this.
     SideStep,
-    /// A wait or a section. Neither can undo anything.
+    /// A wait or a section.
     Wait,
 }
 
@@ -113,9 +119,10 @@ pub(super) struct FailedTry {
     pub(super) saved_before: usize,
     /// Whether the handler had been making calls side by side.
     pub(super) is_concurrent: bool,
+    /// Only earlier releases use this, but they can't read an entry without it.
     pub(super) is_side_branch: bool,
     pub(super) fault: Fault,
-    /// Identifies it in the order of outcomes, if it had rivals.
+    /// Identifies it in the order of outcomes, if it was concurrent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) number: Option<u32>,
     /// The IDs of this run's calls that have had this outcome.
@@ -129,6 +136,9 @@ pub(super) struct FailedTry {
     pub(super) seen_at: Option<u64>,
     #[serde(skip)]
     pub(super) is_new: bool,
+    /// The first step that this run has finished in reaction to it.
+    #[serde(skip)]
+    pub(super) reaction: Option<(String, Poller)>,
 }
 
 impl FailedTry {
@@ -140,6 +150,10 @@ impl FailedTry {
     pub(super) fn is_repeated_by(&self, next: &Self) -> bool {
         (&self.step, &self.fault, self.saved_before) == (&next.step, &next.fault, next.saved_before)
             && self.number.is_some() == next.number.is_some()
+    }
+
+    pub(super) fn was_seen_before(&self, time: u64) -> bool {
+        self.seen_at.is_some_and(|at| at < time)
     }
 
     pub(super) fn is_among(&self, causes: &[String]) -> bool {

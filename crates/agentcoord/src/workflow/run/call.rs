@@ -7,12 +7,14 @@ use std::time::Duration;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, limits};
 use agentcoord_redis::is_out_of_memory;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::Run;
 use crate::session::MarkGuard;
 use crate::task::failure::Failure;
-use crate::workflow::replay::{Caller, Event, Fault, Method, Opened, WorkflowError};
+use crate::workflow::WorkflowError;
+use crate::workflow::replay::{Caller, Event, Fault, Method, Opened};
 
 /// A step or a wait, which is in progress until this is dropped. That's also when the handler counts as having got its
 /// outcome.
@@ -23,6 +25,8 @@ pub struct Call {
     name: String,
     /// When it began to act, which a replayed call never does.
     started_at: OnceLock<Instant>,
+    /// Whether an event loop has [reported](Call::record_pulse) since the last tick, unless none is reporting.
+    pub(super) has_pulse: Mutex<Option<bool>>,
     /// Names a step in the heartbeats.
     pub(in crate::workflow) mark: OnceLock<Option<MarkGuard>>,
 }
@@ -59,6 +63,7 @@ impl Call {
             method,
             name: name.to_owned(),
             started_at: OnceLock::new(),
+            has_pulse: Mutex::default(),
             mark: OnceLock::new(),
         })
     }
@@ -100,14 +105,14 @@ impl Call {
 
     /// Returns whether another call's outcome could reach the handler first.
     #[must_use]
-    pub fn has_rivals(&self) -> bool {
-        self.run.replay().has_rivals(&self.name)
+    pub fn is_concurrent(&self) -> bool {
+        self.run.replay().open.get(&self.name).is_concurrent
     }
 
     /// Returns whether this call's exception should be saved without its bulky parts.
     #[must_use]
     pub fn is_log_crowded(&self) -> bool {
-        self.run.replay().is_log_crowded()
+        self.run.replay().history.is_crowded()
     }
 
     /// Ends the run, and makes the task fail without a retry.
@@ -166,6 +171,11 @@ impl Call {
         self.run.replay().record(&self.name, event)
     }
 
+    /// Records that Python has made the call while it was handling the exceptions of the calls with these IDs.
+    pub fn record_handling(&self, failures: Vec<String>) {
+        self.run.replay().open.get_mut(&self.name).handled_failures = failures;
+    }
+
     /// Records that a step's function has raised an exception. `causes` are the IDs of the calls that led to it.
     pub fn record_exception(&self, exception: String, causes: &[String]) {
         self.record_fault(Fault::Exception(exception), causes);
@@ -173,7 +183,7 @@ impl Call {
 
     /// Records whether a wait's message has fitted its type. Fails if an earlier run has found otherwise, and gone on.
     pub fn record_reading(&self, problem: Option<&str>) -> Result<(), WorkflowError> {
-        self.record(Event::Read(problem))
+        self.run.replay().check_reading(&self.name, problem)
     }
 
     /// Records that the handler has given up on a step.
@@ -190,7 +200,7 @@ impl Call {
     /// Gives up on the failure that has been replayed, so that the step runs again. If that isn't allowed, this fails
     /// the task.
     pub fn discard_failure(&self, reason: &str) -> Result<(), WorkflowError> {
-        self.record(Event::Unusable(reason))
+        self.run.replay().discard_failure(&self.name, reason)
     }
 }
 

@@ -2,11 +2,10 @@
 //!
 //! Every decision is the [`Replay`]'s. This adds the lock, the wake-ups and the timers.
 
+mod blockers;
 mod cache;
 mod call;
-mod handover;
-mod held_calls;
-mod holdups;
+mod delivery_gate;
 mod poll_watch;
 mod refused_calls;
 mod saves;
@@ -22,15 +21,17 @@ use tokio::sync::{Notify, OnceCell};
 use tokio::time::Instant;
 
 pub use self::call::Call;
-use self::handover::Handovers;
-use self::held_calls::HeldCalls;
+use self::delivery_gate::DeliveryGate;
 use self::poll_watch::PollWatches;
 pub(crate) use self::refused_calls::RefusedCalls;
 pub(super) use self::saves::save_alone;
+use self::turns::HeldCalls;
+pub(super) use self::turns::TICK;
 pub(crate) use self::worker_mode::WorkerMode;
 use super::replay::{Replay, Stage};
 use crate::backend::connection::streams::StreamWriter;
 
+#[derive(Default)]
 pub(crate) struct Run {
     // Never held across an await.
     replay: Mutex<Replay>,
@@ -48,7 +49,7 @@ pub(crate) struct Run {
     /// Announces the end of each call, and each new stage.
     changed: Notify,
     held: HeldCalls,
-    handovers: Handovers,
+    gate: DeliveryGate,
     watches: PollWatches,
 }
 
@@ -56,16 +57,7 @@ impl Run {
     pub(super) fn new(replay: Replay) -> Self {
         Self {
             replay: Mutex::new(replay),
-            loaded: OnceCell::new(),
-            storing: tokio::sync::Mutex::default(),
-            known: Mutex::default(),
-            stream: OnceLock::new(),
-            runtime: OnceLock::new(),
-            first_call_at: OnceLock::new(),
-            changed: Notify::new(),
-            held: HeldCalls::default(),
-            handovers: Handovers::default(),
-            watches: PollWatches::default(),
+            ..Self::default()
         }
     }
 
@@ -80,7 +72,7 @@ impl Run {
 
     /// Makes a progress report. If it follows an outcome, no other outcome overtakes it.
     pub(super) async fn report<F: Future + Unpin>(&self, report: F) -> F::Output {
-        self.handovers.report(report).await
+        self.gate.report(report).await
     }
 
     /// Waits until the replay meets a condition.

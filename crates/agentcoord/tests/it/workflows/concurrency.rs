@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use agentcoord::{Failure, NewTask, Task, TaskStatus};
 use agentcoord_testkit::wait;
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
+use futures_util::future::select_all;
+use futures_util::stream::{self, FuturesUnordered};
+use futures_util::{FutureExt, StreamExt};
 use tokio::sync::Notify;
 
 use super::{ask_model, run_once};
@@ -41,7 +42,7 @@ async fn a_wait_behind_an_unpolled_step_fails_and_names_it() {
 
     assert_eq!((task.status, task.attempt), (TaskStatus::Failed, 1));
     let error = task.error.clone().unwrap();
-    for part in ["`pause`", "`slow`", "collect the stream"] {
+    for part in ["`pause`", "`slow`", "pinned loser", "collect the stream"] {
         assert!(error.contains(part), "{error}");
     }
 }
@@ -60,6 +61,57 @@ async fn a_wait_outlasts_a_slow_step_that_is_being_polled() {
         ask_model().await
     });
     tokio::try_join!(slow, task.sleep("pause", Duration::ZERO)).unwrap();
+}
+
+#[tokio::test]
+async fn a_wait_that_is_raced_against_a_step_gets_a_warning() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+
+    // The wait either begins first, or finds the step already running.
+    for is_wait_first in [true, false] {
+        let id = agent.create_task("job").await.unwrap().key;
+        let task = run_once(&agent, &id, move |task: Arc<Task>| async move {
+            let slow = async || {
+                tokio::time::sleep(Duration::from_millis(500)).await;
+                ask_model().await
+            };
+            let step = task.step("slow", slow).map(|result| result.map(drop)).boxed();
+            let wait = task.sleep("deadline", Duration::from_secs(60)).boxed();
+            let racing = if is_wait_first { [wait, step] } else { [step, wait] };
+            Ok(select_all(racing).await.0?)
+        })
+        .await;
+
+        assert_eq!(task.status, TaskStatus::Completed);
+        let log = agent.store().await.unwrap().call_log(&task.id).await.unwrap();
+        assert!(log.warnings[0].starts_with("the handler dropped `deadline`"));
+    }
+}
+
+#[tokio::test]
+async fn one_retry_of_a_strict_worker_repeats_all_of_a_streams_failed_steps() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    let job = NewTask::titled("job").backoff(Duration::from_millis(1));
+    let id = agent.create_task(job).await.unwrap().key;
+
+    let worker = agent.worker([]).strict().until_empty().run(async |task| {
+        let is_down = task.attempt() == 1;
+        let fetch = move |page: u32| async move { if is_down && page < 3 { Err("503") } else { Ok(page) } };
+        let steps = stream::iter(0..8).map(|page| task.step(format!("page-{page}"), move || fetch(page)));
+        let pages: Vec<_> = steps.buffered(3).collect().await;
+
+        let errors = Vec::from_iter(pages.into_iter().filter_map(Result::err));
+        if !errors.is_empty() {
+            return Err(errors
+                .into_iter()
+                .fold(Failure::retry("some failed"), Failure::caused_by));
+        }
+        Ok(task.attempt())
+    });
+    wait::for_future("the worker", worker).await.unwrap();
+    assert_eq!(agent.wait_task(&id).await.unwrap().result::<u32>().unwrap(), 2);
 }
 
 /// Runs steps side by side, and returns the order in which they end. When they act, that's c, b, a.

@@ -162,3 +162,52 @@ async fn repeated_failures_take_no_room() {
         assert!(entries.unwrap().len() < 1_000);
     }
 }
+
+#[tokio::test]
+async fn an_error_says_what_kind_it_is_and_prints_its_cause() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    create_job(&agent).await;
+    let task = claim(&agent).await;
+
+    let passing = fail_if(&task, "pay", true).await.unwrap_err();
+    let sold_out = async || Err::<(), _>(Failure::fatal("sold out"));
+    let fatal = task.step("ship", sold_out).await.unwrap_err();
+    let silence = task.receive::<()>("reply").timeout(Duration::ZERO).await.unwrap_err();
+    let misuse = task.step("reply", ask_model).await.unwrap_err();
+
+    let errors = [&WorkflowError::Suspended, &passing, &fatal, &silence, &misuse];
+    assert_eq!(
+        errors.map(WorkflowError::is_suspended),
+        [true, false, false, false, false]
+    );
+    assert_eq!(errors.map(WorkflowError::is_fatal), [false, false, true, true, true]);
+    assert_eq!(format!("{fatal}"), "step `ship` failed");
+    assert_eq!(format!("{fatal:#}"), "step `ship` failed: sold out");
+
+    // Whichever way it becomes a failure, the stored text is the same as in earlier releases.
+    assert_eq!(Failure::retry(&passing).reason(), "step `pay` failed");
+    assert_eq!(Failure::from(passing).reason(), "step `pay` failed: down");
+    assert_eq!(
+        Failure::retry(anyhow::Error::new(fatal)).reason(),
+        "step `ship` failed: sold out"
+    );
+}
+
+#[tokio::test]
+async fn a_fatal_error_may_escape_after_an_undo() {
+    let env = TestEnv::sqlite();
+    let agent = env.session("worker").await.unwrap();
+    let id = create_job(&agent).await;
+
+    let worker = agent.worker([]).strict().until_empty().run(async |task| {
+        let shipped = task
+            .step("ship", async || Err::<(), _>(Failure::fatal("sold out")))
+            .await;
+        task.step("refund", ask_model).await?;
+        Ok(shipped?)
+    });
+    wait::for_future("the worker", worker).await.unwrap();
+    let task = find_task(&agent, &id).await;
+    assert_eq!(task.error.as_deref(), Some("step `ship` failed: sold out"));
+}

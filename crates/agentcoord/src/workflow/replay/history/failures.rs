@@ -5,6 +5,7 @@
 
 use super::History;
 use crate::workflow::replay::log::{Entry, FailedTry, Fault, Outcome, Role};
+use crate::workflow::replay::open_calls::{OpenCall, Poller};
 
 const MAX_QUOTED_CHARS: usize = 200;
 
@@ -28,45 +29,49 @@ impl History {
     }
 
     /// Returns the calls that have settled the failure at `index`, with their places in the log.
-    fn settlers(&self, index: usize) -> impl Iterator<Item = (usize, &String, Role)> {
+    fn settling_calls(&self, index: usize) -> impl Iterator<Item = (usize, &String)> {
         let later = self.log.entries.iter().enumerate().skip(index);
         later.filter_map(|(index, entry)| match entry {
-            Entry::Started { name, role } if self.is_saved(name) => Some((index, name, *role)),
+            Entry::Started { name, .. } if self.is_saved(name) => Some((index, name)),
             _ => None,
         })
     }
 
-    fn first_settler(&self, index: usize) -> Option<usize> {
-        self.settlers(index).next().map(|(index, ..)| index)
+    fn first_settling_call(&self, index: usize) -> Option<usize> {
+        self.settling_calls(index).next().map(|(index, _)| index)
     }
 
     fn may_be_settled(&self, index: usize) -> bool {
         let is_saving = |entry: &Entry| matches!(entry, Entry::Started { name, .. } if self.saving.contains(name));
-        self.first_settler(index).is_some() || self.log.entries[index..].iter().any(is_saving)
+        self.first_settling_call(index).is_some() || self.log.entries[index..].iter().any(is_saving)
     }
 
     fn is_before_answer(&self, index: usize) -> bool {
-        self.settlers(index)
-            .any(|(_, name, _)| self.denied.contains(name) || self.answered.contains(name))
+        self.settling_calls(index)
+            .any(|(_, name)| self.denied.contains(name) || self.answered.contains(name))
     }
 
-    /// Returns a step that has settled a failure, and so may have undone something.
-    fn find_undo(&self, index: usize, tried: &FailedTry) -> Option<&String> {
-        let may_undo = |role| role == Role::Step || (role == Role::SideStep && !tried.is_side_branch);
-        let undo = self
-            .settlers(index)
-            .find(|(_, name, role)| may_undo(*role) && **name != tried.step);
-        undo.map(|(_, name, _)| name)
+    /// Records which failures a finished step is a reaction to.
+    pub(in crate::workflow::replay) fn record_reaction(&mut self, step: &str, call: &OpenCall) {
+        for tried in self.failures_mut().filter(|tried| tried.step != step) {
+            let is_reaction = match call.caller.poller {
+                Poller::Python => tried.is_among(&call.handled_failures),
+                // Rust has no `except`, so all that's known is which came first.
+                Poller::Handler | Poller::Spawned => tried.was_seen_before(call.opened_at),
+            };
+            if is_reaction && tried.reaction.is_none() {
+                tried.reaction = Some((step.to_owned(), call.caller.poller));
+            }
+        }
     }
 
     /// Logs a call that's about to act, behind the failures that the handler had seen when it made the call.
     pub(in crate::workflow::replay) fn record_start(&mut self, name: &str, role: Role, opened_at: u64) {
-        let was_seen = |tried: &FailedTry| tried.seen_at.is_some_and(|at| at < opened_at);
-        let Some((index, tried)) = self.failures().rfind(|(_, tried)| was_seen(tried)) else {
+        let Some((index, _)) = self.failures().rfind(|(_, tried)| tried.was_seen_before(opened_at)) else {
             return;
         };
         // One more step would say nothing new, so it doesn't cost a write.
-        let is_redundant = role != Role::Wait && self.find_undo(index, tried).is_some();
+        let is_redundant = role == Role::Step && self.first_settling_call(index).is_some();
         let later = &self.log.entries[index + 1..];
         if is_redundant || later.iter().any(|entry| entry.is_start_of(name)) {
             return;
@@ -74,8 +79,7 @@ impl History {
 
         let place = index + 1 + later.iter().take_while(|entry| entry.as_failure().is_none()).count();
         let name = name.to_owned();
-        self.log.entries.insert(place, Entry::Started { name, role });
-        self.changes += 1;
+        self.edit_log().entries.insert(place, Entry::Started { name, role });
     }
 
     /// Logs a failure. For any steps inside the one that failed, this is the end of a try, with these `causes`.
@@ -146,15 +150,6 @@ impl History {
         latest.calls.last().cloned()
     }
 
-    pub(in crate::workflow::replay) fn why_unusable(&self, step: &str) -> Option<String> {
-        self.log.unusable.get(step).cloned()
-    }
-
-    pub(in crate::workflow::replay) fn mark_unusable(&mut self, step: &str, reason: &str) {
-        self.log.unusable.insert(step.to_owned(), reason.to_owned());
-        self.changes += 1;
-    }
-
     /// Forgets the failure that a call has been given, and returns `true`, unless a denial has followed it.
     pub(in crate::workflow::replay) fn discard_failure(&mut self, call: &str) -> bool {
         let found = self.find_failure(call).map(|(index, _)| index);
@@ -171,11 +166,11 @@ impl History {
         escaped.map(|(_, tried)| tried.step.clone()).collect()
     }
 
-    /// Returns a step whose failure has escaped and would be forgotten, and a later step that may have undone something.
-    pub(in crate::workflow::replay) fn find_undone(&self, causes: &[String]) -> Option<(String, String)> {
+    /// Returns a step whose failure has escaped and would be forgotten, and the reaction to that failure.
+    pub(in crate::workflow::replay) fn find_reaction(&self, causes: &[String]) -> Option<(&str, &(String, Poller))> {
         self.failures()
             .filter(|(index, tried)| tried.is_among(causes) && !self.is_before_answer(*index))
-            .find_map(|(index, tried)| Some((tried.step.clone(), self.find_undo(index, tried)?.clone())))
+            .find_map(|(_, tried)| Some((tried.step.as_str(), tried.reaction.as_ref()?)))
     }
 
     /// Forgets the failures that have escaped, unless a denial has followed them, and the cancellations next to those.
@@ -195,16 +190,19 @@ impl History {
             .failures()
             .filter(|(index, tried)| has_escaped(self, *index, tried));
         // An earlier timeout that the handler has dealt with was settled by another call.
-        let settlers: Vec<_> = escaped.map(|(index, _)| self.first_settler(index)).collect();
+        let settling_calls: Vec<_> = escaped.map(|(index, _)| self.first_settling_call(index)).collect();
 
         self.forget(|history, index, tried| {
-            let is_beside = || may_be_caused(tried) && settlers.contains(&history.first_settler(index));
+            let is_beside = || may_be_caused(tried) && settling_calls.contains(&history.first_settling_call(index));
             has_escaped(history, index, tried) || (tried.is_cancellation() && is_beside())
         });
     }
 
-    pub(in crate::workflow::replay) fn has_forgotten_failures(&self) -> bool {
-        !self.log.forgotten.is_empty()
+    /// Returns whether a call's saved cancellation came after a failure that's been forgotten, which may have caused it.
+    pub(in crate::workflow::replay) fn may_follow_from_forgotten_failure(&self, call: &str) -> bool {
+        let first_forgotten = self.log.forgotten.values().min();
+        let found = self.find_failure(call).zip(first_forgotten);
+        found.is_some_and(|((_, tried), place)| tried.is_cancellation() && *place <= tried.saved_before)
     }
 
     /// Forgets the failures that haven't been settled, and returns the step of the last one.

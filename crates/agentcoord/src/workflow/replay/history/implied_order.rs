@@ -6,14 +6,14 @@ use agentcoord_core::workflow::StepKind;
 
 use super::History;
 use crate::workflow::replay::log::Outcome;
-use crate::workflow::replay::order::{ALONE, Order, UNNUMBERED, UNPROMISED};
+use crate::workflow::replay::order::{NOT_CONCURRENT, ORDERED_BY_LOG, Order, UNNUMBERED};
 
 impl History {
     /// Call this once, when the steps and the log have been read.
     pub(super) fn load_order(&mut self, has_log: bool) {
         let stored = self.log.order.take();
         let numbers = || self.earlier.values().filter_map(|step| step.order());
-        let last_promise = numbers().max().unwrap_or_default();
+        let last_result = numbers().max().unwrap_or_default();
         // Only an earlier release leaves out the order, or saves a step without a number.
         let is_older = stored.is_none() && (has_log || numbers().any(|number| number == UNNUMBERED));
 
@@ -29,7 +29,7 @@ impl History {
         }
 
         let implied = self.list_implied(failures, is_older);
-        self.order = Order::new(stored.unwrap_or_default(), implied, last_promise, last_failure);
+        self.order = Order::new(stored.unwrap_or_default(), implied, last_result, last_failure);
         self.prune_order();
     }
 
@@ -45,8 +45,8 @@ impl History {
                 implied.push((highest, failure));
             }
             let number = match self.earlier[name].order() {
-                _ if self.log.unpromised.contains(name) || !self.is_replayed(name) => continue,
-                Some(ALONE | UNPROMISED) => continue,
+                _ if self.log.ordered_by_log.contains(name) || !self.is_replayed(name) => continue,
+                Some(NOT_CONCURRENT | ORDERED_BY_LOG) => continue,
                 None | Some(UNNUMBERED) if self.log.unreached.contains(name) => continue,
                 None if !includes_waits => continue,
                 None | Some(UNNUMBERED) => highest,
@@ -62,10 +62,10 @@ impl History {
     }
 
     /// Returns whether a saved call has to wait for its turn. Any other returns at once.
-    pub(in crate::workflow::replay) fn had_rivals(&self, scope: Option<&str>, name: &str) -> bool {
+    pub(in crate::workflow::replay) fn was_concurrent(&self, scope: Option<&str>, name: &str) -> bool {
         self.earlier.get(name).is_some_and(|step| {
-            step.order() > Some(ALONE)
-                || self.log.unpromised.contains(name)
+            step.order() > Some(NOT_CONCURRENT)
+                || self.log.ordered_by_log.contains(name)
                 || self.order.knows(scope, &Outcome::Result(name.to_owned()))
         })
     }
@@ -78,7 +78,7 @@ impl History {
             Outcome::Result(name) => self.is_replayed(name),
             Outcome::Failure(_, number) => failures.contains(number),
         });
-        self.saved.iter().for_each(|step| order.leave(step));
+        self.saved.iter().for_each(|step| order.remove_scope(step));
         self.order = order;
     }
 

@@ -25,14 +25,16 @@ const CROWDED_BYTES: usize = 256 * 1024;
 #[derive(Default)]
 pub(in crate::workflow) struct History {
     record: CallLogRecord,
-    log: CallLog,
+    pub(super) log: CallLog,
     pub(super) order: Order,
+    /// Whether an earlier run has left anything to replay.
+    pub(in crate::workflow) is_resumed: bool,
     /// What earlier runs have saved. A run uses each name once, so it never has to look up its own steps.
     earlier: HashMap<String, Arc<SavedStep>>,
     /// The steps that have succeeded and the waits that have begun, in order.
     saved: Vec<String>,
     /// The steps whose results have been sent. If one is cancelled then, it may be saved all the same.
-    saving: HashSet<String>,
+    pub(super) saving: HashSet<String>,
     /// The saved approvals that haven't been granted.
     denied: HashSet<String>,
     /// The waits that have ended with a message, or for lack of one.
@@ -82,6 +84,7 @@ impl History {
         };
         let mut history = Self {
             record,
+            is_resumed: !saved.is_empty() || !log.entries.is_empty(),
             log,
             saved,
             denied: names(|step| step.kind == StepKind::Approval && !is_granted(step)),
@@ -112,7 +115,7 @@ impl History {
         self.earlier.values()
     }
 
-    pub(super) fn list_earlier(&self, prefix: &str) -> EarlierCalls {
+    pub(in crate::workflow) fn list_earlier(&self, prefix: &str) -> EarlierCalls {
         let saved = self.saved.iter().filter(|name| name.starts_with(prefix));
         let saved = saved.filter_map(|name| Some((name.clone(), self.earlier(name)?.targets.clone())));
         let failed = self.failures().map(|(_, tried)| tried);
@@ -123,12 +126,18 @@ impl History {
         }
     }
 
-    pub(super) fn is_stored(&self) -> bool {
+    /// Returns the log for a change that has to be stored.
+    pub(super) fn edit_log(&mut self) -> &mut CallLog {
+        self.changes += 1;
+        &mut self.log
+    }
+
+    pub(in crate::workflow) fn is_stored(&self) -> bool {
         self.changes == self.stored_changes
     }
 
     /// Returns what to store, unless the stored log is up to date.
-    pub(super) fn draft(&mut self) -> Result<Option<Draft>> {
+    pub(in crate::workflow) fn draft(&mut self) -> Result<Option<Draft>> {
         if self.is_stored() {
             return Ok(None);
         }
@@ -161,55 +170,46 @@ impl History {
         Ok(entries)
     }
 
-    pub(super) fn mark_stored(&mut self, version: u64) {
+    pub(in crate::workflow) fn mark_stored(&mut self, version: u64) {
         self.stored_changes = version;
     }
 
     /// Makes the next draft include any change in the order. That can wait until something depends on it.
     pub(super) fn commit_order(&mut self) {
-        self.changes += u64::from(self.order.take_change());
+        self.changes += u64::from(std::mem::take(&mut self.order.is_changed));
     }
 
     /// Updates the log for a call that's about to act.
-    pub(super) fn prepare_action(&mut self, name: &str, enclosing: Option<&str>) {
+    pub(super) fn prepare_action(&mut self, enclosing: Option<&str>) {
         self.commit_order();
         self.set_ended_by(Vec::new());
         self.set_advice(None);
+        self.changes += u64::from(std::mem::take(&mut self.log.has_stalled));
 
-        let Some(enclosing) = enclosing else { return };
-        // Only earlier releases need this for a new step, so it isn't worth a write of its own.
-        self.log.unreached.insert(name.to_owned());
-        if !self.log.starts.contains_key(enclosing) {
+        if let Some(enclosing) = enclosing
+            && !self.log.starts.contains_key(enclosing)
+        {
             self.log.starts.insert(enclosing.to_owned(), self.saved.len());
             self.changes += 1;
         }
     }
 
-    /// Returns the number to save a concurrent step with.
-    pub(super) fn promise(&mut self, name: &str) -> u32 {
-        self.changes += u64::from(self.log.unpromised.remove(name));
-        self.order.promise(name)
+    /// Returns the sequence number to save a concurrent step with.
+    pub(super) fn number_result(&mut self, name: &str) -> u32 {
+        self.changes += u64::from(self.log.ordered_by_log.remove(name));
+        self.order.number_result(name)
     }
 
-    /// Takes an outcome out of the order for good, whatever number it has been saved with.
+    /// Takes an outcome out of the order permanently, whatever number it has been saved with.
     pub(super) fn withdraw(&mut self, scope: Option<&str>, outcome: &Outcome) {
         if let (true, Outcome::Result(name)) = (self.order.withdraw(scope, outcome), outcome) {
-            self.mark_unpromised(name);
+            self.order_by_log(name);
         }
     }
 
-    /// Records that a call has rivals, though whatever it's saved with doesn't say so.
-    pub(super) fn mark_unpromised(&mut self, name: &str) {
-        self.changes += u64::from(self.log.unpromised.insert(name.to_owned()));
-    }
-
-    pub(super) fn false_starts(&self) -> u32 {
-        self.log.false_starts
-    }
-
-    pub(super) fn record_false_start(&mut self) {
-        self.log.false_starts += 1;
-        self.changes += 1;
+    /// Records that a call is concurrent, though whatever it's saved with doesn't say so.
+    pub(super) fn order_by_log(&mut self, name: &str) {
+        self.changes += u64::from(self.log.ordered_by_log.insert(name.to_owned()));
     }
 
     pub(super) fn is_saved(&self, name: &str) -> bool {
@@ -221,7 +221,7 @@ impl History {
         self.record.has_stream.then_some(self.saved.as_slice())
     }
 
-    pub(super) fn record_stream(&mut self) {
+    pub(in crate::workflow) fn record_stream(&mut self) {
         self.changes += u64::from(!self.record.has_stream);
         self.record.has_stream = true;
     }
@@ -236,15 +236,11 @@ impl History {
         next.filter(|_| self.denied.contains(name)).cloned()
     }
 
-    pub(super) fn record_saving(&mut self, name: &str) {
-        self.saving.insert(name.to_owned());
-    }
-
     /// Records that a step has succeeded, or that a wait has begun.
     pub(super) fn record_saved(&mut self, name: &str) {
         if !self.is_saved(name) {
             self.saved.push(name.to_owned());
-            self.order.leave(name);
+            self.order.remove_scope(name);
             self.update_refund();
         }
     }
@@ -253,8 +249,7 @@ impl History {
     pub(super) fn keep_place(&mut self, name: &str) {
         let place = self.saved.iter().position(|saved| saved == name);
         if let Some(place) = place.filter(|place| place + 1 < self.saved.len()) {
-            self.log.places.insert(place, name.to_owned());
-            self.changes += 1;
+            self.edit_log().places.insert(place, name.to_owned());
         }
     }
 
@@ -266,7 +261,7 @@ impl History {
         }
     }
 
-    pub(super) fn first_unread_message(&self) -> u32 {
+    pub(in crate::workflow) fn first_unread_message(&self) -> u32 {
         let mut number = 1;
         while self.read_messages.contains(&number) {
             number += 1;
@@ -291,17 +286,15 @@ impl History {
         has_fitted
     }
 
-    pub(super) fn subtask_list(&self, name: &str) -> Option<&String> {
-        self.log.subtask_lists.get(name)
+    /// Returns whether an earlier run has recorded another digest for a list of subtasks.
+    pub(in crate::workflow) fn has_other_list(&self, name: &str, digest: &str) -> bool {
+        let earlier = self.log.subtask_lists.get(name);
+        earlier.is_some_and(|earlier| earlier != digest)
     }
 
     pub(super) fn is_subtasks(&self, name: &str) -> bool {
-        self.subtask_list(name).is_some() || self.earlier(name).is_some_and(|step| step.kind == StepKind::Subtasks)
-    }
-
-    pub(super) fn record_subtask_list(&mut self, name: &str, digest: String) {
-        self.log.subtask_lists.insert(name.to_owned(), digest);
-        self.changes += 1;
+        let is_saved = self.earlier(name).is_some_and(|step| step.kind == StepKind::Subtasks);
+        is_saved || self.log.subtask_lists.contains_key(name)
     }
 
     /// Adds a warning, and returns whether it's new. The oldest one makes room for it.
@@ -331,7 +324,7 @@ impl History {
     }
 
     /// Returns whether the log is so large that further exceptions should leave out their bulky parts.
-    pub(super) fn is_crowded(&self) -> bool {
+    pub(in crate::workflow) fn is_crowded(&self) -> bool {
         let sizes = self.failures().map(|(_, tried)| match &tried.fault {
             Fault::Exception(json) => json.len(),
             Fault::Error { .. } | Fault::Cancelled { .. } => 0,
@@ -354,23 +347,19 @@ impl History {
     pub(super) fn charge(&mut self, attempt: u32, step: &str) {
         // Otherwise, a handler could fail for free forever.
         if !self.is_saved(step) {
-            self.log.charges.insert(attempt, step.to_owned());
-            self.changes += 1;
+            self.edit_log().charges.insert(attempt, step.to_owned());
         }
     }
 
     fn update_refund(&mut self) {
-        let refunded = self
-            .log
-            .charges
-            .values()
-            .map(|step| u32::from(self.is_saved(step)))
-            .sum();
+        let charged = self.log.charges.values();
+        let refunded = charged.map(|step| u32::from(self.is_saved(step))).sum();
         self.changes += u64::from(self.record.refunded_attempts != refunded);
         self.record.refunded_attempts = refunded;
     }
 
-    pub(super) fn counted_attempts(&self, attempt: u32) -> u32 {
+    /// Returns how many attempts count towards the limit and the backoff, once this one has failed.
+    pub(in crate::workflow) fn counted_attempts(&self, attempt: u32) -> u32 {
         self.record.counted_attempts(attempt)
     }
 }

@@ -10,15 +10,18 @@
 //! | `a`, `a!`, `a!panic`, `a~` | A step that would succeed, fail, panic or be cancelled. |
 //! | `+a`, `=a`, `-a` | The same in parts: open it, save its result early, and end it. `-a!` and `-a~` work too. |
 //! | `^a` | Send its result, without hearing that it's been saved. |
-//! | `?a`, `skip:a` | Ask whether `a` may end, which shows as `a?` if it's held back. Give up waiting. |
+//! | `?a`, `skip:a` | Ask whether `a` may end, which shows as `a?` if it's held back. End its stall. |
 //! | `sleep:w`, `yes:w`, `no:w`, `receive:w`, `subtasks:w` | A wait that ends at once. `+` leaves it open. |
 //! | `fits:w`, `misfits:w` | Read the message of an open wait as a type. |
 //! | `begin:s`, `end:s`, `leave:s` | A section, whose function returns, or is left by an error. |
-//! | `error`, `error:a`, `snooze:a`, `done`, `shutdown` | The end of the handler, with the call that caused it. |
+//! | `error`, `error:a`, `fatal:a`, `snooze:a`, `done`, `shutdown` | The end of the handler, with the call that caused it. |
 //! | `quote:a` | An error that quotes a step's panic, as a `JoinError` does. |
-//! | `inline` | From now on, the handler's own Tokio task polls the calls. |
+//! | `inline`, `spawned` | From now on, the handler's own Tokio task polls the calls, or other tasks do. |
+//! | `except:a` | For the rest of the run, Python is handling the exception of `a`. |
+//! | `queue:w`, `leave:w` | Open a wait without letting it begin. Drop it. |
+//! | `worker` | The next runs are in a worker. |
 //! | `from:a` | A retry from that step, between two runs. |
-//! | `writes`, `counted`, `progress`, `warnings`, `ended`, `holdups:w` | Add that fact to the transcript. |
+//! | `writes`, `counted`, `progress`, `warnings`, `ended`, `blockers:w` | Add that fact to the transcript. |
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -30,14 +33,18 @@ use agentcoord_core::workflow::{CallLogRecord, SavedStep};
 use serde_json::Value;
 
 use crate::task::failure::Failure;
-use crate::workflow::replay::{Caller, Event, Fault, History, Method, Poller, Replay, Stage, Turn, WorkflowError};
+use crate::workflow::WorkflowError;
+use crate::workflow::replay::{Caller, Context, Event, Fault, History, Method, Poller, Replay, Stage, Turn};
 
 #[derive(Default)]
 pub(super) struct Player {
     is_strict: bool,
+    is_in_worker: bool,
     /// Whether to store things as 16cd14c2 did, until the word `upgrade`.
     is_older: bool,
     poller: Poller,
+    /// The IDs of the calls whose exceptions are being handled.
+    handled: Vec<String>,
     steps: Vec<SavedStep>,
     record: CallLogRecord,
     entries: Option<String>,
@@ -68,9 +75,15 @@ impl Player {
     pub(super) fn play(mut self, script: &str) -> String {
         for run in script.split('|') {
             self.attempt += 1;
-            self.replay = Replay::new("7", self.attempt, self.is_strict);
+            self.replay = Replay::new(Context {
+                task: "7".to_owned(),
+                attempt: self.attempt,
+                is_in_worker: self.is_in_worker,
+                is_strict: self.is_strict,
+            });
             self.replay.load(self.read());
             self.transcript.clear();
+            self.handled.clear();
 
             for word in run.split_whitespace() {
                 match self.play_word(word) {
@@ -91,30 +104,35 @@ impl Player {
         let (verb, name) = word.split_once(':').unwrap_or((word, ""));
         match verb.trim_start_matches('+') {
             "older" | "upgrade" => self.is_older = verb == "older",
+            "worker" => self.is_in_worker = true,
+            "except" => self.handled = Vec::from_iter(self.calls.get(name).map(|(id, _)| id.clone())),
+            "spawned" => self.poller = Poller::Spawned,
             "inline" => self.poller = Poller::Handler,
             "writes" => self.transcript.push(format!("writes={}", self.record.revision)),
-            "counted" => self
-                .transcript
-                .push(format!("counted={}", self.replay.counted_attempts())),
+            "counted" => self.transcript.push(format!(
+                "counted={}",
+                self.replay.history.counted_attempts(self.attempt)
+            )),
             "progress" => self
                 .transcript
                 .push(format!("replaying={}", self.replay.is_replaying())),
             "warnings" => self.transcript.extend(self.record.warnings_and_advice()),
             "ended" => self.transcript.push(format!("ended={}", self.record.ended_by.concat())),
-            "holdups" => self
+            "blockers" => self
                 .transcript
-                .extend(self.replay.holdups(name).map(|other| format!("behind={other}"))),
+                .extend(self.replay.open.blockers(name).map(|other| format!("behind={other}"))),
             "shutdown" => self.replay.advance(Stage::Interrupted),
             "drain" => self.replay.advance(Stage::Draining),
-            "skip" if self.replay.open.contains_key(name) => drop(self.replay.stop_waiting(name)),
+            "skip" if self.replay.open.calls.contains_key(name) => self.replay.end_stall(name),
             "skip" => self.transcript.push(format!("closed={name}")),
-            "unusable" => self.replay.record(name, Event::Unusable("gone"))?,
-            "fits" => self.replay.record(name, Event::Read(None))?,
-            "misfits" => self.replay.record(name, Event::Read(Some("no `id`")))?,
+            "unusable" => self.replay.discard_failure(name, "gone")?,
+            "fits" => self.replay.check_reading(name, None)?,
+            "misfits" => self.replay.check_reading(name, Some("no `id`"))?,
             "from" => self.cut_at(name),
-            "error" | "snooze" | "quote" | "done" => self.end(verb, name),
+            "error" | "fatal" | "snooze" | "quote" | "done" => self.end(verb, name),
             "begin" => self.open(Method::Section, name)?,
             "end" => self.end_section(name)?,
+            "queue" => drop(self.replay.open(Method::Sleep, name, Caller::default())?),
             "leave" => drop(self.replay.close(name)),
             _ if !name.is_empty() => self.wait(verb, name)?,
             _ => self.step(word)?,
@@ -131,7 +149,7 @@ impl Player {
                 self.open(Method::Step, name)?;
                 self.finish(name, fate);
             }
-            _ if !self.replay.open.contains_key(name) => self.transcript.push(format!("closed={name}")),
+            _ if !self.replay.open.calls.contains_key(name) => self.transcript.push(format!("closed={name}")),
             "=" => self.save(Method::Step, name, Some("1")),
             "^" => self.send(Method::Step, name, Some("1")),
             "?" => drop(self.is_due(name)),
@@ -160,9 +178,9 @@ impl Player {
             enclosing: name.rsplit_once('/').map(|(outer, _)| outer.to_owned()),
             section: name.rsplit_once('.').map(|(outer, _)| outer.to_owned()),
             poller: self.poller,
-            ..Caller::default()
         };
         let id = self.replay.open(method, name, caller)?.id;
+        self.replay.open.get_mut(name).handled_failures = self.handled.clone();
         let found = match self.replay.look_up(name)? {
             (Some(Fault::Cancelled { .. }), _) => Found::Cancellation,
             (Some(_), _) => Found::Failure,
@@ -217,7 +235,7 @@ impl Player {
         let (method, event, value) = match verb.trim_start_matches('+') {
             "sleep" => (Method::Sleep, None, "null"),
             "receive" => (Method::Receive, Some(Event::Answered(Some(1))), "[1]"),
-            "silence" => (Method::Receive, Some(Event::Disappointed(name)), "[]"),
+            "silence" => (Method::Receive, Some(Event::Unsuccessful(name)), "[]"),
             "yes" => (
                 Method::Approval,
                 Some(decided(name, ApprovalStatus::Approved)),
@@ -228,7 +246,11 @@ impl Player {
                 Some(decided(name, ApprovalStatus::Rejected)),
                 "\"rejected\"",
             ),
-            "reworded" => (Method::Approval, Some(Event::Reworded(name)), "\"approved\""),
+            "reworded" => (
+                Method::Approval,
+                Some(Event::LikelyMistake("its description differs")),
+                "\"approved\"",
+            ),
             digest => {
                 let digest = digest.to_owned();
                 (Method::Subtasks, Some(Event::Listed { count: 1, digest }), "{}")
@@ -265,10 +287,10 @@ impl Player {
     }
 
     fn store_log(&mut self) {
-        let Some(draft) = self.replay.draft().unwrap() else {
+        let Some(draft) = self.replay.history.draft().unwrap() else {
             return;
         };
-        self.replay.mark_stored(draft.version);
+        self.replay.history.mark_stored(draft.version);
 
         let mut entries: Value = serde_json::from_str(&draft.entries).unwrap();
         if self.is_older {
@@ -281,6 +303,7 @@ impl Player {
         let causes = Vec::from_iter(self.calls.get(cause).map(|(id, _)| id.clone()));
         let failure = match verb {
             "error" => Failure::retry("down").with_cause_ids(causes),
+            "fatal" => Failure::fatal("down").with_cause_ids(causes),
             "snooze" => Failure::snooze(Duration::ZERO, "busy").with_cause_ids(causes),
             "quote" => Failure::retry(format!(
                 "task 9 panicked with message {:?}",
@@ -292,7 +315,7 @@ impl Player {
             }
         };
 
-        let failure = self.replay.halt().cloned().unwrap_or(failure);
+        let failure = self.replay.halt.clone().unwrap_or(failure);
         let failure = self
             .replay
             .end_with_failure(&TaskRecord::from(NewTask::titled("job")), failure);

@@ -10,6 +10,7 @@ use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::{self, BoxStream, FuturesUnordered};
 use futures_util::{FutureExt, StreamExt};
 use rustix::process::{Signal, getpid, kill_process};
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep, timeout};
 
@@ -17,6 +18,8 @@ use super::journal::{Event, Journal};
 use super::program::{Call, Combinator, Fault, Program, Statement, Verdict};
 
 const MOMENT: Duration = Duration::from_millis(20);
+/// Longer than it takes a replay to stall.
+const BLOCKED_TIME: Duration = Duration::from_millis(1200);
 
 /// What the handler learns from a call, unless that ends it.
 type Outcome = Result<String, Failure>;
@@ -28,6 +31,7 @@ pub(super) async fn handle(task: Arc<Task>, journal: Journal) -> Result<u64, Fai
         task,
         journal: journal.clone(),
         kills: program.kills,
+        blocks: program.blocks,
         seen: 0,
     };
 
@@ -46,6 +50,7 @@ struct Lane {
     task: Arc<Task>,
     journal: Journal,
     kills: Vec<usize>,
+    blocks: Vec<usize>,
     /// A digest of every outcome that it has seen, in order.
     seen: u64,
 }
@@ -91,6 +96,15 @@ impl Lane {
                     if let Some(body) = body {
                         self.call(&Call::working(format!("{body}-{number}"))).await?;
                     }
+                }
+            }
+            Statement::Batch {
+                how,
+                branches,
+                has_semaphore,
+            } => {
+                for outcome in self.run_batch(*how, branches, *has_semaphore).await {
+                    self.note(outcome?);
                 }
             }
             Statement::Nested(name, body) => self.note(self.step(name, || self.clone().run(body)).await?),
@@ -155,6 +169,34 @@ impl Lane {
         }
     }
 
+    /// Returns the outcomes in the order of their branches.
+    async fn run_batch(
+        &self,
+        how: Combinator,
+        branches: &[Vec<Statement>],
+        has_semaphore: bool,
+    ) -> Vec<Result<u64, Failure>> {
+        let permits = Arc::new(Semaphore::new(if has_semaphore { 2 } else { branches.len() }));
+        let start = |(number, branch): (usize, &Vec<Statement>)| {
+            let (lane, branch, permits) = (self.clone(), branch.clone(), Arc::clone(&permits));
+            async move {
+                let _permit = permits.acquire().await.unwrap();
+                (number, lane.run(&branch).await)
+            }
+            .boxed()
+        };
+        let branches: Vec<_> = branches.iter().enumerate().map(start).collect();
+
+        let mut outcomes = match how {
+            Combinator::JoinAll => join_all(branches).await,
+            Combinator::Buffered => stream::iter(branches).buffered(3).collect().await,
+            Combinator::BufferUnordered => stream::iter(branches).buffer_unordered(3).collect().await,
+            Combinator::JoinSet => JoinSet::from_iter(branches).join_all().await,
+        };
+        outcomes.sort_by_key(|(number, _)| *number);
+        outcomes.into_iter().map(|(_, outcome)| outcome).collect()
+    }
+
     async fn call_with_progress(&self, call: &Call) -> Outcome {
         let mut running = std::pin::pin!(self.call(call));
         let mut ticks = interval(5 * MOMENT);
@@ -199,6 +241,15 @@ impl Lane {
         };
         let (echo, value) = self.task.step(name, record_and_run).await?;
 
+        if !self.blocks.is_empty()
+            && self
+                .journal
+                .count_replays(name)
+                .is_some_and(|n| self.blocks.contains(&n))
+        {
+            // Tokio runs a new task next, on the same thread.
+            tokio::spawn(async { std::thread::sleep(BLOCKED_TIME) });
+        }
         let step = name.to_owned();
         self.journal.record(&Event::Got { step, input, echo });
         Ok(value)

@@ -1,6 +1,6 @@
 //! What a generated handler has done in all its runs, kept in a file that outlives the worker.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
@@ -44,6 +44,17 @@ impl Journal {
         text.lines()
             .filter_map(|line| serde_json::from_str(line).ok())
             .collect()
+    }
+
+    /// If the handler has had this step's result before, returns how many results have been replayed so far.
+    pub(super) fn count_replays(&self, step: &str) -> Option<usize> {
+        let got = self.read().into_iter().filter_map(|event| match event {
+            Event::Got { step, .. } => Some(step),
+            _ => None,
+        });
+        let got = Vec::from_iter(got);
+        let distinct: HashSet<&str> = got.iter().map(String::as_str).collect();
+        distinct.contains(step).then(|| got.len() - distinct.len())
     }
 
     /// Returns the first sign that a replay has changed what the handler does.

@@ -1,7 +1,8 @@
 //! Waits, crashes and retries don't change what a concurrent handler does.
 //!
 //! Each generated handler passes a digest of everything that it has seen, in order, to every step, approval and subtask.
-//! If a replay takes another course, a saved result no longer matches its input.
+//! If a replay takes another course, a saved result no longer matches its input. All the handlers are correct, so none
+//! may get a warning.
 
 #![allow(clippy::print_stdout)]
 
@@ -21,11 +22,12 @@ use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, size, wait};
 
-use self::journal::{Event, Journal};
+use self::journal::Journal;
 use crate::support::find_task;
 use crate::test_env::TestEnv;
 
 const DIRECTORY_VAR: &str = "AGENTCOORD_TEST_STATE";
+const THREADS_VAR: &str = "AGENTCOORD_TEST_THREADS";
 const REDIS_VAR: &str = "AGENTCOORD_TEST_REDIS";
 
 /// How many handlers are in the queue at once.
@@ -36,11 +38,15 @@ const TASKS_PER_WORKER: u8 = 6;
 const MAX_RETRIES: usize = 50;
 
 /// When started by [`Worker`], this is the worker for either backend.
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn generated_handlers_keep_their_course_on_sqlite() {
+#[test]
+fn generated_handlers_keep_their_course_on_sqlite() {
+    let threads = std::env::var(THREADS_VAR).map_or(4, |threads| threads.parse().unwrap());
+    let mut runtime = tokio::runtime::Builder::new_multi_thread();
+    let runtime = runtime.worker_threads(threads).enable_all().build().unwrap();
+
     match std::env::var(DIRECTORY_VAR) {
-        Ok(directory) => work(directory.into()).await,
-        Err(_) => check_handlers(&TestEnv::sqlite()).await,
+        Ok(directory) => runtime.block_on(work(directory.into())),
+        Err(_) => runtime.block_on(async { check_handlers(&TestEnv::sqlite()).await }),
     }
 }
 
@@ -160,19 +166,8 @@ impl Operator<'_> {
     async fn judge(&self, task: &TaskInfo) -> Result<(), String> {
         let log = self.agent.store().await.unwrap().call_log(&task.id).await.unwrap();
         let journal = Journal::of(self.env.dir.path(), &task.key);
-        // Another lane may save steps while a failure is escaping. The steps that are dropped a moment after that
-        // failure can then pass for timeouts that the handler has dealt with.
-        let has_given_up = journal.read().contains(&Event::GaveUp);
-        let is_expected = |text: &str| has_given_up && (text.contains("escaped after") || text.contains("runs again"));
-        // A kill can leave an order that the handler never saw. If a change in the order matters, the journal shows it.
-        let is_harmless = |text: &str| text.contains("may have got concurrent results");
-        let mut warnings = log
-            .warnings
-            .into_iter()
-            .filter(|text| !is_expected(text) && !is_harmless(text));
-
-        let violation = journal.find_violation();
-        violation.or_else(|| warnings.next()).map_or(Ok(()), Err)
+        let warning = log.warnings.into_iter().next();
+        journal.find_violation().or(warning).map_or(Ok(()), Err)
     }
 }
 
@@ -184,14 +179,15 @@ struct Worker {
 
 impl Worker {
     fn start(env: &TestEnv) -> Self {
-        let child = Self::spawn(env);
+        let child = Self::spawn(env, 4);
         Self { child, kills: 0 }
     }
 
-    fn spawn(env: &TestEnv) -> Child {
+    fn spawn(env: &TestEnv, threads: usize) -> Child {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.arg("workflows::oracle::generated_handlers_keep_their_course_on_sqlite");
         command.env(DIRECTORY_VAR, env.dir.path());
+        command.env(THREADS_VAR, threads.to_string());
         command.envs(env.redis_url.iter().map(|url| (REDIS_VAR, url)));
         command.stdout(Stdio::null()).spawn().unwrap()
     }
@@ -199,8 +195,9 @@ impl Worker {
     fn replace_if_killed(&mut self, env: &TestEnv) {
         if let Some(status) = self.child.try_wait().unwrap() {
             assert_eq!(status.signal(), Some(9));
-            self.child = Self::spawn(env);
             self.kills += 1;
+            // With one thread, a task that blocks it holds up every other.
+            self.child = Self::spawn(env, if self.kills.is_multiple_of(3) { 1 } else { 4 });
         }
     }
 }

@@ -8,9 +8,11 @@ pub(super) struct Program {
     pub(super) body: Vec<Statement>,
     /// The numbers of the opportunities at which the worker is killed.
     pub(super) kills: Vec<usize>,
+    /// The numbers of the replayed results after which another task blocks the thread.
+    pub(super) blocks: Vec<usize>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Statement {
     Step(Call),
     /// Tries a step under the same name until it works.
@@ -26,6 +28,13 @@ pub(super) enum Statement {
         how: Combinator,
         calls: Vec<Call>,
         body: Option<String>,
+    },
+    /// Runs branches of several steps to their ends, whatever fails, and only then returns the first error.
+    Batch {
+        how: Combinator,
+        branches: Vec<Vec<Statement>>,
+        /// Whether each branch first takes one of two permits.
+        has_semaphore: bool,
     },
     Nested(String, Vec<Statement>),
     Section(String, Vec<Statement>),
@@ -100,6 +109,9 @@ pub(super) fn generate(seed: u64) -> Program {
         kills: (0..generator.choose(&[0, 0, 1, 2]))
             .map(|_| generator.random.below(30))
             .collect(),
+        blocks: (0..generator.choose(&[0, 0, 0, 0, 0, 0, 0, 0, 0, 2]))
+            .map(|_| generator.random.below(12))
+            .collect(),
     }
 }
 
@@ -169,13 +181,28 @@ impl Generator {
         }
     }
 
+    fn combinator(&mut self) -> Combinator {
+        self.choose(&[
+            Combinator::JoinAll,
+            Combinator::Buffered,
+            Combinator::BufferUnordered,
+            Combinator::BufferUnordered,
+            Combinator::JoinSet,
+        ])
+    }
+
+    fn branch(&mut self) -> Vec<Statement> {
+        let length = self.choose(&[1, 2, 3]);
+        (0..length).map(|_| Statement::Step(self.reporting_call())).collect()
+    }
+
     fn block(&mut self, depth: usize) -> Vec<Statement> {
         (0..self.choose(&[1, 2])).map(|_| self.statement(depth)).collect()
     }
 
     /// Returns a statement without any waits.
     fn statement(&mut self, depth: usize) -> Statement {
-        match self.random.below(if depth < 2 { 14 } else { 10 }) {
+        match self.random.below(if depth < 2 { 16 } else { 10 }) {
             0 => Statement::Step(self.call()),
             1 => Statement::Retry(Call {
                 is_caught: true,
@@ -185,18 +212,17 @@ impl Generator {
             3 => Statement::Timeout(self.name("hang")),
             4 => Statement::Select(self.call(), self.call()),
             5..10 => Statement::FanOut {
-                how: self.choose(&[
-                    Combinator::JoinAll,
-                    Combinator::Buffered,
-                    Combinator::BufferUnordered,
-                    Combinator::BufferUnordered,
-                    Combinator::JoinSet,
-                ]),
+                how: self.combinator(),
                 calls: (0..self.choose(&[2, 4, 7])).map(|_| self.reporting_call()).collect(),
                 body: (!self.random.one_in(3)).then(|| self.name("body")),
             },
             10 => Statement::Nested(self.name("outer"), self.block(depth + 1)),
             11 => Statement::Section(self.name("section"), self.block(depth + 1)),
+            12 | 13 => Statement::Batch {
+                how: self.combinator(),
+                branches: (0..self.choose(&[2, 5])).map(|_| self.branch()).collect(),
+                has_semaphore: self.random.one_in(2),
+            },
             _ => Statement::Join(self.block(depth + 1), self.block(depth + 1)),
         }
     }

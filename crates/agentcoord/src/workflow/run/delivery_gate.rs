@@ -15,42 +15,42 @@ use tokio::sync::Notify;
 use tokio::task;
 use tokio::time::timeout;
 
-use super::held_calls::TICK;
 use super::poll_watch::PollWatch;
+use super::turns::TICK;
 
 /// How many ticks to wait for a task that's blocking its thread, or isn't polling its report.
-const PATIENCE: u32 = 10;
+const MAX_WAIT_TICKS: u32 = 10;
 
 #[derive(Default)]
-pub(super) struct Handovers {
-    /// The latest one, and the task that it went to.
-    latest: Mutex<(Weak<Handover>, Option<task::Id>)>,
+pub(super) struct DeliveryGate {
+    /// The latest reaction, and its task.
+    latest: Mutex<(Weak<Reaction>, Option<task::Id>)>,
     ended: Arc<Notify>,
 }
 
-/// Lasts until it's woken, which drops it, or else for as long as its report.
-struct Handover {
+/// A task's reaction to an outcome. It lasts until it's woken, which drops it, or else for as long as its report.
+struct Reaction {
     ended: Arc<Notify>,
     report: Option<Arc<PollWatch>>,
 }
 
-impl Wake for Handover {
+impl Wake for Reaction {
     fn wake(self: Arc<Self>) {}
 }
 
-impl Drop for Handover {
+impl Drop for Reaction {
     fn drop(&mut self) {
         self.ended.notify_one();
     }
 }
 
-impl Handovers {
+impl DeliveryGate {
     /// Waits until no other task is reacting to an outcome, and then keeps them waiting until this one yields.
-    pub(super) async fn begin(&self) {
+    pub(super) async fn enter(&self) {
         let (mut awaited, mut ticks) = (Weak::new(), 0);
-        while let Err(current) = self.try_begin(ticks >= PATIENCE) {
+        while let Err(current) = self.try_enter(ticks >= MAX_WAIT_TICKS) {
             // A report that's being polled will get there, even if it has to wait out an outage.
-            let report = current.upgrade().and_then(|handover| handover.report.clone());
+            let report = current.upgrade().and_then(|reaction| reaction.report.clone());
             let is_reporting = report.is_some_and(|report| !report.is_unpolled());
             if !std::mem::replace(&mut awaited, current).ptr_eq(&awaited) || is_reporting {
                 ticks = 0;
@@ -66,40 +66,40 @@ impl Handovers {
             return report.await;
         };
         let outcome = watch.run(report).await;
-        drop(self.try_begin(true));
+        drop(self.try_enter(true));
         outcome
     }
 
-    fn extend(&self, report: &Arc<PollWatch>) -> Option<Arc<Handover>> {
+    fn extend(&self, report: &Arc<PollWatch>) -> Option<Arc<Reaction>> {
         let mut latest = self.latest.lock();
         let (current, owner) = &mut *latest;
         if current.upgrade()?.report.is_some() || *owner != task::try_id() {
             return None;
         }
 
-        let handover = self.create(Some(Arc::clone(report)));
-        *current = Arc::downgrade(&handover);
-        Some(handover)
+        let reaction = self.create(Some(Arc::clone(report)));
+        *current = Arc::downgrade(&reaction);
+        Some(reaction)
     }
 
-    /// Returns the handover that's in the way, if any.
-    fn try_begin(&self, is_forced: bool) -> Result<(), Weak<Handover>> {
+    /// Returns the reaction that's in the way, if any.
+    fn try_enter(&self, is_forced: bool) -> Result<(), Weak<Reaction>> {
         let mut latest = self.latest.lock();
         let (current, owner) = &*latest;
-        let is_in_the_way = |other: Arc<Handover>| other.report.is_some() || *owner != task::try_id();
+        let is_in_the_way = |other: Arc<Reaction>| other.report.is_some() || *owner != task::try_id();
         if current.upgrade().is_some_and(is_in_the_way) && !is_forced {
             return Err(current.clone());
         }
 
-        let handover = self.create(None);
-        *latest = (Arc::downgrade(&handover), task::try_id());
+        let reaction = self.create(None);
+        *latest = (Arc::downgrade(&reaction), task::try_id());
         // Tokio wakes whatever has yielded once the current task is no longer running.
-        let _yielded = pin!(task::yield_now()).poll(&mut Context::from_waker(&Waker::from(handover)));
+        let _yielded = pin!(task::yield_now()).poll(&mut Context::from_waker(&Waker::from(reaction)));
         Ok(())
     }
 
-    fn create(&self, report: Option<Arc<PollWatch>>) -> Arc<Handover> {
+    fn create(&self, report: Option<Arc<PollWatch>>) -> Arc<Reaction> {
         let ended = Arc::clone(&self.ended);
-        Arc::new(Handover { ended, report })
+        Arc::new(Reaction { ended, report })
     }
 }

@@ -7,7 +7,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::Call;
 use crate::task::failure::Failure;
-use crate::workflow::replay::{Replay, WorkflowError};
+use crate::workflow::WorkflowError;
+use crate::workflow::replay::Replay;
 
 /// How often a wait looks at the calls that are holding it up.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -47,16 +48,17 @@ impl Call {
     }
 
     fn is_alone(&self, replay: &Replay) -> bool {
-        replay.holdups(self.name()).next().is_none()
+        replay.open.blockers(self.name()).next().is_none()
     }
 
     /// Waits until nothing is holding up this wait. Fails if the run has ended in the meantime.
     async fn let_others_finish(&self) -> Result<(), WorkflowError> {
+        self.run.replay().record_blocked_wait(self.name());
         let mut notice_at = Some(Instant::now() + NOTICE_DELAY);
         let is_alone = |replay: &Replay| self.is_alone(replay);
 
         while timeout(CHECK_INTERVAL, self.run.wait_until(is_alone)).await.is_err() {
-            let others = Vec::from_iter(self.run.replay().holdups(self.name()).cloned());
+            let others = Vec::from_iter(self.run.replay().open.blockers(self.name()).cloned());
             let unpolled = others
                 .iter()
                 .filter_map(|other| Some((self.run.watches.unpolled_for(other)?, other)));
@@ -65,12 +67,12 @@ impl Call {
                 Some((time, other)) if time >= MAX_UNPOLLED_TIME => {
                     return Err(self.fail_task(format!(
                         "it can't begin to wait until `{other}` has finished, but the handler has stopped polling that \
-                         call, as it does in the body of a loop over a buffered stream; collect the stream before you \
-                         wait, or spawn its calls in a `JoinSet`"
+                         call. If it's the pinned loser of a race, drop it before you wait. If you're in a loop over a \
+                         buffered stream, collect the stream first, or spawn its calls in a `JoinSet`"
                     )));
                 }
                 // A wait can't tell that it's inside a step if it's in another thread or task.
-                None if self.run.replay().has_running_steps()
+                None if self.run.replay().open.has_steps()
                     && notice_at.take_if(|at| *at <= Instant::now()).is_some() =>
                 {
                     tracing::warn!(

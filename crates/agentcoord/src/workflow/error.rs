@@ -6,22 +6,20 @@ use agentcoord_core::Error;
 use agentcoord_core::approval::{ApprovalStatus, Vote};
 use serde::{Deserialize, Serialize};
 
-use crate::task::failure::FailureCause;
+use crate::task::failure::{Failure, FailureCause};
 
 /// The error of [`Task::step`](crate::Task::step) and of a task's waits.
 ///
 /// Return it from your handler with `?`. The worker does the right thing for each variant, even if the error has been
-/// wrapped in another, such as an `anyhow::Error`.
-#[derive(Debug, thiserror::Error)]
+/// wrapped in another, such as an `anyhow::Error`. To print an error with its cause, use `{:#}`.
+#[derive(Debug)]
 #[non_exhaustive]
 pub enum WorkflowError {
     /// The task has to wait, so the handler should return. It will run again when the wait is over.
     ///
     /// Every later call fails in the same way. If the handler is still making them after five seconds, it's dropped.
-    #[error("the task is waiting, so its handler has to return")]
     Suspended,
     /// The request was rejected, expired or was cancelled. Unless you handle this, the task fails without a retry.
-    #[error("the task wasn't approved")]
     #[non_exhaustive]
     Denied {
         /// The request's status and votes.
@@ -30,7 +28,6 @@ pub enum WorkflowError {
         source: FailureCause,
     },
     /// No message arrived in time. Unless you handle this, the task fails without a retry.
-    #[error("the wait timed out")]
     #[non_exhaustive]
     NoMessage {
         /// Names the wait.
@@ -38,7 +35,6 @@ pub enum WorkflowError {
     },
     /// A step's function returned an error, in this run or an earlier one. A fatal failure or a snooze keeps its
     /// meaning.
-    #[error("step `{step}` failed")]
     #[non_exhaustive]
     Failed {
         /// The step's name.
@@ -48,11 +44,54 @@ pub enum WorkflowError {
     },
     /// The call can't work, for example because its name was used twice. The task fails without a retry, whatever the
     /// handler returns, but keeps its saved steps.
-    #[error("{0}")]
     Fatal(String),
     /// The claim has been lost, which is [`Error::Stale`], or the backend has failed.
-    #[error(transparent)]
-    Backend(#[from] Error),
+    Backend(Error),
+}
+
+impl WorkflowError {
+    /// Returns whether the task only has to wait. Nothing has gone wrong, so return this error without reporting it.
+    #[must_use]
+    pub fn is_suspended(&self) -> bool {
+        matches!(self, Self::Suspended)
+    }
+
+    /// Returns whether this error fails the task without a retry. That includes a step's [`Failure::fatal`], a denial
+    /// and a `receive` that has timed out.
+    #[must_use]
+    pub fn is_fatal(&self) -> bool {
+        matches!(self, Self::Fatal(_)) || Failure::with_causes(self).is_fatal()
+    }
+}
+
+impl fmt::Display for WorkflowError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            _ if Failure::is_cause_wanted(f) => Failure::with_causes(self).fmt(f),
+            Self::Suspended => f.write_str("the task is waiting, so its handler has to return"),
+            Self::Denied { .. } => f.write_str("the task wasn't approved"),
+            Self::NoMessage { .. } => f.write_str("the wait timed out"),
+            Self::Failed { step, .. } => write!(f, "step `{step}` failed"),
+            Self::Fatal(reason) => f.write_str(reason),
+            Self::Backend(error) => error.fmt(f),
+        }
+    }
+}
+
+impl std::error::Error for WorkflowError {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        match self {
+            Self::Denied { source, .. } | Self::NoMessage { source } | Self::Failed { source, .. } => Some(source),
+            Self::Backend(error) => error.source(),
+            Self::Suspended | Self::Fatal(_) => None,
+        }
+    }
+}
+
+impl From<Error> for WorkflowError {
+    fn from(error: Error) -> Self {
+        Self::Backend(error)
+    }
 }
 
 /// How people decided a task's request.

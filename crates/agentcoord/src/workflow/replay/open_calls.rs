@@ -1,0 +1,153 @@
+//! What a replay knows about the calls that are in progress.
+
+use std::collections::{BTreeSet, HashSet};
+
+use agentcoord_core::workflow::StepKind;
+use hashlink::LinkedHashMap;
+
+/// The method of [`Task`](crate::Task) that a handler has called.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Method {
+    /// `step`.
+    Step,
+    /// `section`.
+    Section,
+    /// `approval`.
+    Approval,
+    /// `subtasks`.
+    Subtasks,
+    /// `sleep`.
+    Sleep,
+    /// `receive`.
+    Receive,
+}
+
+impl Method {
+    /// Returns how the call is stored.
+    pub(in crate::workflow) fn kind(self) -> StepKind {
+        match self {
+            Self::Step | Self::Section => StepKind::Step,
+            Self::Approval => StepKind::Approval,
+            Self::Subtasks => StepKind::Subtasks,
+            Self::Sleep | Self::Receive => StepKind::Sleep,
+        }
+    }
+
+    pub(in crate::workflow) fn is_wait(self) -> bool {
+        self.kind() != StepKind::Step
+    }
+}
+
+/// Where in its handler a call is made.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Caller {
+    /// The step whose function makes the call.
+    pub enclosing: Option<String>,
+    /// The innermost section whose function makes the call.
+    pub section: Option<String>,
+    pub(in crate::workflow) poller: Poller,
+}
+
+/// What drives a call.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::workflow) enum Poller {
+    #[default]
+    Python,
+    /// The handler's own Tokio task.
+    Handler,
+    /// A Tokio task that the handler has spawned. The call may then be over before the calls beside it have begun.
+    Spawned,
+}
+
+/// A call that has just been opened.
+pub(in crate::workflow) struct Opened {
+    /// Identifies this try, as the cause of a failure.
+    pub(in crate::workflow) id: String,
+    /// The ID of the step that the handler cancelled just before, if any.
+    pub(in crate::workflow) after_cancelled: Option<String>,
+    /// Whether other calls were already open.
+    pub(in crate::workflow) has_neighbors: bool,
+}
+
+#[derive(Default)]
+pub(in crate::workflow) struct OpenCalls {
+    /// By name, in the order in which they were opened.
+    pub(super) calls: LinkedHashMap<String, OpenCall>,
+    /// The [scopes](OpenCall::scope) that have had concurrent calls in this run.
+    pub(super) concurrent_scopes: HashSet<Option<String>>,
+    /// The ID of the last step that was cancelled, until the next call is opened.
+    pub(super) last_cancelled: Option<String>,
+}
+
+impl OpenCalls {
+    pub(in crate::workflow) fn get(&self, name: &str) -> &OpenCall {
+        &self.calls[name]
+    }
+
+    pub(in crate::workflow) fn get_mut(&mut self, name: &str) -> &mut OpenCall {
+        &mut self.calls[name]
+    }
+
+    pub(in crate::workflow) fn is_running(&self, step: &str) -> bool {
+        self.calls.get(step).is_some_and(OpenCall::is_step)
+    }
+
+    pub(in crate::workflow) fn has_steps(&self) -> bool {
+        self.calls.values().any(OpenCall::is_step)
+    }
+
+    pub(super) fn waits(&self) -> impl Iterator<Item = (&String, &OpenCall)> {
+        self.calls.iter().filter(|(_, call)| call.method.is_wait())
+    }
+
+    /// Lists the calls that have to end before a wait may begin: the approvals ahead of it, or else the running steps.
+    pub(in crate::workflow) fn blockers(&self, wait: &str) -> impl Iterator<Item = &String> {
+        let mut ahead = self.waits().take_while(move |(name, _)| *name != wait).peekable();
+        let is_first = ahead.peek().is_none();
+        let steps = self.calls.iter().filter(move |(_, call)| is_first && call.is_step());
+        ahead.chain(steps).map(|(name, _)| name)
+    }
+}
+
+pub(in crate::workflow) struct OpenCall {
+    pub(super) id: String,
+    pub(super) method: Method,
+    pub(super) caller: Caller,
+    pub(super) opened_at: u64,
+    /// Whether another call's outcome could reach the handler first.
+    pub(in crate::workflow) is_concurrent: bool,
+    /// Whether that was so in the run that saved it.
+    pub(super) was_concurrent: bool,
+    /// Whether it has begun to act, which a replayed call never does.
+    pub(in crate::workflow) has_started: bool,
+    pub(super) delivery: Delivery,
+    /// Until a step has a result, it may be tried again in the same run.
+    pub(super) has_result: bool,
+    /// The calls that a section's function has made in this run.
+    pub(super) members: BTreeSet<String>,
+    /// The IDs of the calls whose exceptions Python was handling when it made this one.
+    pub(in crate::workflow) handled_failures: Vec<String>,
+}
+
+impl OpenCall {
+    /// Returns the enclosing step, or `None` for one of the handler's own calls. Each scope has its own order.
+    pub(super) fn scope(&self) -> Option<&str> {
+        self.caller.enclosing.as_deref()
+    }
+
+    /// A section counts as a step while its result is being saved.
+    fn is_step(&self) -> bool {
+        self.method == Method::Step || (self.method == Method::Section && self.has_started)
+    }
+}
+
+/// How far a call's outcome is on its way to the handler.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Delivery {
+    NotReady,
+    Held,
+    Due,
+    Cancelled,
+}

@@ -1,0 +1,271 @@
+"""Races, busy event loops and forgotten awaits. `test_workflows_oracle` covers concurrent handlers in general."""
+
+import asyncio
+import time
+from contextlib import suppress
+from unittest.mock import create_autospec
+
+import pytest
+from agentcoord import Fatal, aio
+from journeys import work_until_done
+from operations import eventually
+
+pytestmark = [
+    pytest.mark.parametrize("workspace", ["files"], indirect=True),
+    pytest.mark.filterwarnings("ignore:coroutine .*approval.* was never awaited"),
+]
+
+
+def run(coord, handler):
+    task_id = coord.create_task("job", backoff=0.001)
+    asyncio.run(work_until_done(handler))
+    return coord.tasks.get(task_id)
+
+
+def fail_at_first(task, error=ConnectionError):
+    if task.attempt == 1:
+        raise error("down")
+
+
+async def undo_in_except(task):
+    try:
+        await task.step("flight", fail_at_first, task)
+    except ConnectionError:
+        await task.step("undo", int)
+        raise
+
+
+async def undo_in_a_branch(task):
+    async def book():
+        try:
+            await task.step("flight", fail_at_first, task)
+        finally:
+            await task.step("undo", int)
+
+    await asyncio.gather(book(), task.step("car", int))
+
+
+async def undo_in_an_inner_except(task):
+    try:
+        await task.step("flight", fail_at_first, task)
+    except ConnectionError:
+        try:
+            int("no booking")
+        except ValueError:
+            await task.step("undo", int)
+        raise
+
+
+@pytest.mark.parametrize("handler", [undo_in_except, undo_in_a_branch, undo_in_an_inner_except])
+def test_a_step_that_handles_an_escaping_error_is_a_suspected_undo(coord, handler):
+    task = run(coord, handler)
+    assert task.status == "failed"
+    assert "`flight` escaped after step `undo`" in task.error and "cleanup" in task.error
+
+
+def test_trying_every_item_is_not_an_undo(coord):
+    async def handle(task):
+        errors = []
+        for name, function in [("first", lambda: fail_at_first(task)), ("second", int)]:
+            try:
+                await task.step(name, function)
+            except ConnectionError as error:
+                errors.append(error)
+        if errors:
+            raise errors[0]
+
+    task = run(coord, handle)
+    assert (task.status, task.attempt, task.warnings) == ("completed", 2, [])
+
+
+def test_a_fatal_error_may_escape_after_an_undo(coord):
+    async def handle(task):
+        try:
+            await task.step("flight", fail_at_first, task, Fatal)
+        finally:
+            await task.step("undo", int)
+
+    task = run(coord, handle)
+    assert (task.error, task.warnings) == ("down", [])
+
+
+@pytest.mark.parametrize("is_cancelled", [True, False])
+def test_a_wait_that_is_raced_against_steps_gets_a_warning(coord, is_cancelled):
+    async def handle(task):
+        async def take_turns():
+            for number in range(2):
+                await task.step(f"turn-{number}", asyncio.sleep, 0.05)
+
+        racing = [asyncio.ensure_future(take_turns()), asyncio.ensure_future(task.receive("stop"))]
+        await asyncio.wait(racing, return_when=asyncio.FIRST_COMPLETED)
+        if is_cancelled:
+            racing[1].cancel()
+
+    task = run(coord, handle)
+    [warning] = task.warnings
+    assert task.status == "completed" and "dropped `stop`" in warning and "timeout of zero" in warning
+
+
+def test_a_wait_that_an_error_drops_gets_no_warning(coord):
+    async def handle(task):
+        step = asyncio.ensure_future(task.step("flaky", fail_at_first, task))
+        wait = asyncio.ensure_future(task.sleep("pause", 0.001))
+        try:
+            await asyncio.gather(step, wait)
+        finally:
+            wait.cancel()
+
+    task = run(coord, handle)
+    assert (task.status, task.attempt, task.warnings) == ("completed", 2, [])
+
+
+class Race:
+    """A handler whose branch of two steps beats a slow step. It's then replayed, with `between` before its second step."""
+
+    def __init__(self, between):
+        self.between = between
+        self.runs, self.winners = 0, []
+
+    async def handle(self, task):
+        self.runs += 1
+        finished, has_won = [], asyncio.Event()
+
+        async def fast():
+            await task.step("plan", int)
+            if self.runs > 1 and await self.between(task) == "removed":
+                return
+            await task.step("fast", int)
+            finished.append("fast")
+            has_won.set()
+
+        async def slow():
+            await task.step("slow", has_won.wait)
+            finished.append("slow")
+
+        await asyncio.gather(fast(), slow())
+        self.winners.append(finished[0])
+        await task.sleep("pause", 0.2 if self.runs == 1 else 0)
+
+
+def test_a_blocked_event_loop_does_not_change_a_replays_winner(coord):
+    async def let_a_neighbor_block(task):
+        asyncio.get_running_loop().call_soon(time.sleep, 1.5)
+        await task.progress("planned")
+
+    race = Race(let_a_neighbor_block)
+    assert run(coord, race.handle).warnings == []
+    assert (race.runs, race.winners) == (2, ["fast", "fast"])
+
+
+def test_a_call_that_is_late_once_ends_the_run_instead_of_losing(coord):
+    async def be_late_once(_task):
+        if race.runs == 2:
+            await asyncio.Event().wait()
+
+    race = Race(be_late_once)
+    task = run(coord, race.handle)
+    assert (race.runs, race.winners, task.attempt, task.warnings) == (3, ["fast", "fast"], 1, [])
+
+
+def test_a_call_that_a_deploy_has_removed_is_skipped_in_the_end(coord):
+    async def remove(_task):
+        return "removed"
+
+    race = Race(remove)
+    task = run(coord, race.handle)
+    assert (race.winners, task.status, task.attempt, task.warnings) == (["fast", "slow"], "completed", 1, [])
+
+
+def test_a_blocked_event_loop_does_not_overrule_a_replayed_timeout(coord):
+    runs = []
+
+    async def handle(task):
+        runs.append(task.token)
+        if len(runs) == 2:
+            asyncio.get_running_loop().call_later(0.05, time.sleep, 6)
+        with suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(task.step("hangs", asyncio.Event().wait), 0.1)
+        await task.step("fallback", int)
+        await task.sleep("pause", 0.2)
+
+    task = run(coord, handle)
+    assert (task.status, task.warnings) == ("completed", [])
+
+
+async def forget_before_a_step(task, refund):
+    task.approval("review", "Refund $240")
+    await task.step("refund", refund)
+
+
+async def forget_in_a_condition(task, refund):
+    if task.approval(name="review", description="Refund $240"):
+        await task.step("refund", refund)
+
+
+async def forget_at_the_end(task, _refund):
+    _outcome = task.approval("review", "Publish it")
+    return "the draft"
+
+
+async def forget_in_a_section(task, refund):
+    async def review():
+        task.approval("review", "Refund $240")
+
+    await task.section("reviewing", review)
+    await task.step("refund", refund)
+
+
+@pytest.mark.parametrize(
+    "forget", [forget_before_a_step, forget_in_a_condition, forget_at_the_end, forget_in_a_section]
+)
+def test_a_forgotten_await_cannot_skip_an_approval(coord, forget):
+    refunds = []
+
+    async def handle(task):
+        with suppress(Fatal):
+            return await forget(task, lambda: refunds.append(240))
+
+    task = run(coord, handle)
+    assert (task.status, task.attempt, task.note, refunds) == ("failed", 1, None, [])
+    assert "`review` was never awaited" in task.error
+
+
+def test_a_forgotten_await_cannot_complete_a_claimed_task(coord):
+    async def work():
+        async with aio.CoordinationClient.session("asyncio") as client:
+            task = await client.claim_task()
+            task.approval("review", "Publish it")
+            with pytest.raises(Fatal, match="never awaited"):
+                await task.complete()
+
+    coord.create_task("job")
+    asyncio.run(work())
+
+
+def test_an_approval_can_be_kept_closed_or_cancelled(coord):
+    async def handle(task):
+        task.approval("unneeded", "Ask").close()
+        asyncio.ensure_future(task.approval("cancelled", "Ask")).cancel()
+
+        request = task.approval("review", "Refund $240")
+        await task.step("flaky", fail_at_first, task)
+        await task.sleep("pause", 0.05)
+        return (await request).by
+
+    async def work_and_approve():
+        worker = asyncio.ensure_future(work_until_done(handle))
+        await asyncio.to_thread(eventually, lambda: worker.done() or coord.approvals.list())
+        for request in coord.approvals.list():
+            coord.approvals.vote(request.id, "approve", by="ada")
+        await worker
+
+    task_id = coord.create_task("job", backoff=0.001)
+    asyncio.run(work_and_approve())
+    assert coord.wait_task(task_id).result() == "human:ada"
+
+
+@pytest.mark.usefixtures("workspace")
+def test_a_mock_of_an_approval_can_be_awaited():
+    task = create_autospec(aio.Task, instance=True)
+    asyncio.run(task.approval("review", "Publish it"))
+    task.approval.assert_awaited_once()
