@@ -120,7 +120,7 @@ def test_a_wait_that_an_error_drops_gets_no_warning(coord):
 
 
 class Race:
-    """A handler whose branch of two steps beats a slow step. It's then replayed, with `between` before its second step."""
+    """A branch of two steps beats a slow step. In a replay, `between` runs before the branch's second step."""
 
     def __init__(self, between):
         self.between = between

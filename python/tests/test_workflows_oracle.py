@@ -97,9 +97,8 @@ def test_generated_handlers_behave_as_if_they_ran_straight_through(coord):
         is_right = actual == expected and has_right_warnings(task.warnings, programs[seed], model)
         if not is_right or (must_recover and task.status != "completed"):
             wrong.append(seed)
-            print(
-                f"seed {seed}: {programs[seed]}\nexpected {expected}\n but got {actual}\n{task.error}\n{task.warnings}\n"
-            )
+            print(f"seed {seed}: {programs[seed]}\nexpected {expected}\n but got {actual}")
+            print(f"{task.error}\n{task.warnings}\n")
 
     print(f"{len(wrong)} wrong, {kills} kills, {Counter(model.status for model in models.values())}")
     assert not wrong

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 
 from .. import _json, _native
-from .._waiting import hand_over, resolve, run_in_turn
+from .._waiting import hand_over, must_be_awaited, resolve, run_in_turn
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
@@ -109,7 +109,9 @@ class WorkflowMethods:
         """
         self._task.emit(find_enclosing_step(self._task), _json.encode("value", value, has_shape=False) or "null")
 
-    def section(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    def section(
+        self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
+    ) -> T:
         """Calls `function`, which may use steps and waits, and saves its result. Later runs then skip it whole.
 
         ```python
@@ -162,6 +164,7 @@ class WorkflowMethods:
         hand_over(self, codec.step)
         return codec.read_back(saved, result)
 
+    @must_be_awaited
     def approval(
         self,
         name: str,
@@ -203,7 +206,9 @@ class WorkflowMethods:
             raise Denied(summary, status=outcome.status, by=outcome.by, note=outcome.note, outcome=outcome)
         return outcome
 
-    def subtasks(self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None) -> list[TaskOutcome]:
+    def subtasks(
+        self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None
+    ) -> list[TaskOutcome]:
         """Creates subtasks once, and waits until each has finished or can never run, in the way that `sleep` describes.
 
         ```python

@@ -12,13 +12,14 @@ use super::tree::Tree;
 
 /// Modules that are filed under their subject, but belong to a lower layer than the rest of their folder. Each counts
 /// as a top-level module, so it can't import anything that builds on it, not even its own folder.
-const FOUNDATIONS: [(&str, [&str; 2]); 5] = [
+const FOUNDATIONS: [(&str, [&str; 2]); 6] = [
     // The backend verifies votes, and records its own decisions in the audit log.
     ("crates/agentcoord", ["approval", "approver"]),
     ("crates/agentcoord", ["audit", "entry"]),
-    // A task holds its run, which holds its replay, which in turn holds the task's failures.
+    // A task holds its run, which holds its replay, which in turn holds the task's failures and errors.
     ("crates/agentcoord", ["workflow", "run"]),
     ("crates/agentcoord", ["workflow", "replay"]),
+    ("crates/agentcoord", ["workflow", "error"]),
     ("crates/agentcoord", ["task", "failure"]),
 ];
 

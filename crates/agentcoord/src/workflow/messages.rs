@@ -178,7 +178,7 @@ impl Task {
     async fn read_deadline(&self, call: &Call) -> Result<Option<Deadline>> {
         let store = self.patient_client().store().await?;
         store
-            .wait_deadline(&self.detail().task.id, call.method().kind(), call.name())
+            .wait_deadline(&self.detail().task.id, call.method.kind(), call.name())
             .await
     }
 

@@ -202,7 +202,7 @@ impl Task {
     /// Lets a call act, once the failures and the order that have led the handler to it are safely stored.
     async fn start_call(&self, call: &Call) -> Result<(), WorkflowError> {
         call.start()?;
-        let (task, kind) = (&self.detail().task.id, call.method().kind());
+        let (task, kind) = (&self.detail().task.id, call.method.kind());
         self.run().known.lock().expect_step(task, kind, call.name());
         self.store_log().await.map_err(|error| call.escalate(error.into()))
     }
@@ -238,7 +238,7 @@ impl Task {
         SaveStep::new(
             self.detail().task.id.clone(),
             self.token(),
-            call.method().kind(),
+            call.method.kind(),
             call.name().to_owned(),
         )
     }

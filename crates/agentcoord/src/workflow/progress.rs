@@ -12,7 +12,10 @@ impl Task {
     /// Carries out [`Task::progress`].
     #[boxed]
     pub(crate) async fn report_progress(&self, request: ProgressTask) -> Result<()> {
-        self.run().report(pin!(self.report_unless_replaying(request))).await
+        self.run()
+            .gate
+            .report(pin!(self.report_unless_replaying(request)))
+            .await
     }
 
     async fn report_unless_replaying(&self, request: ProgressTask) -> Result<()> {

@@ -37,7 +37,7 @@ impl Call {
     /// Returns the JSON to save instead of a result. `was_optional` says whether the step's type allows null.
     pub fn lose_result(&self, problem: String, was_optional: bool) -> Result<String, WorkflowError> {
         // A section has no effects of its own, so it can simply run again.
-        if self.method() == Method::Section {
+        if self.method == Method::Section {
             return Err(self.fail_task(problem));
         }
         Ok(json::encode("result", &StandIn::Lost { problem, was_optional })?)

@@ -173,7 +173,7 @@ impl Task {
                 self.run().replay().require_running(true)?;
                 return Ok(Some(outcome));
             }
-            if call.method() == Method::Section {
+            if call.method == Method::Section {
                 return Ok(None);
             }
 
@@ -189,7 +189,7 @@ impl Task {
     async fn find_outcome(&self, call: &Call) -> Result<Option<SavedOutcome>, WorkflowError> {
         loop {
             let (fault, saved) = self.run().replay().look_up(call.name())?;
-            if call.method() == Method::Section {
+            if call.method == Method::Section {
                 call.wake_next();
             }
             let Some(fault) = fault else {
@@ -241,12 +241,12 @@ impl Task {
     #[boxed]
     pub async fn save_step(&self, call: &Call, result: String) -> Result<(), WorkflowError> {
         // Saving is the only thing that a section does itself.
-        if call.method() == Method::Section {
+        if call.method == Method::Section {
             self.within_session(self.start_call(call)).await?;
         }
 
         let saved = self.save_under_claim(call, result.clone()).await;
-        if call.method() == Method::Step && matches!(saved, Err(WorkflowError::Backend(Error::Stale { .. }))) {
+        if call.method == Method::Step && matches!(saved, Err(WorkflowError::Backend(Error::Stale { .. }))) {
             self.save_for_cleanup(call, result).await;
         }
         saved?;

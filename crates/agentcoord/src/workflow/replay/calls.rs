@@ -1,6 +1,6 @@
 //! Which calls a handler may make, what they find, and when they may act.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use agentcoord_core::limits;
@@ -13,18 +13,6 @@ use crate::task::failure::Failure;
 
 /// A task gets a warning once it has this many steps and waits.
 const MANY_STEPS: usize = limits::SAVED_STEPS * 4 / 5;
-
-/// The names that this run's calls have had.
-#[derive(Default)]
-pub(super) struct Names {
-    /// How many calls have had each name.
-    pub(super) tries: HashMap<String, u32>,
-    /// Those that can't be used again. A step gives its name back if it fails.
-    pub(super) taken: HashSet<String>,
-    /// The taken names that earlier runs hadn't saved.
-    new: HashSet<String>,
-    pub(super) ended: HashSet<String>,
-}
 
 impl Replay {
     /// Opens a call, unless that's a mistake or the run is over.
@@ -75,7 +63,7 @@ impl Replay {
             id: id.clone(),
             method,
             caller,
-            opened_at: self.tick(),
+            opened_at: self.advance_clock(),
             is_concurrent,
             was_concurrent: false,
             has_started: false,
@@ -146,7 +134,7 @@ impl Replay {
             self.open.concurrent_scopes.insert(scope);
         }
 
-        let saved = self.history.earlier(name).cloned();
+        let saved = self.history.earlier.get(name).cloned();
         if let Some(step) = &saved
             && (step.kind != method.kind() || step.is_receive() != (method == Method::Receive))
         {
@@ -158,7 +146,7 @@ impl Replay {
             return Ok((None, saved));
         }
         if saved.is_some() {
-            self.skip_members(name);
+            self.mark_members_done(name);
         }
 
         while let Some(fault) = self.history.replay_failure(name, &id) {
@@ -224,12 +212,12 @@ impl Replay {
 
     /// Counts a call towards the task's limit.
     fn count_call(&mut self, name: &str) -> Result<(), WorkflowError> {
-        if self.history.earlier(name).is_none() {
+        if !self.history.earlier.contains_key(name) {
             self.names.new.insert(name.to_owned());
         }
 
         let limit = limits::SAVED_STEPS;
-        let count = self.history.earlier_steps().len() + self.names.new.len();
+        let count = self.history.earlier.len() + self.names.new.len();
         if count > limit {
             let reason = format!("a task can have at most {limit} steps and waits; move some of them into subtasks");
             return Err(self.fail_task(name, reason));
@@ -246,7 +234,7 @@ impl Replay {
     /// Ends a call. Returns the one whose outcome is due next, if there's any to replay.
     pub(in crate::workflow) fn close(&mut self, name: &str) -> Option<String> {
         let call = self.open.calls.remove(name)?;
-        let now = self.tick();
+        let now = self.advance_clock();
         self.names.ended.insert(name.to_owned());
 
         if !call.method.is_wait() && !call.has_result {
@@ -254,6 +242,10 @@ impl Replay {
             self.names.taken.remove(name);
             self.names.new.remove(name);
             self.history.mark_seen(&call.id, now);
+            // If the handler drops a wait now, as `try_join!` does, it's because of this failure and not a race.
+            if call.delivery == Delivery::Due {
+                self.waits.blocked.clear();
+            }
         } else if call.method == Method::Step {
             self.history.record_reaction(name, &call);
         }

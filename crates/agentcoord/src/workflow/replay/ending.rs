@@ -19,7 +19,7 @@ impl Replay {
             self.warn_about_dropped_wait(&wait);
         }
 
-        let unfinished = self.history.earlier_steps().filter(|step| step.value.is_none());
+        let unfinished = self.history.earlier.values().filter(|step| step.value.is_none());
         let skipped = unfinished
             .map(|step| &step.name)
             .filter(|name| !self.names.tries.contains_key(*name));

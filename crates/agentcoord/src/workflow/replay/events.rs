@@ -1,7 +1,5 @@
 //! What can happen to a call between its opening and its end.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
-
 use agentcoord_core::Error;
 use agentcoord_core::approval::ApprovalStatus;
 
@@ -25,18 +23,6 @@ pub(in crate::workflow) enum Event<'a> {
     Listed { count: u32, digest: String },
     /// The handler has probably made this mistake.
     LikelyMistake(&'a str),
-}
-
-/// What has happened to this run's waits.
-#[derive(Default)]
-pub(super) struct Waits {
-    /// The wait that returned each denied approval and incomplete subtask, by its short ID.
-    pub(super) unsuccessful: HashMap<String, String>,
-    pub(super) rejected: HashSet<String>,
-    /// The wait for a message that has begun, and hasn't been answered.
-    pub(super) open_receive: Option<String>,
-    /// Those that are behind running steps, or that were when the handler dropped them.
-    pub(super) blocked: BTreeSet<String>,
 }
 
 impl Replay {
@@ -75,7 +61,7 @@ impl Replay {
             return;
         }
 
-        let now = self.tick();
+        let now = self.advance_clock();
         let call = self.open.get(name);
         let mut tried = FailedTry {
             step: name.to_owned(),
@@ -159,7 +145,7 @@ impl Replay {
         }
     }
 
-    /// Call this once the handler has carried on without the wait, because an error that ends it drops waits too.
+    /// Call this once the handler has carried on without the wait, because any error that ends it drops waits too.
     pub(super) fn warn_about_dropped_wait(&mut self, wait: &str) {
         self.warn(&format!(
             "the handler dropped `{wait}` while it was waiting for steps to finish. A wait can't win a race against \
@@ -195,7 +181,7 @@ impl Replay {
 
     /// Records a new list of subtasks, or compares it with the one that the subtasks were created from.
     fn check_list(&mut self, name: &str, count: u32, digest: String) -> Result<(), WorkflowError> {
-        let saved = self.history.earlier(name);
+        let saved = self.history.earlier.get(name);
         let Some(saved) = saved.filter(|saved| saved.value.is_some() || !saved.targets.is_empty()) else {
             self.history.edit_log().subtask_lists.insert(name.to_owned(), digest);
             return Ok(());

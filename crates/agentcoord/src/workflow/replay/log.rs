@@ -46,7 +46,7 @@ pub(super) struct CallLog {
     pub(super) timed_out_replays: u32,
     /// Whether a run has been restarted after a [stall](super::turns), and no call has acted since.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(super) has_stalled: bool,
+    pub(super) was_restarted_for_stall: bool,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -22,6 +22,7 @@ mod log;
 mod open_calls;
 mod order;
 mod sections;
+mod state;
 #[cfg(test)]
 mod tests;
 mod turns;
@@ -30,9 +31,7 @@ use std::fmt::Display;
 
 use agentcoord_system::quote::shell_quote;
 
-use self::calls::Names;
 pub(super) use self::events::Event;
-use self::events::Waits;
 pub use self::history::EarlierCalls;
 pub(super) use self::history::History;
 use self::log::FailedTry;
@@ -41,9 +40,11 @@ use self::open_calls::OpenCalls;
 pub use self::open_calls::{Caller, Method};
 pub(super) use self::open_calls::{Opened, Poller};
 pub(super) use self::order::ORDERED_BY_LOG;
+pub(crate) use self::state::Headway;
+pub(super) use self::state::{Context, Stage};
+use self::state::{Names, Turns, Waits};
 pub(super) use self::turns::Turn;
-use self::turns::Turns;
-use super::WorkflowError;
+use super::error::WorkflowError;
 use crate::task::failure::{Failure, RetryPolicy};
 
 /// One run of a handler. Its calls are identified by their names, since no two open ones can share a name.
@@ -55,7 +56,7 @@ pub(super) struct Replay {
     /// The wait, restart or misuse that has ended the run.
     pub(super) halt: Option<Failure>,
     pub(super) headway: Headway,
-    /// A logical clock, which ticks whenever the run moves on.
+    /// A logical clock, which advances whenever the run moves on.
     pub(super) clock: u64,
     pub(super) open: OpenCalls,
     names: Names,
@@ -63,42 +64,6 @@ pub(super) struct Replay {
     pub(super) turns: Turns,
     /// The steps that were cancelled before the history had been loaded.
     early_cancellations: Vec<FailedTry>,
-}
-
-/// The facts that are fixed for the whole run.
-#[derive(Default)]
-pub(super) struct Context {
-    /// The task's short ID.
-    pub(super) task: String,
-    pub(super) attempt: u32,
-    /// Whether a worker runs the handler, and so can run it again.
-    pub(super) is_in_worker: bool,
-    /// Whether likely mistakes fail the task.
-    pub(super) is_strict: bool,
-}
-
-/// How close a run is to its end.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Stage {
-    #[default]
-    Loading,
-    /// It has only repeated what earlier runs did.
-    Replaying,
-    Acting,
-    /// The worker is stopping the handler, so whatever now happens to a step isn't a failure.
-    Interrupted,
-    /// The handler has failed. Its running steps may finish, but no others may start.
-    Draining,
-}
-
-/// What a run has achieved, for the worker's backoff.
-#[derive(Clone, Default)]
-pub(crate) struct Headway {
-    pub(crate) has_saved_step: bool,
-    /// The step that the attempt was spent on.
-    pub(crate) failed_step: Option<String>,
-    /// Whether the run has failed because one of its subtasks had no result.
-    pub(crate) has_failed_subtask: bool,
 }
 
 impl Replay {
@@ -155,15 +120,15 @@ impl Replay {
 
     /// Returns whether an earlier run got further than this one has.
     pub(super) fn is_replaying(&self) -> bool {
-        let last = self.history.last_saved();
+        let last = self.history.saved.last();
         self.stage == Stage::Replaying && last.is_some_and(|name| !self.names.ended.contains(name))
     }
 
-    /// Fails if the run is over, apart from the steps that are still running.
-    pub(super) fn require_running(&self, is_inside_step: bool) -> Result<(), WorkflowError> {
+    /// Fails if the run is over. While it's draining, the calls that are already under way may continue.
+    pub(super) fn require_running(&self, allow_while_draining: bool) -> Result<(), WorkflowError> {
         match &self.halt {
             Some(halt) => Err(self.context.to_error(halt)),
-            None if self.stage == Stage::Draining && !is_inside_step => Err(WorkflowError::Suspended),
+            None if self.stage == Stage::Draining && !allow_while_draining => Err(WorkflowError::Suspended),
             None => Ok(()),
         }
     }
@@ -173,7 +138,7 @@ impl Replay {
         self.halt.is_some() || self.stage >= Stage::Interrupted
     }
 
-    fn tick(&mut self) -> u64 {
+    fn advance_clock(&mut self) -> u64 {
         self.clock += 1;
         self.clock
     }

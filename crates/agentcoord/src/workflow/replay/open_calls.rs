@@ -34,7 +34,7 @@ impl Method {
         }
     }
 
-    pub(in crate::workflow) fn is_wait(self) -> bool {
+    pub(super) fn is_wait(self) -> bool {
         self.kind() != StepKind::Step
     }
 }

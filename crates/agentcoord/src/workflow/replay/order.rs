@@ -33,8 +33,8 @@ pub(super) struct Order {
 
 #[derive(Default)]
 struct Queue {
-    /// What this run's handler has got.
-    delivered: Vec<Outcome>,
+    /// What this run has delivered or skipped.
+    passed: Vec<Outcome>,
     /// What earlier runs got after that.
     expected: VecDeque<Outcome>,
     /// The new results that have their sequence numbers, and haven't been delivered yet.
@@ -49,14 +49,14 @@ impl Queue {
     /// Moves on to the first outcome that's still expected.
     fn advance_past_skipped(&mut self) {
         while self.expected.front().is_some_and(|next| self.skipped.contains(next)) {
-            self.delivered.extend(self.expected.pop_front());
+            self.passed.extend(self.expected.pop_front());
         }
     }
 
     fn retain(&mut self, keep: impl Fn(&Outcome) -> bool) -> bool {
-        let count = |queue: &Self| queue.delivered.len() + queue.expected.len() + queue.skipped.len();
+        let count = |queue: &Self| queue.passed.len() + queue.expected.len() + queue.skipped.len();
         let before = count(self);
-        self.delivered.retain(&keep);
+        self.passed.retain(&keep);
         self.expected.retain(&keep);
         self.skipped.retain(&keep);
         self.advance_past_skipped();
@@ -96,7 +96,7 @@ impl Order {
 
     pub(super) fn to_stored(&self) -> BTreeMap<String, StoredOrder> {
         let store = |(scope, queue): (&String, &Queue)| {
-            let outcomes = queue.delivered.iter().chain(&queue.expected).cloned().collect();
+            let outcomes = queue.passed.iter().chain(&queue.expected).cloned().collect();
             let skipped = queue.skipped.clone();
             (scope.clone(), StoredOrder { outcomes, skipped })
         };
@@ -142,7 +142,7 @@ impl Order {
         if place.is_some() || is_concurrent {
             self.is_changed |= place != Some(0);
             let queue = self.queue(scope);
-            queue.delivered.push(outcome);
+            queue.passed.push(outcome);
             queue.advance_past_skipped();
         }
     }
@@ -158,13 +158,13 @@ impl Order {
     }
 
     /// Counts the outcomes of some calls as delivered, because the section that made them has been saved.
-    pub(super) fn deliver_skipped_section(&mut self, calls: &BTreeSet<String>) {
+    pub(super) fn pass_saved_section(&mut self, calls: &BTreeSet<String>) {
         for queue in self.queues.values_mut().filter(|_| !calls.is_empty()) {
             let (passed, expected): (VecDeque<_>, _) = queue
                 .expected
                 .drain(..)
                 .partition(|outcome| calls.contains(outcome.step()));
-            queue.delivered.extend(passed);
+            queue.passed.extend(passed);
             queue.expected = expected;
             queue.advance_past_skipped();
         }
@@ -179,15 +179,15 @@ impl Order {
     }
 
     /// Expects the skipped outcomes again, if this one is among them. Returns whether it is.
-    pub(super) fn unskip(&mut self, scope: Scope<'_>, outcome: &Outcome) -> bool {
+    pub(super) fn restore_skipped(&mut self, scope: Scope<'_>, outcome: &Outcome) -> bool {
         let queue = self.queues.get_mut(scope.unwrap_or_default());
         let Some(queue) = queue.filter(|queue| queue.skipped.contains(outcome)) else {
             return false;
         };
 
         let skipped = std::mem::take(&mut queue.skipped);
-        let passed = queue.delivered.extract_if(.., |outcome| skipped.contains(outcome));
-        queue.expected = passed.chain(queue.expected.drain(..)).collect();
+        let restored = queue.passed.extract_if(.., |outcome| skipped.contains(outcome));
+        queue.expected = restored.chain(queue.expected.drain(..)).collect();
         self.is_changed = true;
         true
     }

@@ -28,7 +28,7 @@ impl Replay {
 
     /// Prepares to save a section whose function has returned. From here on, it's like a step.
     pub(super) fn seal_section(&mut self, name: &str) {
-        let now = self.tick();
+        let now = self.advance_clock();
         let call = self.open.get_mut(name);
         // Its result depends on every failure so far.
         call.opened_at = now;
@@ -38,13 +38,13 @@ impl Replay {
     }
 
     /// Treats the calls inside a saved section as made.
-    pub(super) fn skip_members(&mut self, section: &str) {
+    pub(super) fn mark_members_done(&mut self, section: &str) {
         let members = self.history.members(section);
-        self.history.order.deliver_skipped_section(&members);
+        self.history.order.pass_saved_section(&members);
 
         for name in members {
             // Otherwise, a later call that reused the name would silently get this one's result.
-            if self.history.earlier(&name).is_some() {
+            if self.history.earlier.contains_key(&name) {
                 self.names.taken.insert(name.clone());
             }
             self.names.tries.entry(name.clone()).or_default();

@@ -1,8 +1,9 @@
 //! Delivers concurrent outcomes to the handler in the [order](super::order) in which it first got them.
 //!
 //! A replayed outcome is held back until it's at the front of that order, and a new one until the order is used up. If
-//! the call at the front is never made, or never polled, the replay *stalls*. A stall alone doesn't change the order,
-//! because the call may only be late. The run is restarted instead, and the call is skipped if the next run stalls too.
+//! the call at the front is never made, or never polled, the replay *stalls*. The call may only be late, so a worker
+//! restarts the run, and only skips the call if the next run stalls too. It's skipped the first time if there's no
+//! worker, or if the run has already started a new call.
 
 use super::log::Outcome;
 use super::open_calls::{Delivery, OpenCall, Poller};
@@ -22,16 +23,6 @@ pub(in crate::workflow) enum Turn {
     After(String),
     /// It comes after the outcome of a call that this run hasn't made yet, and may never make.
     AfterMissing,
-}
-
-/// How this run's deliveries have gone.
-#[derive(Default)]
-pub(in crate::workflow) struct Turns {
-    last_delivery_at: u64,
-    /// Whether a stall has made it skip a call.
-    pub(in crate::workflow) has_skipped: bool,
-    /// Whether it has skipped a call although nothing was keeping the handler from making it.
-    has_unexplained_skip: bool,
 }
 
 impl Replay {
@@ -69,8 +60,8 @@ impl Replay {
             return Turn::Now;
         };
 
-        // Tokio starts spawned tasks in any order, so a handler can't rely on which of them gets a permit first.
-        let was_skipped = self.history.order.unskip(call.scope(), &outcome);
+        // Spawned tasks get no warning, because Tokio starts them in any order anyway.
+        let was_skipped = self.history.order.restore_skipped(call.scope(), &outcome);
         if was_skipped && self.turns.has_unexplained_skip && call.caller.poller != Poller::Spawned {
             self.warn(
                 "a replay may have got concurrent results in another order, because it made a call later than the \
@@ -88,7 +79,7 @@ impl Replay {
             Turn::Soon
         } else if next.step() == name || (call.has_started && !call.is_concurrent) {
             Turn::Now
-        } else if self.is_coming(next) {
+        } else if self.has_open_call_for(next) {
             Turn::After(next.step().to_owned())
         } else {
             Turn::AfterMissing
@@ -97,22 +88,21 @@ impl Replay {
 
     /// Ends the stall that's holding back a call's outcome, by restarting the run or by skipping what it's waiting for.
     pub(in crate::workflow) fn end_stall(&mut self, name: &str) {
-        let turn = self.find_turn(name);
-        let is_stalled = matches!(turn, Turn::After(_) | Turn::AfterMissing);
-        if is_stalled && !(self.context.is_in_worker && self.restart_after_first_stall(name)) {
-            self.turns.has_skipped = true;
-            match turn {
-                Turn::AfterMissing => self.skip_missing(name),
-                _ => self.open.get_mut(name).delivery = Delivery::Due,
-            }
+        if self.context.is_in_worker && self.try_restart_for_stall(name) {
+            return;
+        }
+        self.turns.has_given_up_waiting = true;
+        match self.find_turn(name) {
+            Turn::AfterMissing => self.skip_missing(name),
+            _ => self.open.get_mut(name).delivery = Delivery::Due,
         }
     }
 
     /// Restarts the run, unless the one before it has stalled too, or a restart could cut a new call short.
-    fn restart_after_first_stall(&mut self, name: &str) -> bool {
-        let may_restart = self.stage == Stage::Replaying && !self.history.log.has_stalled;
+    fn try_restart_for_stall(&mut self, name: &str) -> bool {
+        let may_restart = self.stage == Stage::Replaying && !self.history.log.was_restarted_for_stall;
         if may_restart {
-            self.history.edit_log().has_stalled = true;
+            self.history.edit_log().was_restarted_for_stall = true;
             self.restart(format!("`{name}` was waiting for an earlier call that didn't come"));
         }
         may_restart
@@ -120,13 +110,18 @@ impl Replay {
 
     /// Stops expecting the outcomes that come before the first one of an open call.
     fn skip_missing(&mut self, name: &str) {
-        self.tick();
+        self.advance_clock();
         // A step that has had to run again can hold up calls that used to come after it. That's no mistake.
         let has_rerun = !self.history.log.forgotten.is_empty() || self.open.calls.values().any(|call| call.has_started);
         self.turns.has_unexplained_skip |= !has_rerun;
 
         let scope = self.open.get(name).scope();
-        while self.history.order.next(scope).is_some_and(|next| !self.is_coming(next)) {
+        while self
+            .history
+            .order
+            .next(scope)
+            .is_some_and(|next| !self.has_open_call_for(next))
+        {
             self.history.order.skip(scope);
         }
     }
@@ -144,7 +139,7 @@ impl Replay {
             let may_be_timeout = self.may_have_timed_out_in_replay(call, &outcome);
             if may_be_timeout && self.find_turn(name) == Turn::AfterMissing {
                 // The handler's own timer has ended a stall.
-                if !self.restart_after_first_stall(name) {
+                if !self.try_restart_for_stall(name) {
                     self.skip_missing(name);
                     self.restart_after_timeout(name);
                 }
@@ -180,7 +175,7 @@ impl Replay {
 
     /// Whether an earlier run got further than this one has.
     fn has_later_saved_calls(&self) -> bool {
-        let last = self.history.last_saved();
+        let last = self.history.saved.last();
         last.is_some_and(|last| !self.names.tries.contains_key(last))
     }
 
@@ -232,7 +227,7 @@ impl Replay {
 
     /// Returns whether the call for an outcome is open. A step that's waiting to be cancelled again doesn't count,
     /// because that may take so long that the timeouts of the other steps would fire.
-    fn is_coming(&self, outcome: &Outcome) -> bool {
+    fn has_open_call_for(&self, outcome: &Outcome) -> bool {
         self.open.calls.get(outcome.step()).is_some_and(|call| {
             let failure = self.history.find_failure(&call.id);
             !failure.is_some_and(|(_, tried)| tried.is_cancellation())

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::Call;
 use crate::task::failure::Failure;
-use crate::workflow::WorkflowError;
+use crate::workflow::error::WorkflowError;
 use crate::workflow::replay::Replay;
 
 /// How often a wait looks at the calls that are holding it up.

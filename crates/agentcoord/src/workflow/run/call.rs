@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::Run;
 use crate::session::MarkGuard;
 use crate::task::failure::Failure;
-use crate::workflow::WorkflowError;
+use crate::workflow::error::WorkflowError;
 use crate::workflow::replay::{Caller, Event, Fault, Method, Opened};
 
 /// A step or a wait, which is in progress until this is dropped. That's also when the handler counts as having got its
@@ -21,11 +21,11 @@ use crate::workflow::replay::{Caller, Event, Fault, Method, Opened};
 pub struct Call {
     pub(super) run: Arc<Run>,
     pub(super) opened: Opened,
-    method: Method,
+    pub(in crate::workflow) method: Method,
     name: String,
     /// When it began to act, which a replayed call never does.
     started_at: OnceLock<Instant>,
-    /// Whether an event loop has [reported](Call::record_pulse) since the last tick, unless none is reporting.
+    /// Whether its event loop has [reported](Call::record_pulse) since the last tick. `None` if no reports are expected.
     pub(super) has_pulse: Mutex<Option<bool>>,
     /// Names a step in the heartbeats.
     pub(in crate::workflow) mark: OnceLock<Option<MarkGuard>>,
@@ -79,10 +79,6 @@ impl Call {
         let outcome = self.watch(work).await;
         cancellation.0 = None;
         outcome
-    }
-
-    pub(in crate::workflow) fn method(&self) -> Method {
-        self.method
     }
 
     /// Returns the step's name.

@@ -15,14 +15,14 @@ use tokio::sync::Notify;
 use tokio::task;
 use tokio::time::timeout;
 
+use super::held_calls::TICK;
 use super::poll_watch::PollWatch;
-use super::turns::TICK;
 
 /// How many ticks to wait for a task that's blocking its thread, or isn't polling its report.
 const MAX_WAIT_TICKS: u32 = 10;
 
 #[derive(Default)]
-pub(super) struct DeliveryGate {
+pub(in crate::workflow) struct DeliveryGate {
     /// The latest reaction, and its task.
     latest: Mutex<(Weak<Reaction>, Option<task::Id>)>,
     ended: Arc<Notify>,
@@ -60,7 +60,7 @@ impl DeliveryGate {
     }
 
     /// Makes a progress report. If the caller is reacting to an outcome, the others wait until it yields afterwards.
-    pub(super) async fn report<F: Future + Unpin>(&self, report: F) -> F::Output {
+    pub(in crate::workflow) async fn report<F: Future + Unpin>(&self, report: F) -> F::Output {
         let watch = Arc::default();
         let Some(_reacting) = self.extend(&watch) else {
             return report.await;

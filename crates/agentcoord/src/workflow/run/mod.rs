@@ -1,11 +1,12 @@
 //! Shares one run of a handler between its concurrent calls, and makes them wait for each other where they have to.
 //!
-//! Every decision is the [`Replay`]'s. This adds the lock, the wake-ups and the timers.
+//! The [`Replay`] makes the decisions. This adds the lock, the wake-ups, and the timers that detect a stall or a deadlock.
 
 mod blockers;
 mod cache;
 mod call;
 mod delivery_gate;
+mod held_calls;
 mod poll_watch;
 mod refused_calls;
 mod saves;
@@ -22,11 +23,11 @@ use tokio::time::Instant;
 
 pub use self::call::Call;
 use self::delivery_gate::DeliveryGate;
+use self::held_calls::HeldCalls;
+pub(super) use self::held_calls::TICK;
 use self::poll_watch::PollWatches;
 pub(crate) use self::refused_calls::RefusedCalls;
 pub(super) use self::saves::save_alone;
-use self::turns::HeldCalls;
-pub(super) use self::turns::TICK;
 pub(crate) use self::worker_mode::WorkerMode;
 use super::replay::{Replay, Stage};
 use crate::backend::connection::streams::StreamWriter;
@@ -49,7 +50,7 @@ pub(crate) struct Run {
     /// Announces the end of each call, and each new stage.
     changed: Notify,
     held: HeldCalls,
-    gate: DeliveryGate,
+    pub(super) gate: DeliveryGate,
     watches: PollWatches,
 }
 
@@ -68,11 +69,6 @@ impl Run {
     pub(super) fn advance(&self, stage: Stage) {
         self.replay().advance(stage);
         self.changed.notify_waiters();
-    }
-
-    /// Makes a progress report. If it follows an outcome, no other outcome overtakes it.
-    pub(super) async fn report<F: Future + Unpin>(&self, report: F) -> F::Output {
-        self.gate.report(report).await
     }
 
     /// Waits until the replay meets a condition.

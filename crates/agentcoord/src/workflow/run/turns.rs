@@ -1,37 +1,18 @@
 //! Holds back a call's outcome until it's the one that the handler should get next, and times the replay's stalls.
 
-use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use agentcoord_core::boxed;
-use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::Call;
+use super::held_calls::TICK;
 use crate::workflow::replay::{Stage, Turn};
 
-/// Delays are counted in ticks, which only pass while the handler could run. Another task may be blocking its thread.
-pub(in crate::workflow) const TICK: Duration = Duration::from_millis(50);
 /// How long a replay has to stand still to count as stalled.
 const STALL_TICKS: u32 = 20;
 /// Once it has skipped one call, there are usually more.
 const LATER_STALL_TICKS: u32 = 2;
-
-/// The calls that are waiting for their turn. Each has its own wake-up, because there may be a thousand of them.
-#[derive(Default)]
-pub(super) struct HeldCalls(Mutex<HashMap<String, Arc<Notify>>>);
-
-impl HeldCalls {
-    /// Wakes the call whose turn it is, or all of them if there's nothing left to replay.
-    pub(super) fn wake(&self, next: Option<&str>) {
-        let mut wake_ups = self.0.lock();
-        match next {
-            Some(name) => wake_ups.remove(name).iter().for_each(|call| call.notify_one()),
-            None => wake_ups.drain().for_each(|(_, call)| call.notify_one()),
-        }
-    }
-}
 
 impl Call {
     /// Waits until the handler may have this call's outcome. Nothing else may be awaited before the call is dropped.
@@ -49,7 +30,7 @@ impl Call {
         }
     }
 
-    /// Wakes the call whose outcome is due next, once something has been skipped.
+    /// Wakes the call whose outcome is due next, which may have been behind a saved section's calls.
     pub(in crate::workflow) fn wake_next(&self) {
         let next = self.run.replay().due_beside(self.name());
         self.run.held.wake(next.as_deref());
@@ -60,26 +41,23 @@ impl Call {
         let (mut last_clock, mut ticks) = (0, 0);
 
         loop {
-            let held = &self.run.held;
-            held.0.lock().insert(self.name().to_owned(), Arc::clone(&wake_up));
-            let (turn, clock, has_skipped) = {
+            self.run.held.0.lock().insert(self.name().into(), Arc::clone(&wake_up));
+            {
                 let mut replay = self.run.replay();
-                (replay.turn(self.name()), replay.clock, replay.turns.has_skipped)
-            };
-            let is_stalled = match turn {
-                Turn::Now | Turn::Soon => return,
-                Turn::AfterMissing => true,
-                // Any other call will get there, even if it has to wait out an outage.
-                Turn::After(other) => self.run.watches.unpolled_for(&other).is_some(),
-            };
-            if !is_stalled || clock != last_clock {
-                (last_clock, ticks) = (clock, 0);
-            }
-
-            if ticks >= STALL_TICKS || (has_skipped && ticks >= LATER_STALL_TICKS) {
-                self.run.replay().end_stall(self.name());
-                self.wake_next();
-                continue;
+                let is_stalled = match replay.turn(self.name()) {
+                    Turn::Now | Turn::Soon => return,
+                    Turn::AfterMissing => true,
+                    // Any other call will get there, even if it has to wait out an outage.
+                    Turn::After(other) => self.run.watches.unpolled_for(&other).is_some(),
+                };
+                if !is_stalled || replay.clock != last_clock {
+                    (last_clock, ticks) = (replay.clock, 0);
+                }
+                if ticks >= STALL_TICKS || (replay.turns.has_given_up_waiting && ticks >= LATER_STALL_TICKS) {
+                    replay.end_stall(self.name());
+                    self.run.held.wake(replay.due_beside(self.name()).as_deref());
+                    continue;
+                }
             }
             tokio::select! {
                 () = wake_up.notified() => {}
@@ -93,8 +71,11 @@ impl Call {
     /// A Rust handler doesn't need to, because it polls the call's timers itself.
     pub fn record_pulse(&self) -> bool {
         let replay = self.run.replay();
-        let is_blocking_wait = self.method().is_wait() && replay.open.get(self.name()).has_started;
-        let may_be_held = replay.stage == Stage::Loading || (replay.history.is_resumed && !is_blocking_wait);
+        let may_be_held = if replay.open.get(self.name()).has_started {
+            replay.due_beside(self.name()).is_some()
+        } else {
+            replay.stage == Stage::Loading || replay.history.is_resumed
+        };
         *self.has_pulse.lock() = may_be_held.then_some(true);
         may_be_held
     }

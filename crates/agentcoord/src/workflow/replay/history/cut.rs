@@ -61,6 +61,7 @@ impl History {
         log.charges.clear();
         log.forgotten.clear();
         log.unusable.clear();
+        log.timed_out_replays = 0;
         earlier.retain(|name, _| saved.contains(name));
 
         self.prune_order();

@@ -30,9 +30,9 @@ pub(in crate::workflow) struct History {
     /// Whether an earlier run has left anything to replay.
     pub(in crate::workflow) is_resumed: bool,
     /// What earlier runs have saved. A run uses each name once, so it never has to look up its own steps.
-    earlier: HashMap<String, Arc<SavedStep>>,
+    pub(super) earlier: HashMap<String, Arc<SavedStep>>,
     /// The steps that have succeeded and the waits that have begun, in order.
-    saved: Vec<String>,
+    pub(super) saved: Vec<String>,
     /// The steps whose results have been sent. If one is cancelled then, it may be saved all the same.
     pub(super) saving: HashSet<String>,
     /// The saved approvals that haven't been granted.
@@ -107,17 +107,9 @@ impl History {
         self.earlier.values().filter(is_unread).cloned().collect()
     }
 
-    pub(super) fn earlier(&self, name: &str) -> Option<&Arc<SavedStep>> {
-        self.earlier.get(name)
-    }
-
-    pub(super) fn earlier_steps(&self) -> impl ExactSizeIterator<Item = &Arc<SavedStep>> {
-        self.earlier.values()
-    }
-
     pub(in crate::workflow) fn list_earlier(&self, prefix: &str) -> EarlierCalls {
         let saved = self.saved.iter().filter(|name| name.starts_with(prefix));
-        let saved = saved.filter_map(|name| Some((name.clone(), self.earlier(name)?.targets.clone())));
+        let saved = saved.filter_map(|name| Some((name.clone(), self.earlier.get(name)?.targets.clone())));
         let failed = self.failures().map(|(_, tried)| tried);
         let failed = failed.filter(|tried| tried.calls.len() < tried.count && tried.step.starts_with(prefix));
         EarlierCalls {
@@ -184,7 +176,7 @@ impl History {
         self.commit_order();
         self.set_ended_by(Vec::new());
         self.set_advice(None);
-        self.changes += u64::from(std::mem::take(&mut self.log.has_stalled));
+        self.changes += u64::from(std::mem::take(&mut self.log.was_restarted_for_stall));
 
         if let Some(enclosing) = enclosing
             && !self.log.starts.contains_key(enclosing)
@@ -224,10 +216,6 @@ impl History {
     pub(in crate::workflow) fn record_stream(&mut self) {
         self.changes += u64::from(!self.record.has_stream);
         self.record.has_stream = true;
-    }
-
-    pub(super) fn last_saved(&self) -> Option<&String> {
-        self.saved.last()
     }
 
     /// Returns the call that was saved next after an approval, if that was denied.
@@ -278,7 +266,7 @@ impl History {
     /// call, the earlier answer stands.
     pub(super) fn settle_reading(&mut self, name: &str, has_fitted: bool) -> bool {
         let earlier = self.log.readings.get(name).copied();
-        if let Some(earlier) = earlier.filter(|_| self.last_saved().is_some_and(|last| last != name)) {
+        if let Some(earlier) = earlier.filter(|_| self.saved.last().is_some_and(|last| last != name)) {
             return earlier;
         }
         self.log.readings.insert(name.to_owned(), has_fitted);
@@ -293,7 +281,10 @@ impl History {
     }
 
     pub(super) fn is_subtasks(&self, name: &str) -> bool {
-        let is_saved = self.earlier(name).is_some_and(|step| step.kind == StepKind::Subtasks);
+        let is_saved = self
+            .earlier
+            .get(name)
+            .is_some_and(|step| step.kind == StepKind::Subtasks);
         is_saved || self.log.subtask_lists.contains_key(name)
     }
 

@@ -105,6 +105,7 @@ const ROWS: &[Row] = &[
     ("A timeout fires while", "+a +b -a -b | b -b~ error | b -b~ error | b", "b"),
     ("A timeout fires while", "+a +b -b -a c | +b a -a~ error | +b a -a~ error | +b a -a~ error | a b c", "a b c"),
     ("A timeout fires while", "+a +b -b -a c | +b a -a~ error | +b a -a~ error | +b a -a~ error warnings", "a? PutBack(…) …another order…"),
+    ("A timeout fires while", "+a +b -b -a c | +b a -a~ error | +b a -a~ error | +b a -a~ error | from:c | a", "a?"),
     ("The handler isn't polling", "+a +b =a | +a b skip:b -b -a c | +a +b -a -b -a", "a? b a"),
     ("A timeout has cancelled", "+a +b -a~ -b c | +a +b -b -a~", "b a~"),
     ("An earlier release saved", "older +a +b -b -a | upgrade +a +b -a -b -a", "a? b a"),
@@ -126,6 +127,7 @@ const ROWS: &[Row] = &[
     ("The handler drops a wait", "+a queue:w -a leave:w b warnings", "A B the handler dropped `w`…"),
     ("The handler drops a wait", "+a queue:w -a done warnings", "A the handler dropped `w`…"),
     ("The handler drops a wait", "+a queue:w -a! leave:w error:a warnings", "A Retry(down)"),
+    ("The handler drops a wait", "+a queue:w -a! leave:w b done warnings", "A B"),
     ("The handler drops a wait", "+a sleep:w -a b done warnings", "A W B"),
     ("A task completes without", "+sleep:w | done warnings", "the task completed without reaching `w`…"),
 

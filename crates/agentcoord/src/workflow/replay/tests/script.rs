@@ -33,7 +33,7 @@ use agentcoord_core::workflow::{CallLogRecord, SavedStep};
 use serde_json::Value;
 
 use crate::task::failure::Failure;
-use crate::workflow::WorkflowError;
+use crate::workflow::error::WorkflowError;
 use crate::workflow::replay::{Caller, Context, Event, Fault, History, Method, Poller, Replay, Stage, Turn};
 
 #[derive(Default)]

@@ -1,0 +1,73 @@
+//! The parts of a replay's state that only last for one run.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+/// The facts that are fixed for the whole run.
+#[derive(Default)]
+pub(in crate::workflow) struct Context {
+    /// The task's short ID.
+    pub(in crate::workflow) task: String,
+    pub(in crate::workflow) attempt: u32,
+    /// Whether a worker runs the handler, and so can run it again.
+    pub(in crate::workflow) is_in_worker: bool,
+    /// Whether likely mistakes fail the task.
+    pub(in crate::workflow) is_strict: bool,
+}
+
+/// How close a run is to its end.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::workflow) enum Stage {
+    #[default]
+    Loading,
+    /// It has only repeated what earlier runs did.
+    Replaying,
+    Acting,
+    /// The worker is stopping the handler, so whatever now happens to a step isn't a failure.
+    Interrupted,
+    /// The handler has failed. Its running steps may finish, but no others may start.
+    Draining,
+}
+
+/// What a run has achieved, for the worker's backoff.
+#[derive(Clone, Default)]
+pub(crate) struct Headway {
+    pub(crate) has_saved_step: bool,
+    /// The step that the attempt was spent on.
+    pub(crate) failed_step: Option<String>,
+    /// Whether the run has failed because one of its subtasks had no result.
+    pub(crate) has_failed_subtask: bool,
+}
+
+/// The names that this run's calls have had.
+#[derive(Default)]
+pub(super) struct Names {
+    /// How many calls have had each name.
+    pub(super) tries: HashMap<String, u32>,
+    /// Those that can't be used again. A step gives its name back if it fails.
+    pub(super) taken: HashSet<String>,
+    /// The taken names that earlier runs hadn't saved.
+    pub(super) new: HashSet<String>,
+    pub(super) ended: HashSet<String>,
+}
+
+/// What has happened to this run's waits.
+#[derive(Default)]
+pub(super) struct Waits {
+    /// The wait that returned each denied approval and incomplete subtask, by its short ID.
+    pub(super) unsuccessful: HashMap<String, String>,
+    pub(super) rejected: HashSet<String>,
+    /// The wait for a message that has begun, and hasn't been answered.
+    pub(super) open_receive: Option<String>,
+    /// Those that are behind running steps, or that were when the handler dropped them.
+    pub(super) blocked: BTreeSet<String>,
+}
+
+/// How this run's deliveries have gone.
+#[derive(Default)]
+pub(in crate::workflow) struct Turns {
+    pub(super) last_delivery_at: u64,
+    /// Whether a stall has made it skip or overtake a call.
+    pub(in crate::workflow) has_given_up_waiting: bool,
+    /// Whether it has skipped a call although nothing was keeping the handler from making it.
+    pub(super) has_unexplained_skip: bool,
+}
