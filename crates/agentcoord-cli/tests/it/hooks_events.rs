@@ -79,3 +79,45 @@ fn holder_is_notified_when_a_script_removes_its_uncommitted_file() {
     assert!(mail.contains("draft.rs, which you hold, was removed"), "{mail}");
     assert!(!mail.contains("planned.rs"), "{mail}");
 }
+
+#[test]
+fn gemini_locks_the_file_that_it_will_really_edit() {
+    let repository = Repository::new();
+    let one = Conversation::new(&repository, "gemini", "one");
+    for file in [
+        "src/auth.py",
+        "src/oauth.py",
+        "src/b.py",
+        "b.py",
+        "@types/a.ts",
+        "lib/a.rs",
+    ] {
+        repository.write(file, "old");
+    }
+
+    for (tool, path, old_string, expected) in [
+        ("replace", "auth.py", "old", &["src/auth.py"][..]),
+        ("replace", "@auth.py", "old", &["src/auth.py"]),
+        ("replace", "a.rs", "old", &["lib/a.rs", "src/a.rs"]),
+        ("write_file", "@src/auth.py", "", &["src/auth.py"]),
+        ("write_file", "@/src/new.py", "", &["src/new.py"]),
+        // These mean what they say.
+        ("replace", "b.py", "old", &["b.py"]),
+        ("replace", "auth.py", "", &["auth.py"]),
+        ("write_file", "auth.py", "", &["auth.py"]),
+        ("write_file", "@types/b.ts", "", &["@types/b.ts"]),
+    ] {
+        let edit = || one.tool("BeforeTool", tool, json!({"file_path": path, "old_string": old_string}));
+        edit();
+        let locks = one.terminal.data(&["locks"])["items"].take();
+        let held = locks.as_array().unwrap().iter().map(|lock| &lock["path"]);
+        assert_eq!(json!(Vec::from_iter(held)), json!(expected), "{tool} {path}");
+        one.fire("SessionEnd");
+        one.fire("SessionStart");
+
+        let heron = one.terminal.agent("heron");
+        heron.data(&["locks", "acquire", &format!("./{}", expected[0])]);
+        assert_eq!(edit()["decision"], "deny", "{tool} {path}");
+        heron.data(&["locks", "release", "--all"]);
+    }
+}

@@ -4,6 +4,7 @@
 //! repositories and lock paths they refer to.
 
 pub(crate) mod change;
+mod gemini_paths;
 mod nested_checkouts;
 pub(crate) mod parse;
 pub(crate) mod targets;

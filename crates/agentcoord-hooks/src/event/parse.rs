@@ -1,7 +1,7 @@
 //! Parses the JSON that a coding agent sends to its hook.
 
 use std::io::{BufRead, BufReader, Read};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use agentcoord::core::redact::{self, Redacted};
 use agentcoord_caller::session_id_from_process;
@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::change::Change;
-use super::{Event, NEWS_FOOTER, Subagent, ToolCall};
+use super::{Event, NEWS_FOOTER, Subagent, ToolCall, gemini_paths};
 use crate::integrations::{EventKind, INTEGRATIONS, Integration};
 
 /// Events can be large, because they contain the new text of a file.
@@ -80,9 +80,10 @@ impl Event {
         let subagent_session_id = parent_session_id.is_some().then_some(reported_session_id.as_str());
         let subagent = find_subagent(json, subagent_session_id);
 
+        let cwd = find_text(json, fields.cwd).map_or_else(|| PathBuf::from("."), PathBuf::from);
         let tool_use = ToolUse::find(json, integration);
         let change = match &tool_use {
-            Some(tool_use) => tool_use.to_change(integration, sender),
+            Some(tool_use) => tool_use.to_change(integration, sender, &cwd),
             None => Change::Nothing,
         };
         let permission_request = match tool_use {
@@ -100,7 +101,7 @@ impl Event {
             session_id: parent_session_id.unwrap_or_else(|| reported_session_id.clone()),
             reported_session_id,
             subagent,
-            cwd: find_text(json, fields.cwd).map_or_else(|| PathBuf::from("."), PathBuf::from),
+            cwd,
             home_root: None,
             prompt: find_prompt(json),
             is_automatic_prompt: json["prompt"].as_str().is_some_and(is_automatic),
@@ -130,10 +131,17 @@ impl<'a> ToolUse<'a> {
         })
     }
 
-    fn to_change(&self, integration: &Integration, sender: &str) -> Change {
-        match integration.tool_kind(sender, &self.tool) {
-            Some(tool_kind) => Change::from_tool_input(tool_kind, self.input),
-            None => Change::Nothing,
+    fn to_change(&self, integration: &Integration, sender: &str, cwd: &Path) -> Change {
+        let Some(tool_kind) = integration.tool_kind(sender, &self.tool) else {
+            return Change::Nothing;
+        };
+
+        match Change::from_tool_input(tool_kind, self.input) {
+            Change::Files(paths) if sender == "gemini" => {
+                let resolve = |path: &String| gemini_paths::resolve_path(path, self.input, cwd);
+                Change::Files(paths.iter().flat_map(resolve).collect())
+            }
+            change => change,
         }
     }
 
