@@ -315,10 +315,37 @@ def prompts(agent, server):
     scene.check_released()
 
 
+def allow_rules(server):
+    """After `init`, Claude Code needs no permission to coordinate, even in a new worktree, but does to get a command run."""
+    agent = Claude()
+    scene = Scene("allow-rules", [agent], server)
+    commit = "git add -A && git -c user.name=t -c user.email=t@t commit -qm setup && git worktree add -q ../other"
+    subprocess.run(commit, shell=True, cwd=scene.project, env=scene.env, check=True)
+
+    for prompt, directory in (("task-one", scene.project), ("task-two", f"{scene.dir}/other")):
+        scene.project = directory
+        task = scene.agentcoord("tasks", "add", "Paint")["task"]["id"]
+        calls = {
+            "task_claim": {},
+            "board_post": {"message": "Painting"},
+            "task_update": {"task": task, "action": "done"},
+            "task_create": {"title": "Deploy"},
+            "land": {},
+        }
+        steps = [{"tool": f"{agent.server}__{name}", "input": arguments} for name, arguments in calls.items()]
+        scene.finish(prompt, scene.start(agent, prompt, steps, asks=True))
+
+        told = " ".join(server.results[prompt])
+        denied = [name for name in calls if f"permissions to use {agent.server}__{name}," in told]
+        check(denied == ["task_create", "land"], f"{denied} needed permission in {directory}; told: {told}")
+        check(scene.agentcoord("tasks", "show", task)["task"]["status"] == "completed", f"told: {told}")
+
+
 def refused(agent, steps, server, held="a.rs", **env):
     """A person holds a file, and a tool that names it in a way of its own does not change it."""
     scene = Scene(f"{type(agent).__name__}-refused", [agent], server)
-    write(scene.file("src/a.rs"), BEFORE)
+    for file in ("src/a.rs", held):
+        write(scene.file(file), BEFORE)
     scene.agentcoord("--as", "heron", "locks", "acquire", held, "-m", "rotate the keys")
     agent.env = agent.env | env
     scene.finish("task-one", scene.start(agent, "task-one", steps(scene)))
@@ -405,6 +432,12 @@ def inside(tool, directory):
     return lambda _: [{"tool": tool, "input": {"command": "echo x > a.rs", "description": "x", directory: "src"}}]
 
 
+def loosely(tool, path):
+    """Returns an edit with a path that Gemini CLI corrects."""
+    change = {"old_string": BEFORE.strip(), "new_string": "x", "instruction": "x"} if tool == "replace" else {"content": "x"}
+    return lambda _: [{"tool": tool, "input": {"file_path": path, **change}}]
+
+
 def delegate(kind, field, mode=None):
     """Returns how an agent gives a part of its task to a subagent."""
     extra = {"name": "helper", "mode": mode} if mode else {}
@@ -428,6 +461,7 @@ def main():
         "two subagents of Claude Code": lambda: subagents(server),
         "two times the plugin of Claude Code": lambda: meeting(PluginOfClaude(), PluginOfClaude(), server),
         "permission prompts of Claude Code": lambda: prompts(Claude(), server),
+        "allow rules of Claude Code": lambda: allow_rules(server),
         "permission prompts of Codex": lambda: prompts(Codex(), server),
         "a failing command of Claude Code": lambda: failing_command(server),
         "builds of Claude Code and Codex": lambda: turns([Claude(), Codex()], server),
@@ -440,6 +474,8 @@ def main():
         ),
         "a patch of Copilot CLI": lambda: refused(Copilot(), patch, server, COPILOT_MODEL="gpt-5.5-codex"),
         "a directory of Gemini CLI": lambda: refused(Gemini(), inside("run_shell_command", "dir_path"), server, "src/a.rs"),
+        "a short path of Gemini CLI": lambda: refused(Gemini(), loosely("replace", "c.rs"), server, "src/c.rs"),
+        "an @ path of Gemini CLI": lambda: refused(Gemini(), loosely("write_file", "@src/c.rs"), server, "src/c.rs"),
         "a directory of opencode": lambda: refused(Opencode(), inside("bash", "workdir"), server, "src/a.rs"),
         "a subagent of Copilot CLI": lambda: family(Copilot(), delegate("general-purpose", "agent_type", "sync"), server),
         "a subagent of opencode": lambda: family(Opencode(), delegate("general", "subagent_type"), server),

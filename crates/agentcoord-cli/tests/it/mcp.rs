@@ -56,6 +56,13 @@ impl Server {
         if result["isError"] == true { Err(text) } else { Ok(text) }
     }
 
+    fn list_tools(&self) -> Vec<Value> {
+        let request = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/list"});
+        let reply = self.send("POST /amber", &request.to_string());
+        let response: Value = serde_json::from_str(&reply.body).expect(&reply.body);
+        response["result"]["tools"].as_array().expect(&reply.body).clone()
+    }
+
     fn open_idle_connections(&self, count: usize) -> Vec<TcpStream> {
         (0..count).map(|_| TcpStream::connect(&self.address).unwrap()).collect()
     }
@@ -179,10 +186,7 @@ fn reference_lists_every_tool_and_parameter() {
     let repository = Repository::new();
     let server = Server::start(&repository.terminal(), MCP_COMMAND, 256);
 
-    let request = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/list"});
-    let reply = server.send("POST /amber", &request.to_string());
-    let response: Value = serde_json::from_str(&reply.body).expect(&reply.body);
-    let tools = response["result"]["tools"].as_array().expect(&reply.body);
+    let tools = server.list_tools();
     assert!(!tools.is_empty());
 
     for tool in tools {
@@ -202,6 +206,27 @@ fn reference_lists_every_tool_and_parameter() {
             );
         }
     }
+}
+
+#[test]
+fn init_allows_every_tool_by_name_unless_it_can_get_a_command_run() {
+    const RUNS_COMMANDS: [&str; 2] = ["land", "task_create"];
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    terminal.data(&["init", "--host", "claude-code", "--yes"]);
+    let settings = std::fs::read(repository.root().join(".claude/settings.local.json")).unwrap();
+
+    let tools = Server::start(&terminal, MCP_COMMAND, 256).list_tools();
+    let names = tools.iter().map(|tool| tool["name"].as_str().unwrap());
+    let harmless = names.filter(|name| !RUNS_COMMANDS.contains(name));
+    let mut rules = Vec::from_iter(harmless.map(|name| format!("mcp__agentcoord__{name}")));
+    rules.sort();
+
+    assert_eq!(
+        serde_json::from_slice::<Value>(&settings).unwrap(),
+        json!({"permissions": {"allow": rules}}),
+        "add a new tool to RUNS_COMMANDS if it can get a command run, or else to RULES in allow_rules.rs"
+    );
 }
 
 #[test]

@@ -27,6 +27,9 @@ pub enum ConfigError {
     #[error("`hooks.{event}` is not a list")]
     NotAHookList { event: &'static str },
 
+    #[error("`permissions.allow` is not a list")]
+    NotARuleList,
+
     #[error("it is not valid TOML: {message} on line {line}")]
     InvalidToml { message: String, line: usize },
 

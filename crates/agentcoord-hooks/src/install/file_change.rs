@@ -29,6 +29,8 @@ pub enum ChangeKind {
 pub enum Consumer {
     /// A coding agent, which reads its hooks and MCP servers.
     CodingAgent(&'static Integration),
+    /// Claude Code's permission check. Everything works without our rules for it, but the person is asked more often.
+    Permissions,
     /// Git, which runs the pre-commit hook.
     Git,
     /// `agentcoord try`, which runs the project's check.
@@ -40,6 +42,7 @@ impl Consumer {
     pub fn title(self) -> &'static str {
         match self {
             Self::CodingAgent(integration) => integration.title,
+            Self::Permissions => "permissions",
             Self::Git => "git",
             Self::Try => "agentcoord try",
         }

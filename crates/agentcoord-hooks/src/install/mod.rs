@@ -1,4 +1,4 @@
-//! Sets up a repository for coding agents: their hooks and MCP server, a git hook, and the project's check.
+//! Sets up a repository for coding agents: their hooks, MCP server and allow rules, a git hook, and the project's check.
 //!
 //! [`plan_install`] and [`plan_removal`] only read files, and return a [`Plan`]. Previewing it is a dry run, and applying
 //! it writes the files. A file that can't be changed is reported as [`Skipped`], and doesn't stop the others.
@@ -25,6 +25,6 @@ pub use self::error::ConfigError;
 pub use self::file_change::{ChangeKind, Consumer, Edited, FileChange, Skipped};
 pub use self::gaps::{Gap, Protection, find_gaps};
 pub use self::plan::{Plan, Report};
-pub use self::planner::{plan_install, plan_removal};
+pub use self::planner::{plan_install, plan_removal, plan_repair};
 pub use self::project_commands::{ProjectCommand, find_configured, propose_commands};
 pub use self::waking::turn_on_waking;

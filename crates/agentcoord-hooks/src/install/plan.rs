@@ -158,6 +158,13 @@ impl Report {
             })
     }
 
+    /// Whether no essential file had to be skipped.
+    pub fn is_complete(&self) -> bool {
+        self.skipped
+            .iter()
+            .all(|skipped| skipped.consumer == Consumer::Permissions)
+    }
+
     /// Describes each skipped file as `FILE: REASON`.
     pub fn describe_skipped(&self) -> Vec<String> {
         describe_once(self.skipped.iter())

@@ -5,8 +5,11 @@ use std::path::{MAIN_SEPARATOR, Path};
 
 use agentcoord::Workspace;
 use agentcoord::settings::REPOSITORY_FILE;
+use agentcoord_git::Git;
 
-use super::edit::{CommandSetting, Edit, JsonHooks, JsonServer, PreCommitLines, TomlServer, WholeFile};
+use super::edit::{
+    AllowRules, CommandSetting, Edit, ExcludeLines, JsonHooks, JsonServer, PreCommitLines, TomlServer, WholeFile,
+};
 use super::error::ConfigError;
 use super::file_change::{ChangeKind, Consumer, Edited, FileChange, Skipped, read_config};
 use super::git_hook::GitHook;
@@ -15,11 +18,21 @@ use super::project_commands::{ProjectCommand, find_installed_commands};
 use super::worktree_base::advise_on_new_worktrees;
 use crate::integrations::{HookConfig, Integration, JsonHookConfig, McpConfig};
 
+/// Claude Code's settings for one person in one repository.
+const LOCAL_SETTINGS_FILE: &str = ".claude/settings.local.json";
+
 /// Plans to set up these coding agents and the git hook, and to add `commands` to the repository's settings.
 pub fn plan_install(workspace: &Workspace, integrations: &[&'static Integration], commands: &[ProjectCommand]) -> Plan {
     let mut plan = Planner::new(workspace, Action::Install).plan_all(integrations, commands);
     plan.new_commands = commands.to_vec();
     plan
+}
+
+/// Plans to write what the hooks and the MCP server need. Unlike [`plan_install`], this grants no permissions.
+pub fn plan_repair(workspace: &Workspace, integrations: &[&'static Integration]) -> Plan {
+    let mut planner = Planner::new(workspace, Action::Install);
+    planner.plan_essentials(integrations);
+    planner.plan
 }
 
 /// Plans to remove what was installed for these coding agents, along with the git hook and the detected commands.
@@ -61,15 +74,43 @@ impl<'a> Planner<'a> {
     }
 
     fn plan_all(mut self, integrations: &[&'static Integration], commands: &[ProjectCommand]) -> Plan {
+        self.plan_essentials(integrations);
+        if integrations.iter().any(|integration| integration.name == "claude-code") {
+            self.plan_allow_rules();
+        }
+        for command in commands {
+            self.plan_setting(command);
+        }
+        self.plan
+    }
+
+    fn plan_essentials(&mut self, integrations: &[&'static Integration]) {
         for integration in integrations {
             self.plan_hooks(integration);
             self.plan_mcp_server(integration);
         }
         self.plan_git_hook();
-        for command in commands {
-            self.plan_setting(command);
+    }
+
+    fn plan_allow_rules(&mut self) {
+        let Some(change) = self.plan_edit(LOCAL_SETTINGS_FILE, Consumer::Permissions, &AllowRules) else {
+            return;
+        };
+        let is_deleted = change.new_text.is_none();
+
+        let changes_exclusion = match self.action {
+            // If git fails, there are no commits to keep the file out of.
+            Action::Install => {
+                let check = Git::at(self.root).command(["check-ignore", LOCAL_SETTINGS_FILE]);
+                matches!(check.run_optional(), Ok(None))
+            }
+            // A file that still has the person's own settings must stay ignored.
+            Action::Remove => is_deleted,
+        };
+        if changes_exclusion && let Some(git_dir) = &self.plan.workspace.git_dir {
+            let file = self.display_path(&git_dir.join("info/exclude"));
+            self.plan_edit(&file, Consumer::Permissions, &ExcludeLines);
         }
-        self.plan
     }
 
     fn plan_setting(&mut self, command: &ProjectCommand) {

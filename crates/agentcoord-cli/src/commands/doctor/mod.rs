@@ -190,8 +190,7 @@ fn check_coding_agents(settings: &Settings, workspace: &Workspace, args: &Args) 
         return vec![warning.with_next_step("agentcoord init --host NAME".to_owned())];
     }
 
-    // Unlike `init`, this only writes what's missing, so it doesn't propose a check for the project.
-    let plan = install::plan_install(workspace, &integrations, &[]);
+    let plan = install::plan_repair(workspace, &integrations);
     let report = if args.fix { plan.apply(settings) } else { plan.preview() };
 
     let mut checks = Vec::new();

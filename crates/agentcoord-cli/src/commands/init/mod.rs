@@ -46,7 +46,8 @@ const NO_CHECK_WARNING: &str = "No test command was found, and `team`, `land` an
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "The hooks lock each file that an agent edits, and block edits to files that another agent has \
-        locked. The MCP server provides tools for tasks, messages and approvals. The commands that install your \
+        locked. The MCP server provides tools for tasks, messages and approvals, and rules in your own \
+        .claude/settings.local.json let Claude Code use them without asking, except `land` and `task_create`. The commands that install your \
         dependencies and run your tests become the `setup` and `check` settings. On a terminal, you can edit and try \
         them first. Everything else in your config files \
         is left as it is. It's safe to commit the hooks, because they do nothing on machines without `agentcoord`. \
@@ -64,7 +65,7 @@ pub(crate) struct Args {
     /// Don't ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Remove the hooks and the MCP server configuration
+    /// Remove the hooks, the MCP server configuration and the allow rules
     #[arg(long)]
     remove: bool,
     /// Also wake an idle Claude Code for messages, approvals and files (recommended, but spends tokens). This sets
@@ -131,10 +132,11 @@ pub(crate) async fn run(context: &Context, mut args: Args) -> Result<View, CliEr
         view.gaps = install::find_gaps(settings);
     }
     view.hints.extend(choose_hint(settings, &view.report));
-    if !args.wake && waking::should_offer(settings, &view.report.files) && output::stdout_is_terminal() {
+    let may_want_waking = !view.was_listed && !args.wake && waking::should_offer(settings, &view.report.files);
+    if may_want_waking && output::stdout_is_terminal() {
         view.hints.push(waking::HINT);
     }
-    if view.report.skipped.is_empty() {
+    if view.report.is_complete() {
         let next_step = if had_changes && args.dry_run {
             "Next: run this again without --dry-run to write these files."
         } else if !has_agent {
@@ -186,19 +188,21 @@ fn choose_plan(
 
         let files = describe_files(plan.files());
         let offers_waking = !args.remove && !args.wake && waking::should_offer(settings, plan.files());
-        let offer = if offers_waking { waking::OFFER } else { "" };
         let question = if is_editable {
             let commands = describe_proposal(settings, proposal);
-            format!(
-                "{files}{commands}{offer}Make these changes?{}",
-                describe_choices(proposal)
-            )
+            format!("{files}{commands}Make these changes?{}", describe_choices(proposal))
         } else {
-            format!("{files}{offer}Make these changes? [y/N]")
+            format!("{files}Make these changes? [y/N]")
         };
 
         match input::ask(context, &question)?.as_deref() {
-            Some("y" | "yes") => return Ok(plan),
+            Some("y" | "yes") => {
+                if offers_waking {
+                    args.wake = waking::ask(context)?;
+                }
+                return Ok(plan);
+            }
+            // This says yes to both questions.
             Some("w") if offers_waking => {
                 args.wake = true;
                 return Ok(plan);
@@ -334,7 +338,7 @@ impl Render for View {
     }
 
     fn exit(&self) -> Exit {
-        if self.report.skipped.is_empty() {
+        if self.report.is_complete() {
             Exit::Done
         } else {
             Exit::Invalid
@@ -349,7 +353,7 @@ fn describe_files(changes: &[FileChange]) -> String {
         .iter()
         .any(|change| change.kind != ChangeKind::None && !change.lines.is_empty())
     {
-        text.push_str("To see the hooks' code first, run this with --dry-run.\n");
+        text.push_str("To see the details first, run this with --dry-run.\n");
     }
     text
 }

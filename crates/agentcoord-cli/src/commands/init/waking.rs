@@ -5,11 +5,11 @@ use agentcoord::settings::{Origin, Settings, user_file_path};
 use agentcoord_caller::is_agent;
 use agentcoord_hooks::install::{Consumer, FileChange, turn_on_waking};
 
-use crate::context::Context;
+use crate::context::{Context, input};
 use crate::error::CliError;
 
-pub(super) const OFFER: &str = "\nRecommended: answer w for yes, and to also wake an idle Claude Code when it gets a message, an \
-                                approval or a file that it's waiting for. That spends tokens, in all your repositories.\n";
+const QUESTION: &str = "\nAn idle Claude Code can be woken when it gets a message, an approval or a file that it's waiting \
+                        for. We recommend that, but it spends tokens, in all your repositories.\nWake idle agents? [y/N]";
 
 pub(super) const HINT: &str = "recommended: `agentcoord init --wake` wakes an idle Claude Code when it gets a message, an \
                                approval or a file that it's waiting for, which spends tokens";
@@ -24,6 +24,10 @@ pub(super) fn should_offer(settings: &Settings, files: &[FileChange]) -> bool {
         .is_none_or(|setting| matches!(setting.origin, Origin::Default));
 
     has_claude && is_undecided && !is_agent(settings)
+}
+
+pub(super) fn ask(context: &Context) -> Result<bool, CliError> {
+    Ok(matches!(input::ask(context, QUESTION)?.as_deref(), Some("y" | "yes")))
 }
 
 pub(super) fn turn_on(context: &Context) -> Result<(), CliError> {

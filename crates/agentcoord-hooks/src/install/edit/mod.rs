@@ -3,12 +3,14 @@
 //! These files belong to the user. An edit changes nothing outside our part, so adding and then removing it gives back
 //! the original text. Nothing here touches the disk.
 
+mod exclude;
 mod json;
 mod pre_commit;
 mod toml;
 mod whole_file;
 
-pub(super) use self::json::{JsonHooks, JsonServer};
+pub(super) use self::exclude::ExcludeLines;
+pub(super) use self::json::{AllowRules, JsonHooks, JsonServer};
 pub use self::pre_commit::is_our_git_hook;
 pub(super) use self::pre_commit::{PreCommitLines, runs_commit_check};
 pub(super) use self::toml::{CommandSetting, TomlServer};
@@ -21,10 +23,10 @@ const MCP_SERVER_COMMAND: &str = "agentcoord mcp";
 
 /// Our part of a configuration file.
 pub(super) trait Edit {
-    /// Returns the command that this part causes to be run, for showing to the user.
+    /// Tells the user what this part does. For most, that's the command that it causes to be run.
     fn command(&self) -> String;
 
-    /// Returns the line of shell code that's written to run that command, if it's more than the command itself.
+    /// Returns the shell code or the rules that are written to do that, if there's more to them.
     fn line(&self) -> Option<String> {
         None
     }

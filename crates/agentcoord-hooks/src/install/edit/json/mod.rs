@@ -4,6 +4,7 @@
 //! To know whether an array or object should go too, we rely on its layout: one that we created starts with a line
 //! break, while one that was already there and empty doesn't.
 
+mod allow_rules;
 mod document;
 mod hooks;
 mod layout;
@@ -11,6 +12,7 @@ mod legacy;
 mod server;
 mod syntax;
 
+pub(in crate::install) use self::allow_rules::AllowRules;
 pub(in crate::install) use self::hooks::JsonHooks;
 pub(in crate::install) use self::server::JsonServer;
 
