@@ -69,8 +69,6 @@ pub(crate) struct Row {
     /// What the row represents, or `None` if it's just text.
     pub(crate) subject: Option<Subject>,
     pub(crate) group: Group,
-    /// The ID of a task and the name of its step, if the row shows the start of that step's result.
-    pub(crate) step: Option<(String, String)>,
 }
 
 /// What the dashboard sorts a row by.
@@ -142,7 +140,6 @@ impl Grid {
             cells: cells.to_vec(),
             subject: None,
             group: Group::default(),
-            step: None,
         });
         &mut self.rows[at]
     }

@@ -17,6 +17,7 @@ mod run;
 mod service;
 mod steering;
 mod story;
+mod task_page;
 mod tasks;
 #[path = "../it/terminal.rs"]
 #[allow(dead_code)]

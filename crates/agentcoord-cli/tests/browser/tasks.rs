@@ -1,5 +1,9 @@
 //! Narrowing down the list of tasks, and pausing them.
 
+use std::time::Duration;
+
+use agentcoord::{BackendChoice, CoordinationClient};
+
 use crate::chromium::Chromium;
 use crate::http::Server;
 use crate::terminal::Repository;
@@ -37,6 +41,10 @@ fn filters_go_into_the_url_and_a_group_can_be_paused_and_resumed() {
         press(&browser, "//tr[td[1]='acme']//button[.='pause']");
         expect_outcome(&browser, "Paused: tasks in group acme");
         assert_nothing_is_wider_than_the_screen(&browser);
+        // One of the two is waiting for its turn in the group, so its state isn't `paused`.
+        browser.click("//a[.='Holds 2 tasks']");
+        browser.find("//table[contains(., 'ticket-1')][contains(., 'ticket-2')][not(contains(., 'ticket-3'))]");
+        browser.click("//nav/a[.='Flow control']");
         press(&browser, "//li//button[.='resume']");
         expect_outcome(&browser, "Resumed: tasks in group acme");
 
@@ -44,5 +52,30 @@ fn filters_go_into_the_url_and_a_group_can_be_paused_and_resumed() {
         browser.write("//input[@name='name']", "mail");
         press(&browser, "//details//button[.='pause']");
         expect_outcome(&browser, "Paused: tasks tagged mail");
+        browser.find("//a[.='Holds 3 tasks']");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn paused_limiter_can_be_resumed() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let session = CoordinationClient::session("writer").dir(repository.root());
+    let coord = session.backend(BackendChoice::Files).await.unwrap();
+    let limiter = coord.limiter("sonnet", Duration::from_secs(60)).requests(1);
+    limiter.pause(Duration::from_secs(600)).await.unwrap();
+    terminal.run(&["tasks", "pause"]).expect_success();
+    let mut server = Server::start(&terminal, &[]);
+    let browser = Chromium::open(&mut server, 390, 844);
+
+    browser.click("//nav/a[.='Flow control']");
+    press(&browser, "//li[contains(., 'limiter sonnet')]//button[.='resume']");
+    expect_outcome(&browser, "Resumed: the limiter sonnet");
+
+    assert!(terminal.data(&["tasks", "limiters"])["items"][0]["paused_until"].is_null());
+    assert_eq!(
+        terminal.data(&["tasks", "resume"])["changed"],
+        true,
+        "the tasks stay paused"
+    );
 }

@@ -14,6 +14,7 @@ local function record_handlers(session, request)
             busy_until = report.busy_for and now + report.busy_for,
             is_waiting = report.is_waiting,
             step = report.step,
+            step_since = report.step_for and math.max(0, now - report.step_for),
             limiter = report.limiter,
             limited_since = report.limiter and math.max(0, now - report.limited_for),
         }
@@ -25,6 +26,7 @@ local function record_handlers(session, request)
                 handler.busy_until = handler.busy_until or known.busy_until
                 if not request.is_complete then
                     handler.step = known.step
+                    handler.step_since = known.step_since
                 end
                 break
             end

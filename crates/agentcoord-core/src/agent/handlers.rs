@@ -105,6 +105,9 @@ pub struct HandlerReport {
     pub is_waiting: bool,
     /// The step that it has been in for longest.
     pub step: Option<String>,
+    /// For how many milliseconds.
+    #[serde(default)]
+    pub step_for: Option<u64>,
     /// The limiter that it has been waiting in for longest.
     pub limiter: Option<String>,
     /// For how many milliseconds.
@@ -122,6 +125,7 @@ impl HandlerReport {
             busy_for: None,
             is_waiting: false,
             step: None,
+            step_for: None,
             limiter: None,
             limited_for: 0,
         }
@@ -196,6 +200,8 @@ pub struct HandlerPulse {
     pub(crate) is_waiting: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) step: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) step_since: Option<LeaseMs>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) limiter: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

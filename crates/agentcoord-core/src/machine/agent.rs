@@ -341,6 +341,7 @@ fn record_handlers(txn: &mut Transaction<'_>, session: &str, request: &SendHeart
             busy_until: report.busy_for.map(|left| txn.now + left),
             is_waiting: report.is_waiting,
             step: report.step.clone(),
+            step_since: report.step_for.map(|lasted| txn.now.saturating_sub(lasted)),
             limiter: report.limiter.clone(),
             limited_since: report
                 .limiter
@@ -354,6 +355,7 @@ fn record_handlers(txn: &mut Transaction<'_>, session: &str, request: &SendHeart
             handler.busy_until = handler.busy_until.or(known.busy_until);
             if !request.is_complete {
                 handler.step = known.step;
+                handler.step_since = known.step_since;
             }
         }
         handlers.push(handler);

@@ -139,6 +139,16 @@ impl Store {
         Ok(Some((name, self.state().await?.clock.wall_at(since))))
     }
 
+    /// Returns when the [running step](Self::running_step) began. Workers of earlier releases don't report that.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn running_step_start(&self, task: &TaskRecord) -> Result<Option<WallMs>> {
+        let Some(since) = self.read_handler(task).await?.and_then(|handler| handler.step_since) else {
+            return Ok(None);
+        };
+        Ok(Some(self.state().await?.clock.wall_at(since)))
+    }
+
     pub(super) async fn read_handler(&self, task: &TaskRecord) -> Result<Option<HandlerPulse>> {
         let Some(session) = &task.session else { return Ok(None) };
         let pulse = self.get::<FullPulseRecord>(session.as_str()).await?;

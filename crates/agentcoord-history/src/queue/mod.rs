@@ -11,7 +11,7 @@ use agentcoord::Result;
 use agentcoord::core::Store;
 use agentcoord::core::record::{Event, FailedAttemptRecord, TaskRecord};
 use agentcoord::core::table::Keyed;
-use agentcoord::core::task::{TaskFilter, TaskQueue, TaskStatus};
+use agentcoord::core::task::{TaskFilter, TaskQueue, TaskScope, TaskStatus};
 use agentcoord::core::time::WallMs;
 
 pub use self::load::{Minute, QueueLoad, TagLoad};
@@ -85,6 +85,12 @@ impl QueueStats {
     #[must_use]
     pub fn by_state(&self) -> StateCounts {
         self.load.open.total()
+    }
+
+    /// Counts the open tasks with a tag, or in a group, in each state.
+    #[must_use]
+    pub fn in_scope(&self, scope: &TaskScope) -> StateCounts {
+        self.load.open.in_scope(scope)
     }
 
     /// Returns whether any group has unfinished tasks.

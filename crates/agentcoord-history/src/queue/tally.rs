@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use agentcoord::core::agent::ANY_TAG;
 use agentcoord::core::record::TaskRecord;
-use agentcoord::core::task::TaskStatus;
+use agentcoord::core::task::{TaskScope, TaskStatus};
 use agentcoord::core::time::WallMs;
 use agentcoord::task_state::TaskState;
 
@@ -151,6 +151,14 @@ impl OpenTasks {
 
     pub(super) fn total(&self) -> StateCounts {
         self.tallies.total
+    }
+
+    pub(super) fn in_scope(&self, scope: &TaskScope) -> StateCounts {
+        match scope {
+            TaskScope::Tag(tag) => self.tallies.tags.get(tag).map(|tally| tally.states).unwrap_or_default(),
+            TaskScope::Group(name) => self.tallies.groups.get(name).copied().unwrap_or_default(),
+            _ => self.total(),
+        }
     }
 
     pub(super) fn by_tag(&self) -> impl Iterator<Item = (&String, &TagTally)> {

@@ -48,8 +48,8 @@ struct Workers {
 struct Activity {
     last_progress: Instant,
     busy_until: Option<Instant>,
-    /// What the handler is in the middle of, oldest first.
-    marks: Vec<Mark>,
+    /// What the handler is in the middle of, and since when, oldest first.
+    marks: Vec<(Mark, Instant)>,
     /// The time of the first change since the last heartbeat.
     unreported_since: Option<Instant>,
     /// Set if a worker is running the handler.
@@ -74,22 +74,22 @@ impl Activity {
         let is_own = |path: &LockPath| {
             self.marks
                 .iter()
-                .any(|mark| matches!(mark, Mark::Hold(held) if held.iter().any(|held| held.overlaps(path))))
+                .any(|(mark, _)| matches!(mark, Mark::Hold(held) if held.iter().any(|held| held.overlaps(path))))
         };
         self.marks
             .iter()
-            .any(|mark| matches!(mark, Mark::Call(wanted) if !wanted.iter().any(is_own)))
+            .any(|(mark, _)| matches!(mark, Mark::Call(wanted) if !wanted.iter().any(is_own)))
     }
 
-    fn oldest_step(&self) -> Option<String> {
-        self.marks.iter().find_map(|mark| match mark {
-            Mark::Step(name) => Some(name.clone()),
+    fn oldest_step(&self) -> Option<(String, Instant)> {
+        self.marks.iter().find_map(|(mark, since)| match mark {
+            Mark::Step(name) => Some((name.clone(), *since)),
             Mark::Call(_) | Mark::Limiter(..) | Mark::Hold(_) => None,
         })
     }
 
     fn oldest_limiter(&self) -> Option<(&String, Instant)> {
-        self.marks.iter().find_map(|mark| match mark {
+        self.marks.iter().find_map(|(mark, _)| match mark {
             Mark::Limiter(name, since) => Some((name, *since)),
             Mark::Step(_) | Mark::Call(_) | Mark::Hold(_) => None,
         })
@@ -177,7 +177,10 @@ impl Handlers {
             let mut report = HandlerReport::new(*token, millis(now - activity.last_progress));
             report.busy_for = activity.busy_until.map(|until| millis(until - now));
             report.is_waiting = activity.is_waiting();
-            report.step = activity.oldest_step();
+            if let Some((name, since)) = activity.oldest_step() {
+                report.step = Some(name);
+                report.step_for = Some(millis(now - since));
+            }
             if let Some((name, since)) = activity.oldest_limiter() {
                 report.limiter = Some(name.clone());
                 report.limited_for = millis(now - since);
@@ -246,7 +249,7 @@ impl Handler {
     }
 
     pub(super) fn mark(self, mark: Mark) -> MarkGuard {
-        self.update(|activity| activity.marks.push(mark.clone()));
+        self.update(|activity| activity.marks.push((mark.clone(), Instant::now())));
         MarkGuard(self, mark)
     }
 }
@@ -269,7 +272,8 @@ impl RunningHandler {
     }
 
     pub(crate) fn running_step(&self) -> Option<String> {
-        self.0.all.running.lock().get(&self.0.token)?.oldest_step()
+        let (name, _) = self.0.all.running.lock().get(&self.0.token)?.oldest_step()?;
+        Some(name)
     }
 
     /// Credits the handler with the calls that `future` makes through any clone of the client.
@@ -299,7 +303,7 @@ impl fmt::Debug for MarkGuard {
 impl Drop for MarkGuard {
     fn drop(&mut self) {
         self.0.update(|activity| {
-            if let Some(index) = activity.marks.iter().position(|mark| *mark == self.1) {
+            if let Some(index) = activity.marks.iter().position(|(mark, _)| *mark == self.1) {
                 activity.marks.remove(index);
             }
         });

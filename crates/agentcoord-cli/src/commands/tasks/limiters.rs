@@ -16,15 +16,15 @@ pub(crate) struct Args {}
 /// The limiters that are in use, by name.
 #[derive(Debug, Serialize)]
 pub(crate) struct View {
-    items: Vec<LimiterView>,
+    pub(crate) items: Vec<LimiterView>,
     #[serde(flatten)]
     total: Total,
 }
 
 #[derive(Debug, Serialize)]
-struct LimiterView {
-    name: String,
-    paused_until: Option<Stamp>,
+pub(crate) struct LimiterView {
+    pub(crate) name: String,
+    pub(crate) paused_until: Option<Stamp>,
     /// When the oldest call that's still waiting began to wait.
     waiting_since: Option<Stamp>,
     /// When each quota will have earned back what has been spent.

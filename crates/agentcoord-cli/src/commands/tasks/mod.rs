@@ -25,7 +25,7 @@ mod retry;
 mod schedule;
 pub(crate) mod schedules;
 mod send;
-mod show;
+pub(crate) mod show;
 mod start;
 mod tick;
 mod unschedule;

@@ -1,5 +1,6 @@
 //! `tasks show`.
 
+use agentcoord::core::task::TaskDetail;
 use agentcoord::settings::keys::STUCK_AFTER;
 
 use super::follow::follow;
@@ -43,6 +44,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
             .into_answer());
     }
 
+    Ok(read_in_full(context, task, args.all).await?.into_answer())
+}
+
+/// Reads everything that there is to show about a task.
+pub(crate) async fn read_in_full(context: &Context, task: TaskDetail, lists_all: bool) -> Result<OneTask, CliError> {
     let dependency_results = context.connection().await?.dependency_results(&task).await?;
     let story = StoryView::read(context, (&task.task).into()).await?;
     let transcript = match context.options().quiet {
@@ -56,7 +62,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     };
 
     let stuck_after = context.settings().duration(STUCK_AFTER);
-    let workflow = WorkflowView::read(&context.store().await?, &task.task, args.all, stuck_after).await?;
+    let workflow = WorkflowView::read(&context.store().await?, &task.task, lists_all, stuck_after).await?;
     let held_by = HoldView::read(&context.store().await?, &task.task).await?;
 
     let mut view = OneTask::full(task, dependency_results);
@@ -67,5 +73,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     view.story = story;
     view.placement = placement.sentence;
     view.transcript = transcript;
-    Ok(view.into_answer())
+    Ok(view)
 }

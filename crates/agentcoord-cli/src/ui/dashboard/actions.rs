@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::failures::{Remedy, resolve_failures};
 use super::html::feedback::{DROP, LAND, TELL};
-use super::html::flow::{PAUSE, RESUME};
+use super::html::flow::{LIMITER, PAUSE, RESUME};
 use super::html::forms::{ADD_TASK, render_failure, render_success, success_label};
 use super::html::incidents::{CANCEL_ALL, RETRY_ALL};
 use super::review::{drop_task, land_run, send_message};
@@ -38,7 +38,7 @@ pub(super) struct ActionForm {
     /// The description of a new task, whose title is `text`.
     #[serde(default)]
     description: String,
-    /// Which tasks to pause or resume: `all`, or the `tag` or `group` that has this name.
+    /// Which tasks to pause or resume: `all`, or the `tag` or `group` that has this name. A `limiter` can be resumed too.
     #[serde(default)]
     scope: String,
     #[serde(default)]
@@ -117,10 +117,11 @@ async fn add_task(runner: CommandRunner<'_>, form: &ActionForm) -> Result<Markup
 
 async fn pause_or_resume(runner: CommandRunner<'_>, form: &ActionForm) -> Result<Markup, CliError> {
     let name = form.name.trim();
-    let (scope, mut flags) = match form.scope.as_str() {
-        "all" => (TaskScope::All, Vec::new()),
-        "tag" => (TaskScope::tag(name), vec![format!("--tag={name}")]),
-        "group" => (TaskScope::group(name), vec![format!("--group={name}")]),
+    let (subject, mut flags) = match form.scope.as_str() {
+        "all" => (TaskScope::All.to_string(), Vec::new()),
+        "tag" => (TaskScope::tag(name).to_string(), vec![format!("--tag={name}")]),
+        "group" => (TaskScope::group(name).to_string(), vec![format!("--group={name}")]),
+        LIMITER if form.action == RESUME => (format!("the limiter {name}"), vec![format!("--limiter={name}")]),
         _ => return Err(CliError::invalid("the form must say which tasks it's for")),
     };
     let (subcommand, label) = match form.action.as_str() {
@@ -132,7 +133,7 @@ async fn pause_or_resume(runner: CommandRunner<'_>, form: &ActionForm) -> Result
     }
 
     runner.run(&CommandLine::new(subcommand).args(flags)).await?;
-    Ok(render_success(label, &scope.to_string()))
+    Ok(render_success(label, &subject))
 }
 
 async fn act_on_failures(runner: CommandRunner<'_>, form: &ActionForm) -> Result<Markup, CliError> {

@@ -6,7 +6,7 @@ use std::cell::Cell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::{Duration, Instant};
 
-use agentcoord::settings::keys::NAMESPACE;
+use agentcoord::Connection;
 use futures_util::{StreamExt, stream};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Interval, MissedTickBehavior};
@@ -296,13 +296,18 @@ async fn render_view(loader: &ContentLoader<'_>, cached: &CachedView, unused_tab
         Err(_) => cached.rendered.borrow().need_count,
     };
 
-    let settings = context.settings();
-    let directory = settings.root.file_name().unwrap_or_default().to_string_lossy();
+    // The server only starts once it has a connection.
+    let namespace = context.connection().await.ok().and_then(Connection::chosen_namespace);
+    let directory = context
+        .settings()
+        .root
+        .file_name()
+        .unwrap_or_default()
+        .to_string_lossy();
     let frame = Frame {
         view: &cached.view,
         params: &cached.params,
-        // A namespace that nobody has chosen has a random name.
-        repository: settings.value(NAMESPACE).unwrap_or(&directory),
+        repository: namespace.unwrap_or(&directory),
         unused_tabs,
         need_count,
         warning: warning.as_deref(),

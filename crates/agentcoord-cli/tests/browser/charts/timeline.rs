@@ -134,3 +134,23 @@ fn range_search_and_focus_survive_updates() {
     assert_eq!(browser.script(percent_of_row), 4);
     wait_for_tooltip(&browser, "make all");
 }
+
+#[test]
+fn service_has_two_counters_and_only_its_last_attempt_is_a_failure() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    for (worker, attempts) in [("ann", "2"), ("bob", "1")] {
+        let id = terminal.run(&["-o", "id", "tasks", "add", "Send", "--max-attempts", attempts]);
+        let id = id.stdout.trim();
+        terminal.agent(worker).data(&["tasks", "claim", id]);
+        terminal.agent(worker).data(&["tasks", "fail", id, "-m", "timed out"]);
+    }
+    let mut server = Server::start(&terminal, &[]);
+    let browser = Chromium::open(&mut server, 1280, 800);
+    browser.click("//nav/a[.='Timeline']");
+
+    browser.click(&mark("ann", "retried-attempt"));
+    wait_for_tooltip(&browser, "queued for a retry (timed out)");
+    assert_eq!(texts(&browser, ".totals li"), json!(["0 Tasks done", "1 Task failed"]));
+    assert_eq!(texts(&browser, ".lane:has(.is-failed) .who"), json!(["bob"]));
+}

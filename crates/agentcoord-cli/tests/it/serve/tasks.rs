@@ -209,3 +209,25 @@ async fn flow_page_lists_groups_and_limiters_and_pauses_tasks() {
     assert_eq!(post("resume", "tag", "index"), 200);
     assert_eq!(list(&terminal, &["--status", "ready"]), ids[..1]);
 }
+
+#[test]
+fn header_names_the_namespace_unless_that_is_random() {
+    let redis = RedisServer::start();
+    let repository = Repository::new();
+    let url = format!("{}?namespace=billing", redis.url());
+    let directory = repository.root().file_name().unwrap().display().to_string();
+
+    for (terminal, name) in [
+        (repository.terminal(), directory.as_str()),
+        (
+            repository
+                .terminal()
+                .variable("AGENTCOORD_BACKEND", "redis")
+                .variable("AGENTCOORD_REDIS_URL", &url),
+            "billing",
+        ),
+    ] {
+        let page = Server::start(&terminal, &[]).get("/").body;
+        assert!(page.contains(&format!("<header><strong>{name}<")), "{page}");
+    }
+}

@@ -25,6 +25,7 @@ impl Generator {
             report.busy_for = self.random.one_in(3).then(|| self.random.number() % 60_000);
             report.is_waiting = self.random.one_in(3);
             report.step = self.random.one_in(2).then(|| "fetch".to_owned());
+            report.step_for = report.step.as_ref().map(|_| report.quiet_for * 2);
             report.limiter = self.random.one_in(3).then(|| "sonnet".to_owned());
             report.limited_for = report.quiet_for;
             body.handlers.push(report);

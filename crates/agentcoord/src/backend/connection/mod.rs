@@ -65,6 +65,7 @@ use crate::backend::config::Config;
 use crate::backend::engine::notifications::Notifications;
 use crate::backend::engine::{ActiveEngine, Opened, ProcessLifetime};
 use crate::backend::host::Host;
+use crate::backend::host::naming::DEFAULT_NAMESPACE;
 
 /// The interval of the check that covers for lost wake-ups, and so the longest delay that losing one can cause.
 pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -300,6 +301,14 @@ impl Connection {
     #[must_use]
     pub fn namespace(&self) -> &str {
         self.host().namespace().name()
+    }
+
+    /// Returns the namespace's name, unless it's a random one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn chosen_namespace(&self) -> Option<&str> {
+        let name = self.namespace();
+        (self.host().config().namespace.is_some() || name == DEFAULT_NAMESPACE).then_some(name)
     }
 
     /// Returns the random client ID under which this process numbers its requests. Clones share it.

@@ -2,6 +2,8 @@
 
 pub(crate) mod claim;
 mod details;
+#[cfg(feature = "serve")]
+pub(crate) mod highlights;
 mod hold;
 mod one;
 #[cfg(feature = "serve")]
@@ -43,6 +45,10 @@ pub(crate) struct TaskView {
     word: &'static str,
     #[serde(skip)]
     is_part_of_run: bool,
+    /// Only for the dashboard's list.
+    #[cfg(feature = "serve")]
+    #[serde(skip)]
+    payload_start: Option<String>,
     priority: u8,
     tags: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -184,6 +190,8 @@ impl From<Task> for TaskView {
                 TaskState::of(&task).word()
             },
             is_part_of_run: task.facts().is_part_of_run(),
+            #[cfg(feature = "serve")]
+            payload_start: None,
             parent: task.facts().origin().map(OriginView::from),
             cleanup_of: task.facts().cleanup_of().map(str::to_owned),
             tags: task.facts().own_tags(),

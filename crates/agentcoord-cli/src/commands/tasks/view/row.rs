@@ -1,8 +1,10 @@
 //! What the dashboard's list shows of a task.
 
 use agentcoord::task_state::TaskState;
+use agentcoord::{Result, Store};
 use agentcoord_util::text::shorten_title;
 
+use super::values::shorten_text;
 use super::{TaskView, WaitView};
 use crate::operations::tags::join_tags;
 use crate::output::Stamp;
@@ -17,11 +19,21 @@ pub(crate) struct TaskRow<'a> {
     pub(crate) group: Option<&'a str>,
     pub(crate) tags: Vec<&'a str>,
     pub(crate) claimed_by: Option<&'a str>,
+    pub(crate) payload: Option<&'a str>,
     pub(crate) error: Option<&'a str>,
     /// What it's doing, or waiting for.
     pub(crate) remark: Option<String>,
     pub(crate) created_at: Stamp,
     pub(crate) completed_at: Option<Stamp>,
+}
+
+/// Reads the start of each task's payload, which is all that tells some tasks apart.
+pub(crate) async fn load_payloads(store: &Store, tasks: &mut [TaskView]) -> Result<()> {
+    let ids = Vec::from_iter(tasks.iter().map(|task| task.id.clone()));
+    for (task, payload) in tasks.iter_mut().zip(store.task_payloads(&ids).await?) {
+        task.payload_start = payload.as_deref().map(shorten_text);
+    }
+    Ok(())
 }
 
 impl TaskView {
@@ -41,6 +53,7 @@ impl TaskView {
             group: self.group.as_deref(),
             tags: self.tags.iter().filter(is_for_people).map(String::as_str).collect(),
             claimed_by: self.claimed_by.as_deref(),
+            payload: self.payload_start.as_deref(),
             error: self.open_error(),
             remark: self.describe_standing(),
             created_at: self.created_at,

@@ -27,7 +27,7 @@ use crate::output::{Grid, Label, Page, Stamp, Tone, ago};
 /// How many steps, and how many subtasks, are listed without `--all`.
 const MAX_LISTED_ROWS: usize = 20;
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct WorkflowView {
     /// The step or wait that the task's error came from.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -41,7 +41,7 @@ pub(crate) struct WorkflowView {
     #[serde(skip_serializing_if = "Option::is_none")]
     hung_since: Option<Stamp>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    saved_steps: Vec<StepView>,
+    pub(super) saved_steps: Vec<StepView>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unread_messages: Vec<MessageView>,
     /// The latest steps whose failures the handler has caught, and later runs replay.
@@ -58,25 +58,34 @@ pub(crate) struct WorkflowView {
     pub(super) tokens: Option<Tokens>,
     #[serde(skip)]
     max_rows: usize,
+    /// Whether to leave out the table of steps, but not their subtasks.
+    #[serde(skip)]
+    pub(super) hides_steps: bool,
 }
 
 #[derive(Clone, Debug, Serialize)]
-struct StepView {
-    name: String,
+pub(super) struct StepView {
+    pub(super) name: String,
     #[serde(rename = "kind")]
     method: &'static str,
     /// When it finished or, if it hasn't, when it began.
-    saved_at: Stamp,
+    pub(super) saved_at: Stamp,
+    #[cfg(feature = "serve")]
+    #[serde(skip)]
+    pub(super) took: u64,
+    #[cfg(feature = "serve")]
+    #[serde(skip)]
+    pub(super) step_kind: StepKind,
     /// Whether the handler has got past it.
-    finished: bool,
+    pub(super) finished: bool,
     /// What its function returned, or the message that it received.
-    result: Option<JsonText>,
-    approval: Option<RequestView>,
+    pub(super) result: Option<JsonText>,
+    pub(super) approval: Option<RequestView>,
     subtasks: Vec<SubtaskView>,
     /// When an unfinished sleep ends, or a wait for subtasks times out.
     until: Option<Stamp>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    tokens: Option<Tokens>,
+    pub(super) tokens: Option<Tokens>,
     /// The start of what the model said, if the result is a model's reply.
     #[serde(skip)]
     said: Option<String>,
@@ -84,9 +93,9 @@ struct StepView {
 
 /// `status` is `None` if the approval has been pruned.
 #[derive(Clone, Debug, Serialize)]
-struct RequestView {
-    id: String,
-    status: Option<ApprovalStatus>,
+pub(super) struct RequestView {
+    pub(super) id: String,
+    pub(super) status: Option<ApprovalStatus>,
 }
 
 /// A subtask that has been pruned only has its ID.
@@ -132,6 +141,7 @@ impl WorkflowView {
             refunded_attempts: Some(log.refunded_attempts).filter(|count| *count > 0),
             tokens,
             max_rows,
+            hides_steps: false,
         })
     }
 
@@ -147,25 +157,27 @@ impl WorkflowView {
         if !self.warnings.is_empty() {
             print_section("warnings", &self.warnings.join("\n"), page);
         }
-        self.print_steps(task, page);
+
+        let show_all = format!("agentcoord tasks show {} --all", task.id);
+        self.print_steps(task, &show_all, page);
+        self.print_subtasks(&show_all, page);
         print_unread(&self.unread_messages, self.max_rows, page);
         if !self.failed_steps.is_empty() {
             print_section("saved failures", &self.failed_steps.join(", "), page);
         }
     }
 
-    fn print_steps(&self, task: &TaskView, page: &mut Page) {
-        if self.saved_steps.is_empty() {
+    fn print_steps(&self, task: &TaskView, show_all: &str, page: &mut Page) {
+        if self.saved_steps.is_empty() || self.hides_steps {
             return;
         }
-        let show_all = format!("agentcoord tasks show {} --all", task.id);
 
         let (earlier, latest) = self
             .saved_steps
             .split_at(self.saved_steps.len().saturating_sub(self.max_rows));
         page.gap();
         page.line("saved steps");
-        page.fold(build_step_grid(earlier, task), "earlier step", &show_all);
+        page.fold(build_step_grid(earlier, task), "earlier step", show_all);
         page.excerpt(build_step_grid(latest, task), usize::MAX);
         if let Some(step) = latest.iter().rfind(|step| step.is_shortened()) {
             let command = format!("agentcoord tasks show {} --step {}", task.id, shell_quote(&step.name));
@@ -174,8 +186,6 @@ impl WorkflowView {
         if let Some(id) = task.wait.as_ref().and_then(|wait| wait.approval.as_ref()) {
             page.hint("To see the request", &format!("agentcoord approvals show {id}"));
         }
-
-        self.print_subtasks(&show_all, page);
     }
 
     fn print_subtasks(&self, show_all: &str, page: &mut Page) {
@@ -204,6 +214,10 @@ impl StepView {
             name: step.name.clone(),
             method: step.method(),
             saved_at: Stamp(step.saved_at),
+            #[cfg(feature = "serve")]
+            took: step.took,
+            #[cfg(feature = "serve")]
+            step_kind: step.kind,
             finished: step.value.is_some(),
             result: None,
             approval: None,
@@ -230,7 +244,7 @@ impl StepView {
         self.said.is_some() || self.describe_result().ends_with('…')
     }
 
-    fn describe_result(&self) -> String {
+    pub(super) fn describe_result(&self) -> String {
         if let Some(said) = &self.said {
             return said.clone();
         }
@@ -319,9 +333,6 @@ fn build_step_grid(steps: &[StepView], task: &TaskView) -> Grid {
             tone,
             [step.name.clone(), ago(step.saved_at), tokens, step.describe_result()],
         );
-        if step.result.is_some() {
-            row.step = Some((task.id.clone(), step.name.clone()));
-        }
         if let Some(RequestView {
             id,
             status: Some(status),

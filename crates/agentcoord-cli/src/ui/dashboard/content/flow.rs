@@ -4,6 +4,7 @@ use futures_util::future::try_join_all;
 use maud::{Markup, html};
 
 use super::ContentLoader;
+use super::tasks::CATCH_UP_TIMEOUT;
 use crate::commands::tasks::{limiters, schedules};
 use crate::error::CliError;
 use crate::output::pause::PauseView;
@@ -11,6 +12,7 @@ use crate::ui::dashboard::html::flow::{
     GroupRow, render_groups, render_limiters, render_pause_form, render_pauses, render_schedules,
 };
 use crate::ui::dashboard::html::output::to_full_page;
+use crate::ui::dashboard::monitor::catch_up;
 use crate::ui::panes::actions::Access;
 
 const MAX_GROUPS: usize = 20;
@@ -19,8 +21,7 @@ impl ContentLoader<'_> {
     pub(super) async fn load_flow(&self) -> Result<Markup, CliError> {
         let context = self.runner.context();
         let store = context.store().await?;
-        // This also gives the monitor time to catch up.
-        let counts = self.count_states().await?;
+        catch_up(self.observed, store.state().await?.csn, CATCH_UP_TIMEOUT).await;
 
         let (schedules, limiters) = tokio::try_join!(
             schedules::run(context, schedules::Args {}),
@@ -31,7 +32,7 @@ impl ContentLoader<'_> {
 
         Ok(html! {
             @if self.access == Access::ReadWrite { (render_pause_form()) }
-            section { (render_pauses(&pauses, &counts, self.access)) }
+            section { (render_pauses(&pauses, &limiters, &self.observed.borrow().queue, self.access)) }
             section { (render_schedules(&schedules)) }
             section { (render_limiters(&to_full_page(&limiters))) }
             section { (render_groups(&groups, group_count, &pauses, self.access)) }

@@ -2,11 +2,10 @@
 
 mod flow;
 mod overview;
+mod task_page;
 mod tasks;
 
-use agentcoord::core::task::Task;
-use agentcoord::task::StreamReader;
-use agentcoord_history::story::{Story, Subject};
+use agentcoord_history::story::Subject;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
 use tokio::sync::watch;
@@ -19,27 +18,23 @@ use super::html::graph::render_graph;
 use super::html::layout::Content;
 use super::html::merge_queue::render_merge_queue;
 use super::html::output::{self, DetailsPage};
-use super::html::steps::render_steps;
-use super::html::story::{render_agent_story, render_task_story};
-use super::html::stream::render_stream;
-use super::html::tasks::render_identity;
+use super::html::story::render_agent_story;
 use super::html::timeline::render_timeline;
 use super::html::{lists, locks, log, table};
 use super::merge_queue::MergeQueue;
 use super::monitor::Observed;
-use super::runs::{RunLoader, TeamParts};
+use super::runs::RunLoader;
 use super::timeline::Chart;
 use super::view::{View, ViewParams, command_noun};
 use crate::commands::audit;
 use crate::commands::locks::listing::LockList;
 use crate::error::CliError;
 use crate::events::Line;
-use crate::operations::tasks::lookup::find_task;
 use crate::output::grid::Row;
 use crate::output::inbox::Inbox;
 use crate::output::page::Part;
 use crate::output::{Answer, Grid};
-use crate::ui::panes::actions::{Access, Input, approval_digest, available_actions};
+use crate::ui::panes::actions::{Access, Action, Input, approval_digest, available_actions};
 use crate::ui::panes::{MAX_SEARCHED_ROWS, Pane, details_command};
 use crate::ui::runner::{CommandLine, CommandResult, CommandRunner};
 
@@ -196,42 +191,6 @@ impl ContentLoader<'_> {
         audit::list::run(self.runner.context(), search).await
     }
 
-    async fn load_step_chart(&self, task: &Task) -> Result<Markup, CliError> {
-        let store = self.runner.context().store().await?;
-        let unsaved = match task.session {
-            Some(_) => store.running_step(task).await?,
-            None => store.call_log(&task.id).await?.failure_site(task).step,
-        };
-        Ok(render_steps(
-            task,
-            &store.saved_steps(&task.id).await?,
-            unsaved.as_deref(),
-        ))
-    }
-
-    async fn load_task_page(&self, id: &str) -> Result<Content, CliError> {
-        let context = self.runner.context();
-        let detail = find_task(context, id).await?;
-        let TeamParts { run_link, transcript } = self.runs().load_team_parts(&detail.task).await?;
-        let mut stream = StreamReader::new(context.connection().await?.clone(), &detail.task);
-        let more = html! {
-            div { (self.load_step_chart(&detail.task).await?) }
-            div { (render_stream(&stream.read_new_chunks().await?)) }
-            (transcript)
-        };
-        let details = self.load_details("tasks show", id, &more).await?;
-
-        let render = |story: &Story| render_task_story(context, story, &detail);
-        let story = self
-            .histories
-            .with_story(context, (&detail.task).into(), render)
-            .await?;
-        Ok(Content {
-            heading: details.heading,
-            body: html! { (render_identity(&detail.task)) div { (run_link) } (details.body) (story) },
-        })
-    }
-
     async fn load_step(&self, id: &str, name: &str) -> Result<Content, CliError> {
         let command = CommandLine::with_values("tasks show", &[id], vec![format!("--step={name}")]);
         let page = output::to_full_page(self.runner.run(&command).await?.as_ref());
@@ -314,11 +273,7 @@ impl ContentLoader<'_> {
             Access::ReadWrite => available_actions(show_command, page.state()),
             Access::ReadOnly => Vec::new(),
         };
-        let agent_names = if actions.iter().any(|action| action.input == Some(Input::AgentName)) {
-            self.list_agent_names().await?
-        } else {
-            Vec::new()
-        };
+        let agent_names = self.list_agent_names(&actions).await?;
 
         let digest = approval_digest(details.as_ref());
         let forms = ActionForms {
@@ -350,7 +305,12 @@ impl ContentLoader<'_> {
         }
     }
 
-    async fn list_agent_names(&self) -> Result<Vec<String>, CliError> {
+    /// Lists the agents to choose from, if one of these actions takes an agent.
+    async fn list_agent_names(&self, actions: &[Action]) -> Result<Vec<String>, CliError> {
+        if actions.iter().all(|action| action.input != Some(Input::AgentName)) {
+            return Ok(Vec::new());
+        }
+
         let agents = self.runner.run(&Pane::Agents.list_command()).await?;
         let page = output::to_full_page(agents.as_ref());
 

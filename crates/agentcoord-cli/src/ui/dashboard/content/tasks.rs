@@ -12,6 +12,7 @@ use maud::{Markup, html};
 
 use super::ContentLoader;
 use crate::commands::tasks::listing::to_views;
+use crate::commands::tasks::view::row::load_payloads;
 use crate::error::CliError;
 use crate::operations::tasks::search::{Criteria, Found, Search, is_among_finished};
 use crate::ui::dashboard::html::forms::render_add_task_form;
@@ -24,7 +25,7 @@ use crate::ui::panes::actions::Access;
 const PAGE_SIZE: usize = 50;
 /// The size of each section, on a page that has both unfinished and finished tasks.
 const SECTION_SIZE: usize = 15;
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl ContentLoader<'_> {
     pub(super) async fn load_task_list(&self, params: &ViewParams) -> Result<Markup, CliError> {
@@ -124,9 +125,11 @@ impl ContentLoader<'_> {
         let mut sections = Vec::new();
         for (name, found) in [(UNFINISHED, unfinished), (FINISHED, finished)] {
             if !found.tasks.is_empty() || found.cursor.is_some() {
+                let mut tasks = to_views(context, found.tasks).await;
+                load_payloads(&store, &mut tasks).await?;
                 sections.push(TaskSection {
                     name,
-                    tasks: to_views(context, found.tasks).await,
+                    tasks,
                     cursor: found.cursor,
                     stopped_early: found.stopped_early,
                 });

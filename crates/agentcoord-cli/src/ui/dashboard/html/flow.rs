@@ -2,7 +2,8 @@
 
 use agentcoord::TaskScope;
 use agentcoord::task_state::TaskState;
-use agentcoord_history::queue::StateCounts;
+use agentcoord_history::queue::{QueueStats, StateCounts};
+use agentcoord_system::quote::shell_quote;
 use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};
 
@@ -10,16 +11,29 @@ use super::output::render_part;
 use super::service::{choose_states, render_count_cells};
 use super::style::render_agent;
 use super::tasks::format_count;
+use crate::commands::tasks::limiters::View as Limiters;
 use crate::commands::tasks::schedules::{ScheduleView, View as Schedules};
 use crate::output::pause::{PauseView, resume_command};
 use crate::output::text::count;
-use crate::output::{Page, ago};
+use crate::output::{Page, Stamp, ago};
 use crate::ui::dashboard::view::{View, ViewParams, details_url};
 use crate::ui::panes::actions::Access;
 
 // The actions that this page's forms submit.
 pub(in crate::ui::dashboard) const PAUSE: &str = "pause";
 pub(in crate::ui::dashboard) const RESUME: &str = "resume";
+
+/// The scope of a form that resumes a limiter.
+pub(in crate::ui::dashboard) const LIMITER: &str = "limiter";
+
+/// A pause holds every task that has yet to run, but only those that could otherwise start are `paused`.
+const HELD_STATES: [TaskState; 5] = [
+    TaskState::Paused,
+    TaskState::Blocked,
+    TaskState::Scheduled,
+    TaskState::Waiting,
+    TaskState::Ready,
+];
 
 const MAX_PAUSES: usize = 50;
 const MAX_SCHEDULES: usize = 100;
@@ -63,14 +77,16 @@ fn render_switch(action: &str, scope: &TaskScope) -> Markup {
         TaskScope::Group(name) => ("group", name.as_str()),
         _ => ("all", ""),
     };
-    let command = resume_command(scope).replacen(RESUME, action, 1);
+    render_switch_form(action, kind, name, &resume_command(scope).replacen(RESUME, action, 1))
+}
 
+fn render_switch_form(action: &str, kind: &str, name: &str, command: &str) -> Markup {
     html! {
         // The ID tells `page.js` when another button takes this one's place.
         form.switch id={ (action) "-" (kind) "-" (name) } action=(View::Flow.url()) data-action=(action)
             data-scope=(kind) data-name=(name)
         {
-            button title=(escape_line(&command)) { (action) }
+            button title=(escape_line(command)) { (action) }
         }
     }
 }
@@ -86,41 +102,76 @@ fn filter_for(scope: &TaskScope) -> ViewParams {
 /// Renders up to `max_rows` pauses, each with a button that ends it.
 pub(in crate::ui::dashboard) fn render_pause_list(pauses: &[PauseView], max_rows: usize, access: Access) -> Markup {
     html! {
-        ul.list.pauses {
-            @for pause in pauses.iter().take(max_rows) {
-                li {
-                    span.pill.task-paused { "paused" }
-                    div {
-                        a.what href=(filter_for(&pause.scope).tasks_url("paused")) {
-                            (escape_line(&pause.scope.to_string()))
-                        }
-                        small {
-                            (render_agent(&pause.by)) ", " (ago(pause.since))
-                            @if let Some(reason) = &pause.reason { ": " (escape_line(reason)) }
-                        }
-                        @if access == Access::ReadOnly { code { (escape_line(&resume_command(&pause.scope))) } }
-                    }
-                    @if access == Access::ReadWrite { (render_switch(RESUME, &pause.scope)) }
+        ul.list.pauses { @for pause in pauses.iter().take(max_rows) { (render_pause(pause, None, access)) } }
+        (render_hidden_pauses(pauses, max_rows))
+    }
+}
+
+pub(in crate::ui::dashboard) fn render_pauses(
+    pauses: &[PauseView],
+    limiters: &Limiters,
+    queue: &QueueStats,
+    access: Access,
+) -> Markup {
+    let has_paused_limiter = limiters.items.iter().any(|limiter| limiter.paused_until.is_some());
+
+    html! {
+        h2 { "Pauses" }
+        @if pauses.is_empty() && !has_paused_limiter {
+            p.vacant { "Nothing is paused." }
+        } @else {
+            ul.list.pauses {
+                @for pause in pauses.iter().take(MAX_PAUSES) {
+                    (render_pause(pause, Some(queue.in_scope(&pause.scope).sum(&HELD_STATES)), access))
+                }
+                @for limiter in &limiters.items {
+                    @if let Some(until) = limiter.paused_until { (render_limiter_pause(&limiter.name, until, access)) }
                 }
             }
-        }
-        @if pauses.len() > max_rows {
-            p.more { (count((pauses.len() - max_rows) as u64, "other pause")) " not shown" }
+            (render_hidden_pauses(pauses, MAX_PAUSES))
         }
     }
 }
 
-pub(in crate::ui::dashboard) fn render_pauses(pauses: &[PauseView], counts: &StateCounts, access: Access) -> Markup {
-    let held = counts.get(TaskState::Paused);
+fn render_hidden_pauses(pauses: &[PauseView], max_rows: usize) -> Markup {
+    let hidden = pauses.len().saturating_sub(max_rows);
+    html! { @if hidden > 0 { p.more { (count(hidden as u64, "other pause")) " not shown" } } }
+}
+
+/// `held` is the number of tasks that it keeps from running, if they've been counted.
+fn render_pause(pause: &PauseView, held: Option<usize>, access: Access) -> Markup {
+    let url = filter_for(&pause.scope).tasks_url(&HELD_STATES.map(TaskState::word).join(","));
+
     html! {
-        h2 {
-            "Pauses"
-            @if held > 0 {
-                a.link href=(ViewParams::default().tasks_url("paused")) { (count(held as u64, "task")) " paused" }
+        li {
+            span.pill.task-paused { "paused" }
+            div {
+                a.what href=(url) { (escape_line(&pause.scope.to_string())) }
+                small {
+                    @if let Some(held) = held { a.held href=(url) { "Holds " (count(held as u64, "task")) } " · " }
+                    (render_agent(&pause.by)) ", " (ago(pause.since))
+                    @if let Some(reason) = &pause.reason { ": " (escape_line(reason)) }
+                }
+                @if access == Access::ReadOnly { code { (escape_line(&resume_command(&pause.scope))) } }
             }
+            @if access == Access::ReadWrite { (render_switch(RESUME, &pause.scope)) }
         }
-        @if pauses.is_empty() { p.vacant { "Nothing is paused." } }
-        @else { (render_pause_list(pauses, MAX_PAUSES, access)) }
+    }
+}
+
+fn render_limiter_pause(name: &str, until: Stamp, access: Access) -> Markup {
+    let command = format!("agentcoord tasks resume --limiter {}", shell_quote(name));
+
+    html! {
+        li {
+            span.pill.task-paused { "paused" }
+            div {
+                span.what { "calls through the limiter " (escape_line(name)) }
+                small { "Resumes " (until.ahead()) }
+                @if access == Access::ReadOnly { code { (escape_line(&command)) } }
+            }
+            @if access == Access::ReadWrite { (render_switch_form(RESUME, LIMITER, name, &command)) }
+        }
     }
 }
 

@@ -48,7 +48,9 @@ pub(in crate::ui::dashboard) fn render_details<'a>(page: &'a Page, show_command:
     let other_fields = fields
         .iter()
         .filter(|field| Some(*field) != title_field)
-        .filter(|(label, value)| !matches!(label, Label::Id(_)) && value != id);
+        .filter(|(label, value)| !matches!(label, Label::Id(_)) && value != id)
+        // A task's state is always shown next to its title.
+        .filter(|(label, _)| !(show_command == "tasks show" && matches!(label, Label::Status(_))));
 
     DetailsPage {
         title: match title_field {
@@ -99,8 +101,7 @@ fn render_fields<'a>(show_command: &str, fields: impl Iterator<Item = &'a (Label
     html! {
         dl {
             @for (label, value) in fields.filter(|(label, _)| !matches!(label, Label::Implied(_))) {
-                @let state = value.split(' ').next().filter(|_| matches!(label, Label::Status(_)));
-                div class={ (label_class(label.name())) @if let Some(state) = state { " is-" (label_class(state)) } } {
+                div class=(label_class(label.name())) {
                     dt { (label.name()) }
                     @match label {
                         Label::Agent(_) => dd { (render_agent_link(value)) },

@@ -2,82 +2,96 @@
 
 use agentcoord::core::task::Task;
 use agentcoord::core::time::WallMs;
-use agentcoord::core::workflow::{SavedStep, StepKind};
 use agentcoord_util::duration::format_short;
 use maud::{Markup, html};
 
 use super::charts::clip;
+use super::prose::render_prose;
+use crate::commands::tasks::view::highlights::{Highlights, StepRow};
 use crate::output::Stamp;
 use crate::output::text::count;
+use crate::ui::dashboard::view::{details_url, step_url};
 
-const MAX_BARS: usize = 40;
+/// Any earlier steps are folded away.
+const MAX_UNFOLDED_STEPS: usize = 20;
 
-struct Bar<'a> {
-    name: &'a str,
-    class: &'static str,
-    start: WallMs,
-    end: WallMs,
-    /// Replaces the duration.
-    state: Option<&'static str>,
+/// The stretch of time that the bars are drawn on.
+struct Scale {
+    first: WallMs,
+    last: WallMs,
 }
 
-/// `unsaved` is the step that the task is running, or that it has failed in.
-pub(in crate::ui::dashboard) fn render_steps(task: &Task, steps: &[SavedStep], unsaved: Option<&str>) -> Markup {
-    let last = task.completed_at.unwrap_or(Stamp::now().0);
-    let (earlier, latest) = steps.split_at(steps.len().saturating_sub(MAX_BARS));
-    let mut bars: Vec<Bar<'_>> = latest
-        .iter()
-        .map(|step| Bar {
-            name: &step.name,
-            class: if step.kind == StepKind::Step {
-                "is-task"
-            } else {
-                "is-wait"
-            },
-            start: step.saved_at.saturating_sub(step.took),
-            end: if step.value.is_some() { step.saved_at } else { last },
-            state: None,
-        })
-        .collect();
+impl Scale {
+    /// Renders a bar and its length. Without an end, it lasts as long as the task.
+    fn render_bar(&self, start: WallMs, end: Option<WallMs>) -> Markup {
+        let span = self.last.saturating_sub(self.first).max(1);
+        let percent = |millis: u64| format!("{:.1}", millis as f64 * 100.0 / span as f64);
+        let start = start.min(self.last);
+        let length = end.unwrap_or(self.last).min(self.last).saturating_sub(start);
 
-    // Nothing has recorded when this one began, so it only gets a mark.
-    if let Some(name) = unsaved.filter(|name| steps.iter().all(|step| step.name != *name)) {
-        let (class, state) = if task.session.is_some() {
-            ("is-task", "running")
-        } else {
-            ("is-failed", "failed")
-        };
-        bars.push(Bar {
-            name,
-            class,
-            start: last,
-            end: last,
-            state: Some(state),
-        });
+        html! {
+            div { i data-left=(percent(start.saturating_sub(self.first))) data-width=(percent(length)) {} }
+            small { @if length > 0 { (format_length(length)) } }
+        }
     }
-    bars.sort_by_key(|bar| bar.start);
+}
 
-    let Some(first) = bars.first().map(|bar| bar.start) else {
-        return Markup::default();
+/// `running_since` is when the running step began, if its worker has said so.
+pub(in crate::ui::dashboard) fn render_steps(task: &Task, view: &Highlights, running_since: Option<WallMs>) -> Markup {
+    let unsaved = match task.session {
+        Some(_) => view.running_step.as_ref().map(|name| (name, "is-task", "running")),
+        None => view.error_step.as_ref().map(|name| (name, "is-failed", "failed")),
     };
-    let span = last.saturating_sub(first).max(1);
-    let percent =
-        |from: WallMs, to: WallMs| format!("{:.1}", to.min(last).saturating_sub(from) as f64 * 100.0 / span as f64);
+    let unsaved = unsaved.filter(|(name, ..)| view.steps.iter().all(|step| step.name != **name));
+    if view.steps.is_empty() && unsaved.is_none() {
+        return Markup::default();
+    }
+
+    let last = task.completed_at.unwrap_or(Stamp::now().0);
+    let starts = view.steps.iter().map(|step| step.start).chain(running_since);
+    let scale = Scale {
+        first: starts.min().unwrap_or(last),
+        last,
+    };
+    let mut steps = Vec::from_iter(&view.steps);
+    steps.sort_by_key(|step| step.start);
+    let (earlier, latest) = steps.split_at(steps.len().saturating_sub(MAX_UNFOLDED_STEPS));
 
     html! {
-        h2 { "Steps and waits " b { (format_length(span)) } }
-        @if !earlier.is_empty() { p.faint { (count(earlier.len() as u64, "earlier step")) " not shown" } }
-        ol.waterfall {
-            @for bar in &bars {
-                li class=(bar.class) {
-                    span { (clip(bar.name)) }
-                    div { i data-left=(percent(first, bar.start)) data-width=(percent(bar.start, bar.end)) {} }
-                    small {
-                        @if let Some(state) = bar.state { (state) }
-                        @else if bar.end > bar.start { (format_length(bar.end - bar.start)) }
-                    }
+        h2 { "Steps and waits " @if last > scale.first { b { (format_length(last - scale.first)) } } }
+        div {
+            @if !earlier.is_empty() {
+                details.folded {
+                    summary { (count(earlier.len() as u64, "earlier step")) }
+                    ol.waterfall { @for step in earlier { (render_step(task, step, &scale)) } }
                 }
             }
+        }
+        ol.waterfall {
+            @for step in latest { (render_step(task, step, &scale)) }
+            @if let Some((name, class, state)) = unsaved {
+                li class=(class) {
+                    span { (clip(name)) }
+                    // Nothing records when a failed step began, so it only gets a mark.
+                    (scale.render_bar(running_since.unwrap_or(last), None))
+                    p { (state) }
+                }
+            }
+        }
+    }
+}
+
+fn render_step(task: &Task, step: &StepRow, scale: &Scale) -> Markup {
+    let url = match &step.approval {
+        Some(id) => Some(details_url("approvals show", id)),
+        None => step.has_result.then(|| step_url(&task.key, &step.name)),
+    };
+
+    html! {
+        li class=(if step.is_wait { "is-wait" } else { "is-task" }) {
+            span { @if let Some(url) = url { a href=(url) { (clip(&step.name)) } } @else { (clip(&step.name)) } }
+            (scale.render_bar(step.start, step.end))
+            p { @if let Some(tokens) = &step.tokens { (tokens) " · " } (render_prose(&step.summary)) }
         }
     }
 }

@@ -21,8 +21,13 @@ const MAX_LOG_BYTES: u64 = 32 * 1_024;
 const MAX_LOGS: usize = 8;
 const MAX_QUOTE_CHARS: usize = 2_000;
 
-/// Renders a task's history from its start, as a pull request would.
-pub(in crate::ui::dashboard) fn render_task_story(context: &Context, story: &Story, detail: &TaskDetail) -> Markup {
+/// Renders a task's history from its start, as a pull request would. It doesn't repeat `shown_error`.
+pub(in crate::ui::dashboard) fn render_task_story(
+    context: &Context,
+    story: &Story,
+    detail: &TaskDetail,
+    shown_error: Option<&str>,
+) -> Markup {
     let oldest_with_output = find_oldest_with_output(story);
 
     html! {
@@ -31,9 +36,10 @@ pub(in crate::ui::dashboard) fn render_task_story(context: &Context, story: &Sto
         ol.story {
             @for entry in &story.entries {
                 @let is_recent = oldest_with_output.is_some_and(|oldest| entry.at >= oldest);
+                @let quote = entry.quote.as_deref().filter(|quote| Some(*quote) != shown_error.map(str::trim));
                 @match &entry.log {
-                    Some(name) if is_recent => (render_entry(entry, &render_check_output(context, name))),
-                    _ => (render_entry(entry, &Markup::default())),
+                    Some(name) if is_recent => (render_entry(entry, quote, &render_check_output(context, name))),
+                    _ => (render_entry(entry, quote, &Markup::default())),
                 }
             }
         }
@@ -65,12 +71,12 @@ pub(in crate::ui::dashboard) fn render_agent_story(story: &Story) -> Markup {
     html! {
         h2 { "History" }
         ol.story {
-            @for entry in story.entries.iter().rev() { (render_entry(entry, &Markup::default())) }
+            @for entry in story.entries.iter().rev() { (render_entry(entry, entry.quote.as_deref(), &Markup::default())) }
         }
     }
 }
 
-fn render_entry(entry: &Entry, output: &Markup) -> Markup {
+fn render_entry(entry: &Entry, quote: Option<&str>, output: &Markup) -> Markup {
     let class = match entry.kind {
         Kind::Routine => "is-routine",
         Kind::Wait => "is-question",
@@ -80,10 +86,7 @@ fn render_entry(entry: &Entry, output: &Markup) -> Markup {
     };
     let at = Stamp(entry.at);
     let text = render_code_spans(&escape_line(&entry.text));
-    let quote = entry
-        .quote
-        .as_ref()
-        .map(|quote| quote.chars().take(MAX_QUOTE_CHARS).collect::<String>());
+    let quote = quote.map(|quote| quote.chars().take(MAX_QUOTE_CHARS).collect::<String>());
 
     html! {
         li class=(class) {

@@ -7,7 +7,7 @@ use super::prose::render_prose;
 use super::style::{label_class, render_agent, render_agent_link, tone_class};
 use crate::output::grid::Row;
 use crate::output::{Grid, Label, Tone};
-use crate::ui::dashboard::view::{details_url, step_url};
+use crate::ui::dashboard::view::details_url;
 
 struct Column {
     /// The position of its cell in each row.
@@ -67,11 +67,10 @@ fn has_differing_cells(column: &Column, rows: &[&Row]) -> bool {
 fn render_row(row: &Row, columns: &[Column]) -> Markup {
     // Most rows are plain, and a table may have hundreds.
     let class = (row.tone != Tone::Plain).then(|| tone_class(row.tone));
-    let url = match (&row.subject, &row.step) {
-        (Some(subject), _) => Some(details_url(subject.show_command, &subject.id)),
-        (None, Some((task, step))) => Some(step_url(task, step)),
-        (None, None) => None,
-    };
+    let url = row
+        .subject
+        .as_ref()
+        .map(|subject| details_url(subject.show_command, &subject.id));
 
     html! {
         tr class=[class] {

@@ -5,14 +5,15 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use agentcoord::core::task::Task;
 use agentcoord::task_state::TaskState;
 use agentcoord_history::queue::StateCounts;
-use agentcoord_util::escape::escape_line;
+use agentcoord_util::escape::{escape_block, escape_line};
 use maud::{Markup, html};
 
 use super::charts::clip;
-use super::prose::render_prose;
+use super::prose::{render_prose, render_prose_block};
 use super::steps::format_length;
 use super::style::render_agent_link;
 use crate::commands::tasks::view::TaskView;
+use crate::commands::tasks::view::highlights::Highlights;
 use crate::commands::tasks::view::row::TaskRow;
 use crate::output::ago;
 use crate::output::reply::group_digits;
@@ -77,13 +78,36 @@ pub(in crate::ui::dashboard) fn render_state_tabs(counts: &StateCounts, params: 
     }
 }
 
-/// Renders the line below a task's title, which has its ID and leads to the rest of its group.
-pub(in crate::ui::dashboard) fn render_identity(task: &Task) -> Markup {
+/// Renders the line below a task's title, which has its state and ID, and leads to the rest of its group.
+pub(in crate::ui::dashboard) fn render_identity(task: &Task, view: &Highlights) -> Markup {
     html! {
         div.related {
+            span class={ "pill " (state_class(view.state)) } { (view.word) }
             code { (task.key) }
             @if let Some(group) = task.facts().group() {
                 a.link href=(ViewParams::for_group(group).tasks_url("")) { "All tasks in " (escape_line(group)) }
+            }
+        }
+    }
+}
+
+pub(in crate::ui::dashboard) fn render_payload_and_error(view: &Highlights) -> Markup {
+    let has_failed = matches!(view.state, TaskState::Failed | TaskState::Dead);
+    let heading = match view.state {
+        TaskState::Cancelled => "Reason",
+        _ if has_failed => "Error",
+        _ => "Last error",
+    };
+
+    html! {
+        @if let Some(payload) = &view.payload {
+            section.payload { h2 { "Payload" } pre tabindex="0" { (escape_block(payload)) } }
+        }
+        @if let Some(error) = &view.error {
+            section.reason.alarming[has_failed] {
+                h2 { (heading) @if let Some(step) = &view.error_step { small { "in step " (escape_line(step)) } } }
+                pre.prose tabindex="0" { (render_prose_block(error)) }
+                @if let Some(location) = &view.error_location { code { "Raised at " (escape_line(location)) } }
             }
         }
     }
@@ -257,6 +281,7 @@ fn render_row(row: &TaskRow<'_>, columns: &Columns, params: &ViewParams) -> Mark
             td.of-state { span class={ "pill " (state_class(row.state)) } { (row.word) } }
             td.of-task {
                 a href=(details_url("tasks show", row.id)) { (render_prose(&row.title)) }
+                @if let Some(payload) = row.payload { small.payload { (escape_line(payload)) } }
                 @if let Some(error) = row.error { small.bad { (clip(error)) } }
                 @if let Some(remark) = &row.remark { small { (clip(remark)) } }
             }

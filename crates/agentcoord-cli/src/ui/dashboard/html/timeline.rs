@@ -56,10 +56,14 @@ fn render_totals(chart: &Chart<'_>) -> Markup {
             "Failed checks",
         ),
     ];
+    // The others are about coding agents, so a service never has any.
+    let shown = totals
+        .into_iter()
+        .filter(|(kind, total, ..)| matches!(kind, Kind::Task | Kind::Failed) || *total > 0);
 
     html! {
         ul.totals {
-            @for (kind, total, singular, plural) in totals {
+            @for (kind, total, singular, plural) in shown {
                 li class=(kind_class(kind)) { b { (total) } " " span { (if total == 1 { singular } else { plural }) } }
             }
         }

@@ -71,6 +71,10 @@ fn describe_task_result(result: Option<&TaskResult>, is_open: bool) -> String {
         None if is_open => "in progress".to_owned(),
         None => "returned to the queue".to_owned(),
         Some(TaskResult::Completed) => "done".to_owned(),
+        Some(TaskResult::Failed {
+            reason,
+            will_retry: true,
+        }) => format!("queued for a retry ({reason})"),
         Some(TaskResult::Failed { reason, .. }) => format!("failed ({reason})"),
         Some(TaskResult::Cancelled { .. }) => "cancelled".to_owned(),
     }

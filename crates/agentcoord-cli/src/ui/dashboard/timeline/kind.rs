@@ -8,20 +8,23 @@ use agentcoord_history::{SpanKind, TaskResult, Wait};
 pub(in crate::ui::dashboard) enum Kind {
     Busy,
     Task,
+    /// An attempt at a task failed, but it has more.
+    Retried,
     Build,
     Wait,
     Queued,
     Landed,
     Refused,
-    /// An attempt at a task failed, or a landing ran into an error.
+    /// A task failed, or a landing ran into an error.
     Failed,
     Conflict,
     FailedCheck,
 }
 
 impl Kind {
-    pub(in crate::ui::dashboard) const LEGEND: [Self; 10] = [
+    pub(in crate::ui::dashboard) const LEGEND: [Self; 11] = [
         Self::Task,
+        Self::Retried,
         Self::Failed,
         Self::Busy,
         Self::Build,
@@ -35,11 +38,11 @@ impl Kind {
 
     pub(super) fn from_span(span: &SpanKind) -> Self {
         match span {
-            SpanKind::Task {
-                result: Some(TaskResult::Failed { .. }),
-                ..
-            } => Self::Failed,
-            SpanKind::Task { .. } => Self::Task,
+            SpanKind::Task { result, .. } => match result {
+                Some(TaskResult::Failed { will_retry: true, .. }) => Self::Retried,
+                Some(TaskResult::Failed { .. }) => Self::Failed,
+                _ => Self::Task,
+            },
             SpanKind::Active | SpanKind::Lock(_) => Self::Busy,
             SpanKind::Idle | SpanKind::Wait(_) => Self::Wait,
             SpanKind::Blocked { .. } => Self::Refused,
@@ -72,6 +75,7 @@ impl Kind {
         match self {
             Self::Busy => "Working",
             Self::Task => "Task",
+            Self::Retried => "Retried attempt",
             Self::Build => "Build",
             Self::Wait => "Wait",
             Self::Queued => "Queued",
@@ -88,6 +92,7 @@ impl Kind {
         match self {
             Self::Busy => "work period",
             Self::Task => "task",
+            Self::Retried => "retried attempt",
             Self::Build => "build",
             Self::Wait => "wait",
             Self::Queued => "unfinished landing",

@@ -1,0 +1,76 @@
+//! The parts of a task that its page in the dashboard lays out itself.
+
+use agentcoord::StepKind;
+use agentcoord::core::task::TaskStatus;
+use agentcoord::core::time::WallMs;
+use agentcoord::task_state::TaskState;
+
+use super::TaskView;
+use super::workflow::StepView;
+
+pub(crate) struct Highlights {
+    pub(crate) state: TaskState,
+    pub(crate) word: &'static str,
+    pub(crate) payload: Option<String>,
+    pub(crate) error: Option<String>,
+    pub(crate) error_step: Option<String>,
+    pub(crate) error_location: Option<String>,
+    pub(crate) running_step: Option<String>,
+    pub(crate) steps: Vec<StepRow>,
+}
+
+pub(crate) struct StepRow {
+    pub(crate) name: String,
+    pub(crate) is_wait: bool,
+    pub(crate) start: WallMs,
+    /// `None` while the task is waiting here.
+    pub(crate) end: Option<WallMs>,
+    pub(crate) tokens: Option<String>,
+    /// The start of its result, or what it's waiting for.
+    pub(crate) summary: String,
+    pub(crate) has_result: bool,
+    pub(crate) approval: Option<String>,
+}
+
+impl From<&StepView> for StepRow {
+    fn from(step: &StepView) -> Self {
+        let approval = step.approval.as_ref().filter(|request| request.status.is_some());
+        Self {
+            name: step.name.clone(),
+            is_wait: step.step_kind != StepKind::Step,
+            start: step.saved_at.0.saturating_sub(step.took),
+            end: step.finished.then_some(step.saved_at.0),
+            tokens: step.tokens.map(|tokens| tokens.describe_briefly()),
+            summary: step.describe_result(),
+            has_result: step.result.is_some(),
+            approval: approval.map(|request| request.id.clone()),
+        }
+    }
+}
+
+impl TaskView {
+    /// Moves the highlights out of this view, so that printing the rest doesn't repeat them.
+    pub(crate) fn take_highlights(&mut self) -> Highlights {
+        let payload = self.details.as_mut().and_then(|details| details.payload.take());
+        let workflow = self.workflow.get_or_insert_default();
+        workflow.hides_steps = true;
+
+        Highlights {
+            state: self.state,
+            word: self.word,
+            payload: payload.map(|payload| payload.pretty()),
+            // A task that has recovered keeps its last error, which only belongs in its history.
+            error: self.error.take().filter(|_| self.status != TaskStatus::Completed),
+            error_step: workflow.error_step.take(),
+            error_location: workflow.error_location.take(),
+            running_step: workflow.running_step.clone(),
+            steps: workflow.saved_steps.iter().map(StepRow::from).collect(),
+        }
+    }
+
+    pub(crate) fn hide_failed_attempts(&mut self) {
+        if let Some(details) = &mut self.details {
+            details.failed_attempts.clear();
+        }
+    }
+}
