@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 
 from .. import _json, _native
-from .._waiting import hand_over, must_be_awaited, resolve, run_in_turn
+from .._waiting import hand_over, resolve, run_in_turn
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
@@ -164,7 +164,6 @@ class WorkflowMethods:
         hand_over(self, codec.step)
         return codec.read_back(saved, result)
 
-    @must_be_awaited
     def approval(
         self,
         name: str,
