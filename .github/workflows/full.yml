@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [land-and-team, macos-check, windows-check, api, site, semver, msrv, rusqlite, models, random, servers, privileged, installers, promtool, portable, wine, wheel, deployment, python-versions, frameworks, support-page, web, local-model, agents, demo, packages]
+        stage: [land-and-team, macos-check, windows-check, api, site, semver, msrv, rusqlite, old-git, models, random, servers, privileged, installers, promtool, portable, wine, wheel, deployment, python-versions, frameworks, support-page, web, local-model, agents, demo, packages]
     runs-on: ubuntu-latest
     # Several stages unpack Debian packages, mount file systems or create namespaces.
     container:
@@ -40,6 +40,6 @@ jobs:
         with:
           shared-key: full
           save-if: ${{ github.ref == 'refs/heads/main' && matrix.stage == 'models' }}
-      - if: contains(fromJSON('["python-versions", "support-page", "web", "local-model"]'), matrix.stage)
+      - if: contains(fromJSON('["old-git", "python-versions", "support-page", "web", "local-model"]'), matrix.stage)
         uses: mamba-org/setup-micromamba@v2
       - run: cargo xtask ci setup ${{ matrix.stage }}

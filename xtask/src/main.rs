@@ -18,6 +18,7 @@ mod lint;
 mod lua;
 mod macos;
 mod msrv;
+mod old_git;
 mod prerequisites;
 mod promtool;
 mod python;

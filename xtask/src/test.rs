@@ -6,6 +6,7 @@
 mod filter;
 mod runner;
 
+use std::ffi::OsString;
 use std::process::Command;
 
 use anyhow::{Context, Result};
@@ -144,6 +145,11 @@ const REDIS: [Filter<'_>; 4] = [
     ]),
 ];
 
+/// The end-to-end tests of the hooks, apart from those of trial merges and landings, which need git 2.38.
+const HOOKS: Filter<'_> = Filter::only(&["hooks::", "hooks_events::", "protection::", "released::snapshots::"])
+    .except(&["land"])
+    .within(CLI);
+
 /// The highest open file limit that every macOS version allows.
 const OPEN_FILES: u64 = 10_240;
 
@@ -227,6 +233,11 @@ pub(crate) fn on_each_server() -> Result<()> {
         runner(&REDIS)?.env("PATH", path).env(servers::VARIABLE, "").run()?;
     }
     Ok(())
+}
+
+/// Runs the tests of the [`HOOKS`] with the programs on `path`.
+pub(crate) fn hooks_with_path(path: OsString) -> Result<()> {
+    runner(&[HOOKS])?.env("PATH", path).envs(scratch::in_memory()).run()
 }
 
 /// Runs the tests that need root or user namespaces.

@@ -1,6 +1,8 @@
 //! The index, and how the files of a checkout differ from it.
 
 use std::collections::BTreeMap;
+
+use agentcoord_system::files::real;
 use std::ffi::OsStr;
 
 use crate::command::{Git, split_nul};
@@ -116,6 +118,33 @@ impl Git {
             }
         }
         Ok(submodules)
+    }
+
+    /// Lists the directories that `.gitmodules` declares. Unlike [`Self::list_submodules`], this doesn't read the index.
+    pub fn list_declared_submodules(&self) -> Result<Vec<RepoPath>> {
+        if !self.dir.join(".gitmodules").is_file() {
+            return Ok(Vec::new());
+        }
+        let query = self.command([
+            "config",
+            "-z",
+            "--file",
+            ".gitmodules",
+            "--get-regexp",
+            r"^submodule\..*\.path$",
+        ]);
+        let output = query.run_optional()?.unwrap_or_default();
+
+        // Each record is a key and a value, with a line break between them.
+        let values = split_nul(&output).filter_map(|record| record.splitn(2, |byte| *byte == b'\n').nth(1));
+
+        // A cloned repository mustn't be able to point at another one with `..` or a link.
+        let root = real(&self.dir).map_err(GitError::io("resolve", &self.dir))?;
+        let is_inside = |path: &RepoPath| {
+            let dir = path.under(&root);
+            dir.starts_with(&root) && real(&dir).is_ok_and(|found| found == dir)
+        };
+        Ok(values.map(RepoPath::new).filter(is_inside).collect())
     }
 
     /// Lists the conflicted files.

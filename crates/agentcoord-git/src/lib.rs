@@ -4,7 +4,7 @@
 //!
 //! It calls the user's own git, so that filters, LFS, signing and credentials behave as they do in the user's shell. To
 //! keep the user's settings from changing a result, it sticks to plumbing commands, explicit options and NUL-separated
-//! output, and treats paths as bytes. It needs git 2.38 or newer, and it never deletes git's lock files.
+//! output, and treats paths as bytes. It needs git 2.34 or newer, or 2.38 for merges, and it never deletes git's lock files.
 //!
 //! Start with [`Checkout::discover`]. Every call blocks.
 

@@ -20,6 +20,12 @@ impl RepoPath {
         Self(bytes.strip_suffix(b"/").unwrap_or(bytes).to_vec())
     }
 
+    /// Returns the name that `path` has in the checkout at `root`, if it's inside that.
+    pub fn relative(root: &Path, path: &Path) -> Option<Self> {
+        let parts = path.strip_prefix(root).ok()?.iter();
+        Some(parts.fold(Self::default(), |dir, part| dir.join(part.as_encoded_bytes())))
+    }
+
     /// Returns the bytes of the path.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0

@@ -1,10 +1,11 @@
 //! Reads trees and blobs, and compares them.
 
 use std::ffi::OsStr;
+use std::path::PathBuf;
 
 use agentcoord_system::files::path_of;
 
-use crate::command::{Git, split_nul};
+use crate::command::{Git, Interrupt, split_nul};
 use crate::error::{GitError, Result};
 use crate::id::{CommitId, ObjectId, TreeId};
 use crate::path::RepoPath;
@@ -152,6 +153,13 @@ impl Git {
         self.command(["cat-file", "--filters"]).arg(path).arg(&entry.id).run()
     }
 
+    /// Returns the ID that each of `files` would get if it were added at `path`, given that path's filters.
+    pub fn hash_as(&self, path: &RepoPath, files: &[PathBuf], interrupt: &Interrupt) -> Result<Vec<ObjectId>> {
+        let hash = self.command(["hash-object", "--path"]).arg(path_of(path.as_bytes()));
+        let ids = hash.args(files).until(interrupt).text()?;
+        ids.lines().map(ObjectId::parse).collect()
+    }
+
     /// Finds what a tree or commit has at a path.
     pub fn find_object(&self, tree: impl AsRef<OsStr>, path: &RepoPath) -> Result<Option<ObjectId>> {
         let listing = self
@@ -165,6 +173,12 @@ impl Git {
 
         let ([_mode, _kind, id], _path) = split_record(record)?;
         ObjectId::parse(id).map(Some)
+    }
+
+    /// Finds the file that a tree or commit has at a path.
+    pub fn find_file(&self, tree: impl AsRef<OsStr>, path: &RepoPath) -> Result<Option<TreeEntry>> {
+        let entries = self.list_files(tree, std::slice::from_ref(path))?;
+        Ok(entries.into_iter().find(|entry| entry.path == *path))
     }
 
     /// Reads a blob as it's stored, without filters.

@@ -3,7 +3,7 @@
 //! `git status` compares every tracked file with the index, which is most of its work in a large repository. So we first
 //! have git read the directories alone, and then only ask for the status of what it has found there.
 
-use crate::command::Git;
+use crate::command::{Git, split_nul};
 use crate::error::Result;
 use crate::index::StatusEntry;
 use crate::path::RepoPath;
@@ -17,6 +17,19 @@ impl Git {
         let status = self.status_outside_index("--untracked-files=normal")?;
         let ignored = status.into_iter().filter(StatusEntry::is_ignored);
         Ok(ignored.map(|entry| entry.path).collect())
+    }
+
+    /// Returns those of `paths` that are ignored. They needn't exist, and a tracked file is never ignored.
+    pub fn select_ignored(&self, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
+        // The prefix keeps a name that starts with a colon from being read as a pathspec.
+        let names = paths.iter().flat_map(|path| [b"./", path.as_bytes(), b"\0"].concat());
+        let check = self
+            .command(["check-ignore", "-z", "--stdin"])
+            .stdin(Vec::from_iter(names));
+
+        let output = check.run_optional()?.unwrap_or_default();
+        let ignored = split_nul(&output).filter_map(|name| name.strip_prefix(b"./"));
+        Ok(ignored.map(RepoPath::new).collect())
     }
 
     /// Lists each untracked file, along with the [ignored paths](Self::ignored_paths).

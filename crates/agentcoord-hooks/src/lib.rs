@@ -39,7 +39,7 @@ pub use self::event::Event;
 pub use self::event::parse::EventError;
 pub use self::guard::committed::CommittedLocks;
 pub use self::guard::pending_commit::PendingCommit;
-pub use self::guard::saving::are_snapshots_on;
+pub use self::guard::saving::{are_snapshots_on, open_snapshots};
 pub use self::guard::trial_merge::{TRIAL_MERGE_FLAG, run_trial_merge};
 pub use self::pipeline::handle::{handle_event, response_if_abandoned};
 pub use self::pipeline::watchdog::Watchdog;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord_git::{RepoPath, raw_path};
 use agentcoord_system::machine::file_clock;
-use agentcoord_util::duration::millis;
+use agentcoord_util::duration::{millis, now_millis};
 use serde::{Deserialize, Serialize};
 
 /// A call that's denied or interrupted never reports back, so it only counts as running for this long.
@@ -16,7 +16,7 @@ const MAX_CALL_TIME_MS: u64 = 600_000;
 pub struct Party {
     /// Its name, unless the backend was unavailable.
     pub name: Option<String>,
-    /// The key of its conversation. An agent and its subagents share that, and so their work.
+    /// The key of its conversation. An agent shares that with its subagents, and keeps it through `/clear`.
     pub conversation: String,
 }
 
@@ -54,6 +54,9 @@ pub struct Target {
     pub named: BTreeSet<RepoPath>,
     /// The files whose changes a git command is predicted to discard.
     pub discarded: BTreeSet<RepoPath>,
+    /// The named paths at which there was nothing when the call began.
+    #[serde(default)]
+    pub absent: BTreeSet<RepoPath>,
 }
 
 impl Target {
@@ -66,6 +69,8 @@ impl Target {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct OpenCall {
     pub(crate) call: Call,
+    /// Unlike the call's ID, this is never used again.
+    pub(crate) key: Option<String>,
     /// In milliseconds, on the file system's clock.
     pub(crate) started_at: u64,
     /// Whether its tool has returned and left it in the background. It then only accounts for the files that it names.
@@ -77,6 +82,7 @@ pub(crate) struct OpenCall {
 impl OpenCall {
     pub(crate) fn new(call: Call, started_at: u64) -> Self {
         Self {
+            key: Some(format!("{} {} {}", call.agent.conversation, call.id, now_millis())),
             call,
             started_at,
             is_detached: false,
@@ -142,6 +148,14 @@ impl<'a> Suspects<'a> {
         }
     }
 
+    /// Whether there was nothing at a path that they name when they began.
+    pub(crate) fn found_nothing_at(&self, root: &Path, path: &RepoPath) -> bool {
+        let targets = self.calls.iter().filter_map(|open| open.find_target(root));
+        targets
+            .flat_map(|target| &target.absent)
+            .any(|absent| path.starts_with(absent))
+    }
+
     pub(crate) fn include_command(&self) -> bool {
         self.calls.iter().any(|open| !open.call.is_edit)
     }
@@ -180,21 +194,17 @@ pub(crate) enum Origin {
     Edit(Party),
     /// A command that names the file.
     Command(Party),
-    /// A command that was running when it appeared, such as a build.
+    /// A command that was running when it appeared. It may be that command's output, or something that a person saved.
     SideEffect(Party),
 }
 
 impl Origin {
-    pub(crate) fn agent(&self) -> Option<&Party> {
+    /// Returns whose work it is, if that's known. Timing alone doesn't prove it.
+    pub(crate) fn owner(&self) -> Option<&Party> {
         match self {
-            Self::Unknown => None,
-            Self::Edit(agent) | Self::Command(agent) | Self::SideEffect(agent) => Some(agent),
+            Self::Unknown | Self::SideEffect(_) => None,
+            Self::Edit(agent) | Self::Command(agent) => Some(agent),
         }
-    }
-
-    pub(crate) fn is_foreign_to(&self, other: &Party) -> bool {
-        self.agent()
-            .is_none_or(|agent| agent.conversation != other.conversation)
     }
 }
 

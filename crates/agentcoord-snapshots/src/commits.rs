@@ -6,8 +6,8 @@ use std::path::Path;
 use agentcoord_git::{CommitId, Git, GitError, Interrupt, Mode, ObjectId, RepoPath, TreeEntry, git_dir_of};
 
 use crate::limits::{COPYING_TIMEOUT, MAX_FILE_BYTES};
+use crate::store::{OBJECTS, Store};
 use crate::version::hash_content;
-use crate::words::is_binary;
 
 /// How many of the repository's newest commits are searched, on any branch.
 const MAX_RECENT_COMMITS: usize = 20;
@@ -22,75 +22,37 @@ pub(crate) struct Committed {
     blobs: HashMap<ObjectId, Blob>,
 }
 
+/// A file as git stores it, which filters and line endings may make different from the one in a checkout.
 #[derive(Debug)]
 pub(crate) struct Blob {
     pub(crate) content: Vec<u8>,
-    hash: String,
-}
-
-impl Blob {
-    /// Whether a file with this hash is the same to git, which may have converted its line endings.
-    pub(crate) fn matches(&self, hash: &str) -> bool {
-        self.hash == hash || hash_content(&self.to_crlf()) == hash
-    }
-
-    /// Returns the content with the same line endings as `file`.
-    pub(crate) fn to_match(&self, file: &[u8]) -> Vec<u8> {
-        if has_crlf(file) {
-            self.to_crlf()
-        } else {
-            self.content.clone()
-        }
-    }
-
-    fn to_crlf(&self) -> Vec<u8> {
-        if is_binary(&self.content) || has_crlf(&self.content) {
-            return self.content.clone();
-        }
-        let lines: Vec<&[u8]> = self.content.split(|byte| *byte == b'\n').collect();
-        lines.join(&b"\r\n"[..])
-    }
-}
-
-fn has_crlf(content: &[u8]) -> bool {
-    let line_end = content.iter().position(|byte| *byte == b'\n');
-    line_end.is_some_and(|at| content[..at].ends_with(b"\r"))
+    pub(crate) hash: String,
 }
 
 impl Committed {
     /// Reads `paths` in the `known` commits, and in the newest commits and stash entries.
     pub(crate) fn read(root: &Path, known: BTreeSet<CommitId>, paths: &[&RepoPath]) -> Result<Self, GitError> {
-        let git = Git::at(root);
+        // A partial clone would otherwise download every version.
+        let git = Git::at(root).with_env("GIT_NO_LAZY_FETCH", "1");
         let mut commits = known;
         commits.extend(list_recent_commits(&git, root)?);
 
+        // Git 2.34 only takes one name on each line.
         let questions: Vec<(&RepoPath, &CommitId)> = paths
             .iter()
+            .filter(|path| !path.as_bytes().contains(&b'\n'))
             .flat_map(|path| commits.iter().map(move |commit| (*path, commit)))
             .collect();
-        let name =
-            |(path, commit): &(&RepoPath, &CommitId)| [commit.as_str().as_bytes(), b":", path.as_bytes()].concat();
         let input: Vec<u8> = questions
             .iter()
-            .flat_map(|question| name(question).into_iter().chain([0]))
+            .flat_map(|(path, commit)| [commit.as_str().as_bytes(), b":", path.as_bytes(), b"\n"].concat())
             .collect();
-        let command = git.command(["cat-file", "-z", "--batch-check=%(objectname) %(objecttype)"]);
+        let command = git.command(["cat-file", "--batch-check=%(objectname) %(objecttype)"]);
         let output = command.stdin(input).until(&Interrupt::after(COPYING_TIMEOUT)).run()?;
 
         let mut committed = Self::default();
-        let mut rest = output.as_slice();
-        for question in &questions {
-            // Git repeats a name that it can't find, which may contain line breaks.
-            rest = rest.strip_prefix(name(question).as_slice()).unwrap_or(rest);
-            let end = rest
-                .iter()
-                .position(|byte| *byte == b'\n')
-                .map_or(rest.len(), |at| at + 1);
-            let (line, later) = rest.split_at(end);
-            rest = later;
-
-            if let Some(id) = line.strip_suffix(b" blob\n") {
-                let (path, commit) = *question;
+        for ((path, commit), line) in questions.into_iter().zip(output.split(|byte| *byte == b'\n')) {
+            if let Some(id) = line.strip_suffix(b" blob") {
                 let found = committed.ids.entry(path.clone()).or_default();
                 found.push((commit.clone(), ObjectId::parse(id)?));
             }
@@ -122,6 +84,26 @@ impl Committed {
     pub(crate) fn find(&self, commit: Option<&CommitId>, path: &RepoPath) -> Option<&Blob> {
         let (_, id) = self.ids.get(path)?.iter().find(|(other, _)| Some(other) == commit)?;
         self.blobs.get(id)
+    }
+
+    /// Asks git which of a file's saved versions have been committed, given its filters. That takes a process.
+    pub(crate) fn select<'h>(
+        &self,
+        store: &Store,
+        root: &Path,
+        path: &RepoPath,
+        hashes: &[&'h str],
+    ) -> Result<Vec<&'h str>, GitError> {
+        let Some(known) = self.ids.get(path) else {
+            return Ok(Vec::new());
+        };
+        let copies = hashes.iter().map(|hash| (*hash, store.dir.join(OBJECTS).join(hash)));
+        let (hashes, copies): (Vec<&str>, Vec<_>) = copies.filter(|(_, copy)| copy.exists()).unzip();
+
+        let ids = Git::at(root).hash_as(path, &copies, &Interrupt::after(COPYING_TIMEOUT))?;
+        let is_known = |id: &ObjectId| known.iter().any(|(_, other)| other == id);
+        let committed = hashes.into_iter().zip(ids).filter(|(_, id)| is_known(id));
+        Ok(committed.map(|(hash, _)| hash).collect())
     }
 
     /// Lists the different versions of a file.

@@ -39,8 +39,10 @@ pub enum GapReason {
     Failed(String),
     /// `git status` takes too long.
     Slow,
-    /// `git status` has failed with this error.
+    /// Git has failed with this error to say which files should be saved.
     Unlisted(String),
+    /// The files have been saved, but git has failed with this error to say whether they were committed.
+    Uncompared(String),
 }
 
 impl Gap {
@@ -54,6 +56,7 @@ impl Gap {
             GapReason::Failed(_) => "failed",
             GapReason::Slow => "slow",
             GapReason::Unlisted(_) => "unlisted",
+            GapReason::Uncompared(_) => "uncompared",
         };
         vec![topic.to_owned()]
     }
@@ -61,7 +64,6 @@ impl Gap {
 
 impl fmt::Display for Gap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const FALLBACK: &str = "only the files that a command names or discards are saved";
         let files = summarize(self.files.iter().map(mention), MAX_LISTED_FILES);
 
         match &self.reason {
@@ -77,8 +79,11 @@ impl fmt::Display for Gap {
             ),
             GapReason::OutOfTime => write!(f, "there hasn't been time to save {files} yet"),
             GapReason::Failed(error) => write!(f, "{files} couldn't be saved ({error})"),
-            GapReason::Slow => write!(f, "`git status` is too slow here, so {FALLBACK}"),
-            GapReason::Unlisted(error) => write!(f, "{FALLBACK} ({error})"),
+            GapReason::Slow => f.write_str(
+                "`git status` is too slow here, so only the files that a command names or discards are saved",
+            ),
+            GapReason::Unlisted(error) => write!(f, "git has failed, so some files aren't saved ({error})"),
+            GapReason::Uncompared(error) => write!(f, "git has failed, so losses may go unreported ({error})"),
         }
     }
 }

@@ -21,8 +21,11 @@ const MAX_TOLD: usize = 20;
 #[serde(default)]
 pub(crate) struct Inventory {
     pub(crate) place: Place,
-    /// An edit can't ask git about its file, so some of these may be committed.
+    /// An edit doesn't run `git status`, so some of these may be committed.
     pub(crate) entries: Vec<Entry>,
+    /// The files whose deletion hadn't been committed, and the commit that was checked out then.
+    pub(crate) deleted: BTreeSet<RepoPath>,
+    pub(crate) deleted_from: Option<CommitId>,
     /// Versions that have left the checkout, as for the stash. If one comes back, it still has its owners.
     departed: Vec<Entry>,
     /// The gaps that have been reported.

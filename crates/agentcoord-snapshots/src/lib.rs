@@ -5,11 +5,12 @@
 //! Hooks report each tool [`Call`] to [`Snapshots`], before and after it runs. Both times, the files that it could write
 //! are scanned:
 //!
-//! 1. `listing` asks git which files are uncommitted. An edit names its own, so it needs no git.
+//! 1. `listing` asks git which files are uncommitted. An edit names its own, and `ignore` remembers which of
+//!    those git ignores.
 //! 2. `scan` compares them with the checkout's `inventory`, and copies new versions into the `store`.
 //! 3. Every version that has been replaced is recorded in a [`Change`], and `verdict` decides whether that's a loss.
 //!
-//! The verdict only determines who's told. `restore` can take back any change, and records that as another one.
+//! The verdict only determines who's told. `restore` can revert any call, and records that as another change.
 //!
 //! Every call blocks.
 

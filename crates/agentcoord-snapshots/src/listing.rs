@@ -1,6 +1,6 @@
 //! Chooses the files that a scan saves.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::path::Path;
 use std::sync::mpsc;
 use std::time::Instant;
@@ -8,8 +8,8 @@ use std::time::Instant;
 use agentcoord_git::{Git, GitError, RepoPath};
 
 use crate::call::{Target, file_clock_now};
+use crate::error::Result;
 use crate::gap::GapReason;
-use crate::ignore::is_ignored;
 use crate::limits::MAX_CHECKOUT_FILES;
 
 /// This many files of one type in one top-level directory are probably generated.
@@ -37,34 +37,37 @@ pub(crate) enum Scope {
 
 impl Listing {
     /// Lists the files that an edit names.
-    pub(crate) fn for_edit(target: &Target) -> Self {
-        let files = target.named.iter().filter(|file| !is_ignored(&target.root, file));
-        Self {
-            files: files.cloned().collect(),
-            scope: Scope::OnlyListed,
-            problem: None,
+    pub(crate) fn for_edit(target: &Target, is_ignored: impl Fn(&RepoPath) -> Result<bool>) -> Self {
+        let mut files = Vec::new();
+        let mut problem = None;
+        for file in &target.named {
+            match is_ignored(file) {
+                Ok(true) => {}
+                Ok(false) => files.push(file.clone()),
+                Err(error) => problem = Some(GapReason::Unlisted(error.to_string())),
+            }
         }
+
+        // Without an answer, it's only safe to copy the files that have been saved before.
+        let scope = if problem.is_some() {
+            Scope::Partial
+        } else {
+            Scope::OnlyListed
+        };
+        Self { files, scope, problem }
     }
 
     /// Lists the files that a command names or discards, since git can't list them all.
     pub(crate) fn for_named(target: &Target, problem: GapReason, deadline: Instant) -> Self {
-        let is_dir = |path: &&RepoPath| {
-            path.under(&target.root)
-                .symlink_metadata()
-                .is_ok_and(|found| found.is_dir())
-        };
-        let named = target.named.iter().filter(|path| !is_ignored(&target.root, path));
-        let (dirs, files): (Vec<&RepoPath>, Vec<&RepoPath>) = named.partition(is_dir);
-
-        let mut files: BTreeSet<RepoPath> = files.into_iter().chain(&target.discarded).cloned().collect();
-        if !dirs.is_empty() {
+        let mut files = Vec::from_iter(target.discarded.iter().cloned());
+        if !target.named.is_empty() {
             // The gap that's being reported covers this failure too.
-            let status = Status::start(&target.root, dirs.into_iter().cloned().collect());
+            let status = Status::start(&target.root, target.named.iter().cloned().collect());
             files.extend(status.wait(deadline).unwrap_or_default());
         }
 
         Self {
-            files: rank(files.into_iter().collect(), target),
+            files: rank(files, target),
             scope: Scope::Partial,
             problem: Some(problem),
         }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord_git::{checkout_roots, common_dir_of, git_dir_of, raw_path};
+use agentcoord_git::{RepoPath, checkout_roots, common_dir_of, git_dir_of, raw_path};
 use agentcoord_system::files::{has_dot_git, real};
 use agentcoord_util::digest::short_digest;
 use serde::{Deserialize, Serialize};
@@ -15,6 +15,15 @@ pub(crate) struct Place {
     /// Where it was last seen.
     #[serde(with = "raw_path")]
     pub(crate) root: PathBuf,
+    /// For a submodule, the checkout that it's in, and its path there.
+    pub(crate) parent: Option<(Box<Place>, RepoPath)>,
+}
+
+impl Place {
+    /// Whether a file is in one of its submodules, which have their own inventories.
+    pub(crate) fn has_in_submodule(&self, file: &RepoPath) -> bool {
+        file.parents().any(|dir| has_dot_git(&dir.under(&self.root)))
+    }
 }
 
 #[derive(Debug)]
@@ -52,7 +61,14 @@ impl Places {
         Some(Place {
             key: short_digest([name.as_os_str().as_encoded_bytes()]),
             root: root.to_owned(),
+            parent: self.find_parent(root),
         })
+    }
+
+    fn find_parent(&self, root: &Path) -> Option<(Box<Place>, RepoPath)> {
+        let is_checkout = |dir: &&Path| real(&common_dir_of(dir)).is_ok_and(|found| found == self.common_dir);
+        let checkout = root.ancestors().find(is_checkout).filter(|found| *found != root)?;
+        Some((Box::new(self.identify(checkout)?), RepoPath::relative(checkout, root)?))
     }
 
     /// Lists the repository's worktrees.

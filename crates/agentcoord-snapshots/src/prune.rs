@@ -1,18 +1,19 @@
 //! Deletes what's too old, and the oldest changes if there are too many.
 
-use std::cmp::Reverse;
 use std::collections::HashSet;
 use std::time::Duration;
 
 use agentcoord_util::duration::{millis, now_millis};
 use serde::{Deserialize, Serialize};
 
-use crate::change::{Change, ChangeKind};
+use crate::change::ChangeKind;
 use crate::error::Result;
 use crate::inventory::Inventory;
 use crate::limits::{MAX_CHANGES, MAX_HISTORY_BYTES, RETENTION};
 use crate::stash::list_stashed_versions;
-use crate::store::{CALLS, CHECKOUTS, LOSSES, LockedStore, OBJECTS, VERSIONS, is_older_than, read_json, remove};
+use crate::store::{
+    CALLS, CHECKOUTS, IGNORED, LOSSES, LockedStore, OBJECTS, VERSIONS, is_older_than, read_json, remove,
+};
 
 /// Pruning reads every change, so it waits until this much has been added, or this much time has passed.
 const BYTES_BETWEEN_PRUNINGS: u64 = 16 << 20;
@@ -51,10 +52,11 @@ pub(crate) fn keep_within_limits(store: &LockedStore<'_>, may_prune: bool) -> Re
     store.write_json(&path, &growth)
 }
 
-fn prune(store: &LockedStore<'_>, max_history_bytes: u64) -> Result<()> {
+pub(crate) fn prune(store: &LockedStore<'_>, max_history_bytes: u64) -> Result<()> {
     for (folder, retention) in [
         (CALLS, CALL_RETENTION),
         (CHECKOUTS, RETENTION),
+        (IGNORED, RETENTION),
         (LOSSES, RETENTION),
         (VERSIONS, RETENTION),
     ] {
@@ -69,9 +71,8 @@ fn prune(store: &LockedStore<'_>, max_history_bytes: u64) -> Result<()> {
     let mut needed: HashSet<String> = current.map(|version| version.hash).collect();
 
     // No number of ordinary edits can push out a loss.
-    let mut changes: Vec<Change> = store.read_all(LOSSES)?;
-    changes.extend(store.read_all::<Change>(VERSIONS)?);
-    changes.sort_by_key(|change| (change.kind == ChangeKind::Ordinary, Reverse(change.at)));
+    let mut changes = store.read_changes()?;
+    changes.sort_by_key(|change| change.kind == ChangeKind::Ordinary);
 
     let mut bytes = 0;
     for (index, change) in changes.iter().enumerate() {
@@ -83,7 +84,7 @@ fn prune(store: &LockedStore<'_>, max_history_bytes: u64) -> Result<()> {
         let size: u64 = added.iter().map(|(_, size)| size).sum();
 
         let is_expired = now_millis().saturating_sub(change.at) > millis(RETENTION);
-        if is_expired || index >= MAX_CHANGES || bytes + size > max_history_bytes {
+        if is_expired || change.files.is_empty() || index >= MAX_CHANGES || bytes + size > max_history_bytes {
             remove(&store.change_path(change))?;
         } else {
             bytes += size;
@@ -105,7 +106,7 @@ mod tests {
 
     use super::*;
     use crate::call::Suspects;
-    use crate::change::FileChange;
+    use crate::change::{Change, FileChange};
     use crate::place::Place;
     use crate::store::Store;
     use crate::version::{FileKind, State, Version};
@@ -132,11 +133,8 @@ mod tests {
             change.at -= age;
             change.files.push(FileChange {
                 path: RepoPath::new("file"),
-                origins: Vec::new(),
                 before: State::Saved(version.clone()),
-                replacement: None,
-                base: None,
-                is_settled: false,
+                ..FileChange::default()
             });
             store.write_change(&change)?;
             changes.push((change.id, version));
@@ -144,7 +142,7 @@ mod tests {
 
         prune(&store, 10)?;
         for ((id, version), is_kept) in changes.iter().zip([false, true, false, true]) {
-            assert_eq!(store.read_change(id)?.is_some(), is_kept);
+            assert_eq!(store.read_changes()?.iter().any(|change| change.id == *id), is_kept);
             assert_eq!(store.read_object(version).is_ok(), is_kept);
         }
         Ok(())

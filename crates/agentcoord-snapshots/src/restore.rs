@@ -1,11 +1,12 @@
-//! Takes a change back, without losing anything that has happened since.
+//! Reverts a tool call or brings back a version, without losing anything that has happened since.
 //!
 //! Whatever is about to be replaced is first recorded as another change, so a restore can be undone even if it's killed
 //! halfway. A file that can't be recorded is never replaced.
 
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
-use agentcoord_git::{Git, RepoPath, read_head};
+use agentcoord_git::{CommitId, Git, GitError, RepoPath, TreeEntry, find_root, read_head};
 use agentcoord_util::duration::now_millis;
 use similar::TextDiff;
 
@@ -49,6 +50,8 @@ pub struct RestoredFile {
     pub path: RepoPath,
     /// What has happened to it.
     pub outcome: Outcome,
+    /// How many lines have gone that were neither in the saved version nor in its commit.
+    pub removed_lines: usize,
     /// In a dry run, what would change.
     pub diff: Option<String>,
 }
@@ -74,6 +77,13 @@ pub enum Outcome {
     Failed(String),
 }
 
+impl RestoredFile {
+    /// Whether the file is as it should be.
+    pub(crate) fn is_done(&self) -> bool {
+        !matches!(self.outcome, Outcome::Beside(_) | Outcome::Kept | Outcome::Failed(_))
+    }
+}
+
 /// What to do about one file.
 struct Plan {
     outcome: Outcome,
@@ -89,10 +99,12 @@ pub(crate) struct Restore<'a> {
 
 impl Restore<'_> {
     pub(crate) fn run(&self, mut change: Change, inventory: &mut Inventory) -> Result<Restoration> {
-        let chosen = choose_files(&change, &self.request.paths)?;
         let mut plans = Vec::new();
-        for &index in &chosen {
-            plans.push(self.plan(&change, &change.files[index]).unwrap_or_else(|error| Plan {
+        for file in &mut change.files {
+            self.consult_commits(file);
+        }
+        for file in &change.files {
+            plans.push(self.plan(&change, file).unwrap_or_else(|error| Plan {
                 outcome: Outcome::Failed(error.to_string()),
                 write: None,
             }));
@@ -105,11 +117,11 @@ impl Restore<'_> {
         };
 
         let mut files = Vec::new();
-        for (index, plan) in chosen.into_iter().zip(plans) {
-            let file = &mut change.files[index];
+        for (file, plan) in change.files.iter().zip(plans) {
             let mut restored = RestoredFile {
                 path: file.path.clone(),
                 outcome: plan.outcome.clone(),
+                removed_lines: self.count_removed_lines(file, &plan).unwrap_or_default(),
                 diff: None,
             };
 
@@ -118,21 +130,11 @@ impl Restore<'_> {
             } else if let Err(error) = self.carry_out(file, &plan, inventory) {
                 restored.outcome = Outcome::Failed(error.to_string());
             }
-            let is_missing = matches!(
-                restored.outcome,
-                Outcome::Beside(_) | Outcome::Failed(_) | Outcome::Kept
-            );
-            file.is_settled |= !is_missing;
             files.push(restored);
         }
 
-        // The files are back by now, and the caller has to hear that. At worst, the loss stays on the list.
-        if !self.request.is_dry_run
-            && let Err(error) = self
-                .store
-                .write_change(&change)
-                .and_then(|()| self.store.write_inventory(inventory))
-        {
+        // The files are back by now, and the caller has to hear that. At worst, the next scan finds them again.
+        if let Err(error) = self.store.write_inventory(inventory) {
             tracing::debug!(%error, "could not record a restore");
         }
         Ok(Restoration {
@@ -144,6 +146,38 @@ impl Restore<'_> {
 
     fn root(&self) -> &Path {
         &self.place.root
+    }
+
+    /// Fills in a file's base, and forgets what the change has left if a commit may have brought that.
+    fn consult_commits(&self, file: &mut FileChange) {
+        let full_path = file.path.under(self.root());
+        let root = full_path.parent().and_then(find_root).unwrap_or(self.root());
+        let git = Git::at(root);
+        let find = |head: &Option<CommitId>| -> Result<Option<TreeEntry>, GitError> {
+            let name = RepoPath::relative(root, &full_path).unwrap_or_default();
+            head.as_ref().map_or(Ok(None), |head| git.find_file(head, &name))
+        };
+
+        if file.replacement.is_some()
+            && file.head_before != file.head_after
+            && !matches!((find(&file.head_before), find(&file.head_after)), (Ok(old), Ok(new)) if old == new)
+        {
+            file.replacement = None;
+        }
+
+        // Without its base, a version can still be restored, but it's merged less well.
+        if file.base.is_none()
+            && full_path.is_file()
+            && let Some(saved) = file.before.version()
+            && let Ok(Some(entry)) = find(&file.head_before)
+            && let Ok(content) = git.read_as_checked_out(&entry)
+        {
+            // A version that equals its commit has no changes that a merge could bring back.
+            let base = Version::new(&content, saved.kind);
+            if base != *saved && self.store.write_object(&base, &content).is_ok() {
+                file.base = Some(base);
+            }
+        }
     }
 
     fn plan(&self, change: &Change, file: &FileChange) -> Result<Plan> {
@@ -185,7 +219,8 @@ impl Restore<'_> {
         };
         let is_at = |version: Option<&Version>| version.is_some_and(|version| version.has_same_content(found));
 
-        let merge_base = if change.kind == ChangeKind::Ordinary {
+        let is_version = change.kind == ChangeKind::Ordinary && change.call.is_none();
+        let merge_base = if is_version {
             // The next version still had the work. Merging from there would keep whatever has erased it since.
             file.base.as_ref()
         } else if change.running.is_empty() {
@@ -200,7 +235,10 @@ impl Restore<'_> {
             (Outcome::Restored, with_mode(saved.clone()))
         } else if is_at(merge_base) {
             (Outcome::Replaced, with_mode(saved.clone()))
-        } else if let Some(merged) = self.merge(found, merge_base, saved)? {
+        } else if let Some(merged) = self.merge(found, merge_base, saved)?
+            // If the next version has only added to this one, all that's left to do is to step back.
+            && !(is_version && is_at(after) && is_at(Some(&merged)))
+        {
             (Outcome::Merged, with_mode(merged))
         } else if is_at(after) {
             (Outcome::Replaced, with_mode(saved.clone()))
@@ -287,8 +325,7 @@ impl Restore<'_> {
                 path,
                 before: current,
                 replacement: wanted.version().cloned(),
-                base: None,
-                is_settled: false,
+                ..FileChange::default()
             });
         }
 
@@ -316,9 +353,10 @@ impl Restore<'_> {
         }
 
         // Otherwise the next scan would take this for somebody's edit, or for another loss.
+        inventory.deleted.remove(path);
         let index = inventory.entries.iter().position(|entry| entry.path == *path);
         let old = index.map(|index| inventory.entries.remove(index));
-        if let Some(version) = wanted.version() {
+        if let Some(version) = wanted.version().filter(|_| !self.place.has_in_submodule(path)) {
             let merged_with = old.filter(|_| plan.outcome == Outcome::Merged);
             let mut steps = merged_with.map(|old| old.steps).unwrap_or_default();
             add_steps(&mut steps, file.origins.iter().cloned(), version);
@@ -333,6 +371,17 @@ impl Restore<'_> {
             });
         }
         Ok(())
+    }
+
+    fn count_removed_lines(&self, file: &FileChange, plan: &Plan) -> Option<usize> {
+        let (_, current, wanted) = plan.write.as_ref()?;
+        let read = |version: Option<&Version>| self.store.read_object(version?).ok();
+        let current = read(current.version()).filter(|content| !is_binary(content))?;
+        let kept = [read(wanted.version())?, read(file.base.as_ref()).unwrap_or_default()].join(&b'\n');
+
+        let kept: HashSet<&[u8]> = kept.split(|byte| *byte == b'\n').collect();
+        let lines = current.split(|byte| *byte == b'\n');
+        Some(lines.filter(|line| !kept.contains(line)).count())
     }
 
     /// Returns the diff from the file as it is. After a conflict, that leads to the saved version.
@@ -367,20 +416,4 @@ impl Restore<'_> {
                 .to_string(),
         )
     }
-}
-
-/// Returns the indexes of the files that are among `paths` or inside them, or of all files if there are no paths.
-pub(crate) fn choose_files(change: &Change, paths: &[RepoPath]) -> Result<Vec<usize>> {
-    let has_file = |path: &RepoPath| change.files.iter().any(|file| file.path.starts_with(path));
-    if let Some(path) = paths.iter().find(|path| !has_file(path)) {
-        return Err(SnapshotError::NoSuchFile {
-            id: change.id.clone(),
-            path: path.clone(),
-        });
-    }
-
-    let is_chosen = |file: &FileChange| paths.is_empty() || paths.iter().any(|path| file.path.starts_with(path));
-    Ok((0..change.files.len())
-        .filter(|&index| is_chosen(&change.files[index]))
-        .collect())
 }

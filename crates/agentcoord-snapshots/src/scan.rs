@@ -35,6 +35,8 @@ pub(crate) struct Scan<'a> {
     /// The versions that are still on disk, but have been committed or ignored.
     retired: Vec<Entry>,
     arrivals: Vec<Arrival>,
+    /// The files that a restore may remove again.
+    creations: Vec<(Suspects<'a>, FileChange)>,
     gaps: Vec<Gap>,
 }
 
@@ -66,6 +68,7 @@ impl<'a> Scan<'a> {
             departures: Vec::new(),
             retired: Vec::new(),
             arrivals: Vec::new(),
+            creations: Vec::new(),
             gaps: Vec::new(),
         }
     }
@@ -110,6 +113,7 @@ impl<'a> Scan<'a> {
             }
         }
 
+        self.track_absences(&root, listing);
         if matches!(listing.scope, Scope::Complete(_)) {
             self.rebase_entries();
         }
@@ -118,7 +122,10 @@ impl<'a> Scan<'a> {
 
     /// Records that the checkout has been removed with all its files. Git is run in `other_root` instead.
     pub(crate) fn run_on_removed_checkout(mut self, other_root: &Path) -> Result<Findings> {
-        self.head = read_head(other_root);
+        // A submodule's commits have nothing to do with its parent's.
+        if self.inventory.place.parent.is_none() {
+            self.head = read_head(other_root);
+        }
         let suspects = Suspects::select(self.calls, |_| false, |_| true);
 
         for entry in std::mem::take(&mut self.entries).into_values() {
@@ -226,6 +233,67 @@ impl<'a> Scan<'a> {
         true
     }
 
+    /// Finds the deletions that have been undone, and the files that a call has named and created.
+    fn track_absences(&mut self, root: &Path, listing: &Listing) {
+        let known = self.inventory.deleted.clone();
+        let is_missing = |path: &RepoPath| matches!(working_file::inspect(root, path), Ok(None));
+        let is_in_scope = |path: &RepoPath| listing.scope != Scope::OnlyListed || listing.files.contains(path);
+        self.inventory
+            .deleted
+            .retain(|path| !is_in_scope(path) || is_missing(path));
+
+        for path in &known - &self.inventory.deleted {
+            // If there's no telling what has come back, a restore leaves it alone and says so.
+            let found = working_file::read(root, &path).unwrap_or_default().0;
+            self.add_creation(
+                root,
+                path,
+                found.version().cloned(),
+                self.inventory.deleted_from.clone(),
+            );
+        }
+
+        if matches!(listing.scope, Scope::Complete(_)) {
+            let deleted = listing.files.iter().filter(|path| is_missing(path));
+            self.inventory.deleted = deleted.take(MAX_CHECKOUT_FILES).cloned().collect();
+            self.inventory.deleted_from.clone_from(&self.head);
+        }
+
+        // A new file may be the new name of a clean one, which has no copy to bring back in its place.
+        let departed: BTreeSet<&RepoPath> = self.departures.iter().map(|one| &one.entry.path).collect();
+        if departed.is_empty()
+            || self
+                .inventory
+                .deleted
+                .difference(&known)
+                .any(|path| !departed.contains(path))
+        {
+            return;
+        }
+        for Arrival {
+            path,
+            version,
+            replaced,
+        } in self.arrivals.clone()
+        {
+            if replaced.is_none() && Suspects::find(self.calls, root, &path).found_nothing_at(root, &path) {
+                self.add_creation(root, path, Some(version), self.head.clone());
+            }
+        }
+    }
+
+    fn add_creation(&mut self, root: &Path, path: RepoPath, replacement: Option<Version>, head: Option<CommitId>) {
+        let suspects = Suspects::find(self.calls, root, &path);
+        let file = FileChange {
+            path,
+            replacement,
+            head_before: head,
+            head_after: self.head.clone(),
+            ..FileChange::default()
+        };
+        self.creations.push((suspects, file));
+    }
+
     fn save(&self, root: &Path, path: &RepoPath) -> Result<State> {
         let (state, content) = working_file::read(root, path).map_err(SnapshotError::io("read", &path.under(root)))?;
         if let Some(version) = state.version() {
@@ -284,12 +352,16 @@ impl<'a> Scan<'a> {
             arrivals: &self.arrivals,
             deadline: self.deadline,
         };
-        let verdicts = judge.judge_all(&self.departures);
+        let verdicts = judge.judge_all(&self.departures).unwrap_or_else(|error| {
+            self.find_gap(GapReason::Uncompared(error.to_string()));
+            self.departures.iter().map(|_| Verdict::Harmless).collect()
+        });
 
         self.pass_on_steps(&verdicts);
         let mut changes = self.build_changes(verdicts);
         changes.extend(self.record_retired());
-        for change in &changes {
+        for change in &mut changes {
+            change.move_to_checkout();
             self.store.write_change(change)?;
         }
 
@@ -350,9 +422,8 @@ impl<'a> Scan<'a> {
             path: entry.path.clone(),
             origins: list_origins(&entry.steps),
             before: State::Saved(entry.version.clone()),
-            replacement: None,
-            base: None,
-            is_settled: false,
+            head_before: entry.head.clone(),
+            ..FileChange::default()
         }));
         Some(change)
     }
@@ -360,39 +431,40 @@ impl<'a> Scan<'a> {
     /// Groups the departures by their verdict and their suspects.
     fn build_changes(&self, verdicts: Vec<Verdict>) -> Vec<Change> {
         let mut changes: BTreeMap<_, Change> = BTreeMap::new();
+        let mut add = |kind, suspects: &Suspects<'_>, file: FileChange, saved_at: u64| {
+            let calls: Vec<String> = suspects.calls.iter().map(|open| open.call.id.clone()).collect();
+            let change = changes.entry((kind, suspects.is_named, calls)).or_insert_with(|| {
+                let seed = format!("{:?} {:?} {saved_at}", file.path, file.before);
+                Change::new(kind, &self.inventory.place, suspects, &seed)
+            });
+            change.is_discarded |= suspects.is_discarded;
+            change.files.push(file);
+        };
 
         for (departure, verdict) in self.departures.iter().zip(verdicts) {
             let Departure { entry, suspects, .. } = departure;
-            // A restore may replace what the change has left. That mustn't revert newer commits.
-            let replacement = match &verdict {
-                Verdict::Lost(loss) if loss.is_overtaken => None,
-                _ => departure.after.version().cloned(),
+            let (kind, origins) = match verdict {
+                Verdict::Lost(loss) if loss.is_confirmed => (ChangeKind::Loss, list_origins(&loss.steps)),
+                Verdict::Lost(loss) => (ChangeKind::PossibleLoss, list_origins(&loss.steps)),
+                Verdict::Harmless | Verdict::Superseded => (ChangeKind::Ordinary, list_origins(&entry.steps)),
             };
-            let (kind, origins, base) = match verdict {
-                Verdict::Lost(loss) if loss.is_confirmed => (ChangeKind::Loss, list_origins(&loss.steps), loss.base),
-                Verdict::Lost(loss) => (ChangeKind::PossibleLoss, list_origins(&loss.steps), loss.base),
-                Verdict::Harmless | Verdict::Superseded => (ChangeKind::Ordinary, list_origins(&entry.steps), None),
-            };
+            let replacement = departure.after.version().cloned();
+            let is_at_base = departure.is_clean && entry.head == self.head;
 
-            // Without its base, a version can still be restored, but it's merged less well.
-            let base = base.and_then(|content| {
-                let version = Version::new(&content, entry.version.kind);
-                self.store.write_object(&version, &content).ok().map(|()| version)
-            });
-
-            let calls: Vec<&str> = suspects.calls.iter().map(|open| open.call.id.as_str()).collect();
-            let change = changes.entry((kind, suspects.is_named, calls)).or_insert_with(|| {
-                let seed = format!("{:?} {} {}", entry.path, entry.version.hash, entry.saved_at);
-                Change::new(kind, &self.inventory.place, suspects, &seed)
-            });
-            change.files.push(FileChange {
+            let file = FileChange {
                 path: entry.path.clone(),
                 origins,
                 before: State::Saved(entry.version.clone()),
+                base: if is_at_base { replacement.clone() } else { None },
                 replacement,
-                base,
+                head_before: entry.head.clone(),
+                head_after: self.head.clone(),
                 is_settled: false,
-            });
+            };
+            add(kind, suspects, file, entry.saved_at);
+        }
+        for (suspects, file) in &self.creations {
+            add(ChangeKind::Ordinary, suspects, file.clone(), now_millis());
         }
 
         let mut changes: Vec<Change> = changes.into_values().collect();

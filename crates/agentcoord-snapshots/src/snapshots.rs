@@ -1,26 +1,30 @@
 //! What hooks and commands can do with a repository's snapshots.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use agentcoord_git::{Git, RepoPath};
+use agentcoord_git::{Git, GitError, RepoPath, read_head};
 use agentcoord_util::duration::{millis, now_millis};
+use agentcoord_util::environment::Environment;
 
 use crate::call::{Call, OpenCall, Party, Target, file_clock_now};
-use crate::change::{Change, FileChange};
+use crate::change::{Change, ChangeKind, FileChange};
+use crate::commits::Committed;
 use crate::error::{Result, SnapshotError};
 use crate::gap::{Gap, GapReason};
+use crate::ignore::is_ignored;
 use crate::inventory::Inventory;
-use crate::limits::{COPYING_TIMEOUT, LISTING_TIMEOUT, PATIENT_TIMEOUT};
+use crate::limits::{COPYING_TIMEOUT, LISTING_TIMEOUT, MAX_HISTORY_BYTES, PATIENT_TIMEOUT};
 use crate::listing::{Listing, Scope, Status};
 use crate::place::{Place, Places};
-use crate::prune::keep_within_limits;
-use crate::restore::{Restoration, Restore, RestoreRequest, choose_files};
+use crate::prune::{keep_within_limits, prune};
+use crate::restore::{Restoration, Restore, RestoreRequest, RestoredFile};
 use crate::scan::Scan;
 use crate::slowness::{is_resting, record_speed};
 use crate::stash::Stash;
-use crate::store::{CALLS, CHECKOUTS, LOSSES, LockedStore, Store, VERSIONS, is_older_than, read_json, remove};
+use crate::store::{CALLS, CHECKOUTS, LOSSES, LockedStore, STASH, Store, is_older_than, read_json, remove};
 use crate::working_file;
 
 /// How long people are reminded of a loss.
@@ -34,6 +38,7 @@ const LEGACY_REFS: &str = "refs/agentcoord/discarded/";
 pub struct Snapshots {
     store: Store,
     places: Places,
+    environment: Environment,
 }
 
 /// How well a checkout is covered.
@@ -56,8 +61,9 @@ enum Occasion<'a> {
 
 impl Snapshots {
     /// Opens them from the checkout at `root`. Returns `None` if that isn't a git repository.
-    pub fn open(state_dir: &Path, root: &Path) -> Option<Self> {
+    pub fn open(state_dir: &Path, root: &Path, environment: &Environment) -> Option<Self> {
         Some(Self {
+            environment: environment.clone(),
             places: Places::discover(root, state_dir)?,
             store: Store {
                 dir: state_dir.join("snapshots"),
@@ -66,8 +72,12 @@ impl Snapshots {
     }
 
     /// Saves what a call could erase, and returns what has been left out.
-    pub fn begin(&self, call: Call) -> Result<Vec<Gap>> {
-        let listings = self.list_files(&call)?;
+    pub fn begin(&self, mut call: Call) -> Result<Vec<Gap>> {
+        for target in &mut call.targets {
+            let is_absent = |path: &&RepoPath| path.under(&target.root).symlink_metadata().is_err();
+            target.absent = target.named.iter().filter(is_absent).cloned().collect();
+        }
+        let listings = self.list_files(&mut call)?;
         let store = self.store.lock(LISTING_TIMEOUT)?;
 
         // A call without an ID of its own may be taken for an earlier one that was denied.
@@ -79,24 +89,28 @@ impl Snapshots {
         Ok(gaps)
     }
 
-    /// Saves what a call has left, and returns the losses that have been found while it ran.
-    pub fn finish(&self, call: Call, is_in_background: bool) -> Result<Vec<Change>> {
+    /// Saves what a call has left, and returns the losses that have been found while it ran, and any gaps.
+    pub fn finish(&self, call: Call, is_in_background: bool) -> Result<(Vec<Change>, Vec<Gap>)> {
         let path = self.store.call_path(&call);
-        let open: OpenCall = match read_json(&path)? {
+        let mut open: OpenCall = match read_json(&path)? {
             Some(open) => open,
             // Some coding agents only report an edit afterward.
             None if call.is_edit && !call.targets.is_empty() => OpenCall::new(call, 0),
-            None => return Ok(Vec::new()),
+            None => return Ok((Vec::new(), Vec::new())),
         };
 
-        let listings = self.list_files(&open.call)?;
+        let listings = self.list_files(&mut open.call)?;
         let store = self.store.lock(LISTING_TIMEOUT)?;
-        self.scan(&store, &listings, Occasion::After(&open))?;
+        let gaps = self.scan(&store, &listings, Occasion::After(&open))?;
 
         let mut open: OpenCall = read_json(&path)?.unwrap_or(open);
         let mut losses = Vec::new();
         for id in std::mem::take(&mut open.losses) {
-            losses.extend(store.read_change(&id)?);
+            if let Some(mut loss) = read_json::<Change>(&store.dir.join(LOSSES).join(id))? {
+                losses.push(loss.clone());
+                loss.is_announced |= loss.is_foreign_to(&open.call.agent);
+                store.write_change(&loss)?;
+            }
         }
 
         if is_in_background {
@@ -109,7 +123,7 @@ impl Snapshots {
         if let Err(error) = keep_within_limits(&store, true) {
             tracing::debug!(%error, "could not prune the snapshots");
         }
-        Ok(self.keep_outstanding(losses))
+        Ok((self.keep_outstanding(losses), gaps))
     }
 
     /// Forgets a call that won't run.
@@ -135,7 +149,7 @@ impl Snapshots {
             root: self.places.home.clone(),
             ..Target::default()
         };
-        let listings = self.list_checkouts(&[target], false)?;
+        let listings = self.list_with_submodules(&mut vec![target], false)?;
 
         let store = self.store.lock(PATIENT_TIMEOUT)?;
         let gaps = self.scan(&store, &listings, Occasion::Request)?;
@@ -148,6 +162,42 @@ impl Snapshots {
         Ok(Coverage { files, gaps })
     }
 
+    /// Checks that git can say what's been committed. Otherwise, losses go unreported.
+    pub fn check_git(&self) -> Result<(), GitError> {
+        let heads = read_head(&self.places.home).into_iter().collect();
+        Committed::read(&self.places.home, heads, &[&RepoPath::new(".gitignore")]).map(drop)
+    }
+
+    /// Deletes what's too old, without taking a snapshot.
+    pub fn expire(&self) -> Result<()> {
+        if self.exist() {
+            keep_within_limits(&self.store.lock(LISTING_TIMEOUT)?, true)?;
+        }
+        Ok(())
+    }
+
+    /// Deletes every copy of a file or directory, in all checkouts.
+    pub fn delete(&self, path: &RepoPath) -> Result<()> {
+        let store = self.store.lock(PATIENT_TIMEOUT)?;
+
+        // Pruning removes the changes that are left without files.
+        for mut change in self.list_changes()? {
+            change.files.retain(|file| !file.path.starts_with(path));
+            store.write_change(&change)?;
+        }
+        for mut inventory in store.read_all::<Inventory>(CHECKOUTS)? {
+            let (_, dir) = inventory.place.parent.clone().unwrap_or_default();
+            inventory
+                .entries
+                .retain(|entry| !dir.join(entry.path.as_bytes()).starts_with(path));
+            store.write_inventory(&inventory)?;
+        }
+
+        // Git still has the stash, so that can be copied again.
+        remove(&store.dir.join(STASH))?;
+        prune(&store, MAX_HISTORY_BYTES)
+    }
+
     /// Whether anything has ever been saved.
     pub fn exist(&self) -> bool {
         self.store.dir.exists()
@@ -156,6 +206,25 @@ impl Snapshots {
     /// Lists the work that's still missing, newest first.
     pub fn list_losses(&self) -> Result<Vec<Change>> {
         Ok(self.keep_outstanding(self.store.read_all(LOSSES)?))
+    }
+
+    /// Lists the calls that have removed or replaced uncommitted files without causing one of these `losses`.
+    pub fn list_other_calls(&self, losses: &[Change]) -> Result<Vec<Change>> {
+        let mut parts: BTreeMap<String, Vec<Change>> = BTreeMap::new();
+        for mut change in self.store.read_changes()? {
+            change.files.retain(|file| !file.is_settled);
+            let is_other = !change.files.is_empty() && losses.iter().all(|loss| loss.call != change.call);
+            if is_other
+                && change.kind == ChangeKind::Ordinary
+                && let Some(call) = change.call.clone()
+            {
+                parts.entry(call).or_default().push(change);
+            }
+        }
+
+        let mut calls = Vec::from_iter(parts.iter().filter_map(|(id, parts)| Change::combine(id, parts)));
+        calls.sort_by_key(|call| Reverse(call.at));
+        Ok(calls)
     }
 
     /// Lists the recent losses that people should hear about, newest first.
@@ -175,14 +244,11 @@ impl Snapshots {
 
     /// Lists every change to a file or directory, newest first.
     pub fn list_history(&self, path: &RepoPath) -> Result<Vec<Change>> {
-        let mut changes: Vec<Change> = self.store.read_all(LOSSES)?;
-        changes.extend(self.store.read_all::<Change>(VERSIONS)?);
-
+        let mut changes = self.list_changes()?;
         for change in &mut changes {
             change.files.retain(|file| file.path.starts_with(path));
         }
         changes.retain(|change| !change.files.is_empty());
-        changes.sort_by_key(|change| Reverse(change.at));
         Ok(changes)
     }
 
@@ -192,23 +258,18 @@ impl Snapshots {
         refs.is_ok_and(|refs| !refs.is_empty())
     }
 
-    /// Takes a change back. If its worktree has been removed, the files go to this checkout.
+    /// Reverts a call, or brings back a version. If its worktree has been removed, the files go to this checkout.
     pub fn restore(&self, id: &str, request: &RestoreRequest) -> Result<Restoration> {
-        let missing = || SnapshotError::NoSuchChange(id.to_owned());
-        if !self.exist() {
-            return Err(missing());
-        }
-
-        let store = self.store.lock(PATIENT_TIMEOUT)?;
-        let change = store.read_change(id)?.ok_or_else(missing)?;
+        let (store, mut change, parts) = self.select(id, &request.paths)?;
         let place = self.places.locate(&change.place);
         let place = place
             .or_else(|| self.places.identify(&self.places.home))
-            .ok_or_else(missing)?;
+            .ok_or_else(|| SnapshotError::NoSuchChange(id.to_owned()))?;
 
         // What has happened to these files since the last scan is a change of its own.
+        let paths = change.files.iter().map(|file| file.path.clone());
         let listing = Listing {
-            files: change.files.iter().map(|file| file.path.clone()).collect(),
+            files: paths.filter(|path| !place.has_in_submodule(path)).collect(),
             scope: Scope::OnlyListed,
             problem: None,
         };
@@ -222,41 +283,114 @@ impl Snapshots {
             place: &place,
             request,
         };
-        restore.run(change, &mut inventory)
+        let restoration = restore.run(change.clone(), &mut inventory)?;
+
+        // The files are back by now, and the caller has to hear that. At worst, the loss stays on the list.
+        let mut outcomes = restoration.files.iter();
+        change
+            .files
+            .retain(|_| outcomes.next().is_some_and(RestoredFile::is_done));
+        if !request.is_dry_run
+            && let Err(error) = settle(&store, parts, &change.files)
+        {
+            tracing::debug!(%error, "could not record a restore");
+        }
+        Ok(restoration)
     }
 
-    /// Takes some files of a loss off the list, or all of them. They can still be restored. Returns their paths.
+    /// Takes some files of a call off the list, or all of them. They can still be restored. Returns their paths.
     pub fn dismiss(&self, id: &str, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
+        let (store, change, parts) = self.select(id, paths)?;
+        settle(&store, parts, &change.files)?;
+        Ok(change.files.into_iter().map(|file| file.path).collect())
+    }
+
+    /// Finds what an ID stands for, and the changes that it's made of. If there are `paths`, it only has those files.
+    fn select(&self, id: &str, paths: &[RepoPath]) -> Result<(LockedStore<'_>, Change, Vec<Change>)> {
         let missing = || SnapshotError::NoSuchChange(id.to_owned());
         if !self.exist() {
             return Err(missing());
         }
-
         let store = self.store.lock(PATIENT_TIMEOUT)?;
-        let mut change = store.read_change(id)?.ok_or_else(missing)?;
-        let mut dismissed = Vec::new();
-        for index in choose_files(&change, paths)? {
-            change.files[index].is_settled = true;
-            dismissed.push(change.files[index].path.clone());
+        let mut parts = self.list_changes()?;
+
+        // A loss stands for its whole call, but a version from a file's history only for itself.
+        let call = match parts.iter().find(|part| part.id == id) {
+            None => Some(id.to_owned()),
+            Some(part) if part.kind == ChangeKind::Ordinary => None,
+            Some(part) => part.call.clone(),
+        };
+        parts.retain(|part| part.id == id || (call.is_some() && part.call == call));
+        let mut change = Change::combine(id, &parts).ok_or_else(missing)?;
+        change.call = call;
+
+        let has_file = |path: &RepoPath| change.files.iter().any(|file| file.path.starts_with(path));
+        if let Some(path) = paths.iter().find(|path| !has_file(path)).cloned() {
+            return Err(SnapshotError::NoSuchFile { id: change.id, path });
         }
-        store.write_change(&change)?;
-        Ok(dismissed)
+        change
+            .files
+            .retain(|file| paths.is_empty() || paths.iter().any(|path| file.path.starts_with(path)));
+        Ok((store, change, parts))
+    }
+
+    fn list_changes(&self) -> Result<Vec<Change>> {
+        let mut changes = self.store.read_changes()?;
+
+        // Release 0e3c8a75 recorded a submodule's changes apart from its checkout's.
+        for change in changes.iter_mut().filter(|change| change.root() != self.places.home) {
+            change.place.parent = self.places.locate(&change.place).and_then(|place| place.parent);
+            change.move_to_checkout();
+        }
+        Ok(changes)
     }
 
     /// Lists the files that a call could change.
-    fn list_files(&self, call: &Call) -> Result<Vec<(Place, Listing)>> {
+    fn list_files(&self, call: &mut Call) -> Result<Vec<(Place, Listing)>> {
         if !call.is_edit {
-            return self.list_checkouts(&call.targets, true);
+            return self.list_with_submodules(&mut call.targets, true);
         }
 
-        let list = |target: &Target| Some((self.places.identify(&target.root)?, Listing::for_edit(target)));
+        let list = |target: &Target| {
+            let is_ignored = |file: &RepoPath| is_ignored(&self.store, &self.environment, &target.root, file);
+            Some((
+                self.places.identify(&target.root)?,
+                Listing::for_edit(target, is_ignored),
+            ))
+        };
         Ok(call.targets.iter().filter_map(list).collect())
     }
 
-    /// Runs `git status` in all the checkouts at once.
-    fn list_checkouts(&self, targets: &[Target], skips_slow: bool) -> Result<Vec<(Place, Listing)>> {
+    /// Lists some checkouts, and adds their submodules to `targets`. Those come afterward, and each has its own
+    /// `git status`, so that a slow or broken one can't cost its parent a snapshot.
+    fn list_with_submodules(&self, targets: &mut Vec<Target>, skips_slow: bool) -> Result<Vec<(Place, Listing)>> {
         let deadline = Instant::now() + LISTING_TIMEOUT;
+        let mut listings = Vec::new();
+        let mut listed = 0;
 
+        while listed < targets.len() {
+            let round = self.list_checkouts(&targets[listed..], skips_slow, deadline)?;
+            listed = targets.len();
+
+            for (place, _) in &round {
+                // If `.gitmodules` can't be read, git's submodule commands fail too.
+                for path in Git::at(&place.root).list_declared_submodules().unwrap_or_default() {
+                    let root = path.under(&place.root);
+                    if targets.iter().all(|known| known.root != root) {
+                        targets.push(Target {
+                            root,
+                            ..Target::default()
+                        });
+                    }
+                }
+            }
+            listings.extend(round);
+        }
+        Ok(listings)
+    }
+
+    /// Runs `git status` in all the checkouts at once.
+    fn list_checkouts(&self, targets: &[Target], skips_slow: bool, deadline: Instant) -> Result<Vec<(Place, Listing)>> {
         let mut started = Vec::new();
         for target in targets {
             if let Some(place) = self.places.identify(&target.root) {
@@ -296,7 +430,12 @@ impl Snapshots {
             note_losses(store, &calls, &findings.changes)?;
 
             for mut gap in findings.gaps {
-                gap.is_news = matches!(occasion, Occasion::Before(_)) && inventory.mark_told(&gap);
+                // Missing copies matter before a call, and missing verdicts after it.
+                let is_due = match gap.reason {
+                    GapReason::Uncompared(_) => finished.is_some(),
+                    _ => matches!(occasion, Occasion::Before(_)),
+                };
+                gap.is_news = is_due && inventory.mark_told(&gap);
                 gaps.push(gap);
             }
             store.write_inventory(&inventory)?;
@@ -361,6 +500,19 @@ impl Snapshots {
         changes.sort_by_key(|change| Reverse(change.at));
         changes
     }
+}
+
+/// Takes these versions off the list.
+fn settle(store: &LockedStore<'_>, changes: Vec<Change>, done: &[FileChange]) -> Result<()> {
+    for mut change in changes {
+        for file in &mut change.files {
+            file.is_settled |= done
+                .iter()
+                .any(|done| done.path == file.path && done.before == file.before);
+        }
+        store.write_change(&change)?;
+    }
+    Ok(())
 }
 
 fn list_running_calls(store: &Store, occasion: Occasion<'_>) -> Result<Vec<OpenCall>> {

@@ -16,13 +16,11 @@ use crate::error::Result;
 use crate::inventory::{Inventory, list_origins};
 use crate::limits::{MAX_CHECKOUT_FILES, MAX_FILE_BYTES};
 use crate::place::{Place, Places};
-use crate::store::{LockedStore, Store, read_json};
+use crate::store::{LockedStore, STASH, Store, read_json};
 use crate::verdict::MOVED_PERCENT;
 use crate::version::{FileKind, State, Version};
 use crate::words::Words;
 use crate::working_file;
-
-const FILE_NAME: &str = "stash";
 
 /// An entry that was in the stash when we last looked.
 #[derive(Debug, Serialize, Deserialize)]
@@ -34,7 +32,7 @@ struct KnownEntry {
 
 /// Lists the versions that have been copied from entries which are still in the stash.
 pub(crate) fn list_stashed_versions(store: &Store) -> Result<Vec<Version>> {
-    let known: Vec<KnownEntry> = read_json(&store.dir.join(FILE_NAME))?.unwrap_or_default();
+    let known: Vec<KnownEntry> = read_json(&store.dir.join(STASH))?.unwrap_or_default();
     let files = known.into_iter().flat_map(|entry| entry.files.unwrap_or_default());
     let versions = files.flat_map(|file| [file.before.version().cloned(), file.base]);
     Ok(versions.flatten().collect())
@@ -50,7 +48,7 @@ pub(crate) struct Stash<'a> {
 impl Stash<'_> {
     /// Records and returns a change for each entry that has gone. With `is_about_to_drop`, it also copies the others.
     pub(crate) fn scan(&self, is_about_to_drop: bool) -> Result<Vec<Change>> {
-        let path = self.store.dir.join(FILE_NAME);
+        let path = self.store.dir.join(STASH);
         let mut known: Vec<KnownEntry> = read_json(&path)?.unwrap_or_default();
         let current = self.list_entries()?;
         if known.iter().map(|entry| &entry.commit).eq(&current) && !is_about_to_drop {
@@ -132,9 +130,8 @@ impl Stash<'_> {
                 origins: find_origins(inventory, &entry.path, &version, base.as_ref()),
                 path: entry.path,
                 before: State::Saved(version),
-                replacement: None,
                 base,
-                is_settled: false,
+                ..FileChange::default()
             });
         }
         Ok(files)
@@ -180,6 +177,8 @@ impl Stash<'_> {
 
         let mut change = Change::new(kind, home, &suspects, commit.as_str());
         change.is_stash = true;
+        // The call may have changed the same files in the checkout, so the entry is restored on its own.
+        change.call = change.call.and(Some(commit.as_str()[..change.id.len()].to_owned()));
         change.files = files;
         self.store.write_change(&change)?;
         Ok(change)
@@ -204,7 +203,11 @@ impl Stash<'_> {
         Committed::read(home, read_head(home).into_iter().collect(), &paths).is_ok_and(|committed| {
             missing.iter().all(|file| {
                 let blobs = committed.list(&file.path).into_iter();
+                let hashes = Vec::from_iter(file.before.version().map(|version| version.hash.as_str()));
                 self.is_work_in(file, blobs.map(|blob| blob.content.clone()))
+                    || committed
+                        .select(self.store, home, &file.path, &hashes)
+                        .is_ok_and(|found| found == hashes)
             })
         })
     }

@@ -5,6 +5,7 @@
 //! | `objects/` | content, exactly as it was on disk, under its hash |
 //! | `checkouts/` | [`Inventory`] |
 //! | `calls/` | [`OpenCall`] |
+//! | `ignored/` | edited file, with whether git ignores it |
 //! | `losses/` | [`Change`] that's a loss or a restore |
 //! | `versions/` | ordinary [`Change`] |
 //!
@@ -12,6 +13,7 @@
 //! so after a kill the next scan just finds the same changes again.
 
 use std::cell::Cell;
+use std::cmp::Reverse;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
@@ -33,7 +35,9 @@ use crate::version::{Version, hash_content};
 pub(crate) const OBJECTS: &str = "objects";
 pub(crate) const CHECKOUTS: &str = "checkouts";
 pub(crate) const CALLS: &str = "calls";
+pub(crate) const IGNORED: &str = "ignored";
 pub(crate) const LOSSES: &str = "losses";
+pub(crate) const STASH: &str = "stash";
 pub(crate) const VERSIONS: &str = "versions";
 
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -108,14 +112,12 @@ impl Store {
         self.dir.join(folder).join(&change.id)
     }
 
-    pub(crate) fn read_change(&self, id: &str) -> Result<Option<Change>> {
-        if id.is_empty() || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-            return Ok(None);
-        }
-        match read_json(&self.dir.join(LOSSES).join(id))? {
-            None => read_json(&self.dir.join(VERSIONS).join(id)),
-            found => Ok(found),
-        }
+    /// Reads every change, newest first.
+    pub(crate) fn read_changes(&self) -> Result<Vec<Change>> {
+        let mut changes: Vec<Change> = self.read_all(LOSSES)?;
+        changes.extend(self.read_all::<Change>(VERSIONS)?);
+        changes.sort_by_key(|change| Reverse(change.at));
+        Ok(changes)
     }
 
     pub(crate) fn list(&self, folder: &str) -> Result<Vec<PathBuf>> {

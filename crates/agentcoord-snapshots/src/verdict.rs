@@ -2,7 +2,7 @@
 //!
 //! A file's *work* is what it had beyond its last commit. That isn't lost if it has been edited, moved, committed or
 //! stashed, or if it was only the output of the command that has removed it. Most changes are cleared without asking git.
-//! If git fails or time runs out, a change that hasn't been cleared counts as an unconfirmed loss.
+//! If time runs out, a change that hasn't been cleared counts as an unconfirmed loss.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
@@ -45,7 +45,7 @@ impl Departure<'_> {
 }
 
 /// A version that has just appeared.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Arrival {
     pub(crate) path: RepoPath,
     pub(crate) version: Version,
@@ -65,10 +65,6 @@ pub(crate) enum Verdict {
 pub(crate) struct Loss {
     /// The steps that hadn't been committed.
     pub(crate) steps: Vec<Step>,
-    /// What the file's last commit has.
-    pub(crate) base: Option<Vec<u8>>,
-    /// Whether the checkout may have moved on to a commit with another version of the file.
-    pub(crate) is_overtaken: bool,
     /// Whether the search for the work was completed.
     pub(crate) is_confirmed: bool,
 }
@@ -102,7 +98,7 @@ struct Evidence {
 }
 
 impl Judge<'_> {
-    pub(crate) fn judge_all(&self, departures: &[Departure<'_>]) -> Vec<Verdict> {
+    pub(crate) fn judge_all(&self, departures: &[Departure<'_>]) -> Result<Vec<Verdict>, GitError> {
         let verdicts: Vec<Option<Verdict>> = departures.iter().map(|departure| self.screen(departure)).collect();
         let pairs = departures.iter().zip(&verdicts);
         let doubtful: Vec<&Departure<'_>> = pairs
@@ -110,26 +106,21 @@ impl Judge<'_> {
             .map(|(one, _)| one)
             .collect();
 
-        let evidence = match doubtful.as_slice() {
-            [] => None,
-            doubtful => self
-                .gather_evidence(doubtful)
-                .inspect_err(|error| tracing::debug!(%error, "could not find out what's been committed"))
-                .ok(),
+        let evidence = match (!doubtful.is_empty()).then(|| self.gather_evidence(&doubtful)) {
+            Some(Err(GitError::TimedOut { .. })) => None,
+            evidence => evidence.transpose()?,
         };
 
         let decide = |departure: &Departure<'_>| match &evidence {
             Some(evidence) => self.decide(departure, evidence),
-            None => Verdict::Lost(Loss {
+            None => Ok(Verdict::Lost(Loss {
                 steps: departure.entry.steps.clone(),
-                base: None,
-                is_overtaken: departure.entry.head.as_ref() != self.head,
                 is_confirmed: false,
-            }),
+            })),
         };
         let pairs = departures.iter().zip(verdicts);
         pairs
-            .map(|(departure, verdict)| verdict.unwrap_or_else(|| decide(departure)))
+            .map(|(departure, verdict)| verdict.map_or_else(|| decide(departure), Ok))
             .collect()
     }
 
@@ -199,10 +190,27 @@ impl Judge<'_> {
         })
     }
 
-    fn decide(&self, departure: &Departure<'_>, evidence: &Evidence) -> Verdict {
+    fn decide(&self, departure: &Departure<'_>, evidence: &Evidence) -> Result<Verdict, GitError> {
         let entry = &departure.entry;
         let blobs = evidence.committed.list(&entry.path);
-        let is_committed = |hash: &str| blobs.iter().any(|blob| blob.matches(hash));
+        let mut committed: Vec<&str> = blobs.iter().map(|blob| blob.hash.as_str()).collect();
+
+        // Comparing through git's filters takes a process for each file, so that's only done to confirm a loss.
+        let verdict = self.weigh(departure, evidence, &committed);
+        if !matches!(verdict, Verdict::Lost(_)) || self.is_out_of_time() {
+            return Ok(verdict);
+        }
+
+        let mut hashes = vec![entry.version.hash.as_str()];
+        hashes.extend(entry.steps.iter().map(|step| step.hash.as_str()));
+        committed.extend(evidence.committed.select(self.store, self.root, &entry.path, &hashes)?);
+        Ok(self.weigh(departure, evidence, &committed))
+    }
+
+    /// `committed` has the hashes of the file's versions that are known to be in a commit.
+    fn weigh(&self, departure: &Departure<'_>, evidence: &Evidence, committed: &[&str]) -> Verdict {
+        let entry = &departure.entry;
+        let is_committed = |hash: &str| committed.contains(&hash);
         let is_renamed = evidence
             .added
             .iter()
@@ -230,11 +238,8 @@ impl Judge<'_> {
             true
         };
 
-        let latest = evidence.committed.find(self.head, &entry.path);
         Verdict::Lost(Loss {
             steps: steps.to_vec(),
-            base: base.map(|blob| blob.to_match(&before)),
-            is_overtaken: latest.is_some_and(|latest| base.is_none_or(|base| base.content != latest.content)),
             is_confirmed,
         })
     }
@@ -327,8 +332,10 @@ fn is_worth_reporting(steps: &[Step], departure: &Departure<'_>) -> bool {
         Origin::Unknown => true,
         Origin::Edit(agent) => departure.is_gone() || !suspects.include(agent),
         Origin::Command(agent) => !suspects.include(agent),
+        // A person may have saved it while that command was running.
+        Origin::SideEffect(_) if suspects.is_named || suspects.is_discarded => true,
         // One agent's build overwrites the output of another's all the time.
-        Origin::SideEffect(_) => (departure.is_gone() || suspects.is_named) && !is_own_side_effect(&step.hash),
+        Origin::SideEffect(_) => departure.is_gone() && !is_own_side_effect(&step.hash),
     })
 }
 

@@ -21,10 +21,11 @@ pub(crate) enum FileKind {
 }
 
 /// What's at a path.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum State {
     /// No file. There may be a directory.
+    #[default]
     Missing,
     Saved(Version),
     /// A file that we have no copy of.

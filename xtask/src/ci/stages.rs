@@ -7,8 +7,8 @@ use crate::python::{
     DEPLOYMENT, FRAMEWORKS, Install, LOCAL_MODEL, PACKAGE, SUPPORT_PAGE, WEB, download_model, versions,
 };
 use crate::{
-    api, browser, code_size, dist, docs, github, installers, lint, lua, macos, msrv, prerequisites, promtool, rusqlite,
-    semver, servers, shared_build, site, test, tidy, windows,
+    api, browser, code_size, dist, docs, github, installers, lint, lua, macos, msrv, old_git, prerequisites, promtool,
+    rusqlite, semver, servers, shared_build, site, test, tidy, windows,
 };
 
 /// How thorough a run is. Each tier builds on the ones before it.
@@ -91,6 +91,7 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Full, "semver", semver::check).after(semver::prepare),
     Stage::new(Tier::Full, "msrv", msrv::check).after(msrv::prepare),
     Stage::new(Tier::Full, "rusqlite", rusqlite::test),
+    Stage::new(Tier::Full, "old-git", old_git::test).after(old_git::prepare),
     Stage::new(Tier::Full, "models", test::models),
     Stage::new(Tier::Full, "random", test::at_full_size).after(prerequisites::provide),
     Stage::new(Tier::Full, "servers", test::on_each_server)

@@ -1,13 +1,13 @@
 //! Reads the losses of uncommitted work that a person should hear about.
 
-use agentcoord_snapshots::Snapshots;
+use agentcoord_hooks::open_snapshots;
 
 use crate::context::Context;
 use crate::output::losses::LossView;
 
 pub(crate) fn list_recent_losses(context: &Context) -> Vec<LossView> {
     let settings = context.settings();
-    let snapshots = Snapshots::open(&settings.state_dir, &settings.root);
+    let snapshots = open_snapshots(settings);
 
     // `doctor` reports snapshots that can't be read.
     let losses = snapshots.and_then(|snapshots| snapshots.list_alarms().ok());

@@ -21,7 +21,7 @@ pub(crate) struct LossView {
     /// Whether the files were in a stash entry.
     stash: bool,
     files: Vec<String>,
-    /// The agents whose work it was. `null` stands for changes that no agent has made.
+    /// The agents whose work it was. `null` stands for changes that have no known owner.
     owners: Vec<Option<String>>,
     running: Vec<RunningView>,
     /// The agent whose call names the files.
@@ -73,7 +73,7 @@ impl LossView {
     }
 
     pub(crate) fn summarize_owners(&self) -> String {
-        let owners = self.owners.iter().map(|owner| owner.as_deref().unwrap_or("no agent's"));
+        let owners = self.owners.iter().map(|owner| owner.as_deref().unwrap_or("unknown"));
         summarize(owners, MAX_LISTED)
     }
 

@@ -36,9 +36,10 @@ pub(crate) async fn write_brief(agent: &Agent, settings: &Settings) -> Result<Ve
     brief.push_required(&format!(
         "You are {} in AgentCoord, which locks each file you edit until it's committed or you've been idle for 10 \
          minutes, so don't lock files yourself. If another agent holds a file, your edit is refused and you'll see \
-         who has it. {}",
+         who has it. {}{}",
         agent.name,
-        agent.audience.list_first_steps()
+        agent.audience.list_first_steps(),
+        agent.audience.mention_restore(settings)
     ));
 
     // Gaps are reported rather than repaired. The git hook may belong to a hook manager, or a person may have removed

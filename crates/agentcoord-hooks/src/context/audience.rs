@@ -1,5 +1,7 @@
 //! Words each piece of advice so that the agent can follow it.
 
+use agentcoord::settings::Settings;
+use agentcoord::settings::keys::HOOKS_SNAPSHOTS;
 use agentcoord_caller::Invocation;
 
 use crate::event::Event;
@@ -70,6 +72,15 @@ impl Audience {
         match self {
             Self::Shell | Self::Sandboxed => format!("If your command did it, tell {holder}."),
             Self::Team => "If your command did it, mention that in your last message.".to_owned(),
+        }
+    }
+
+    /// Returns a sentence to append to a greeting, if uncommitted work can be brought back.
+    pub(crate) fn mention_restore(self, settings: &Settings) -> &'static str {
+        match self {
+            _ if settings.value(HOOKS_SNAPSHOTS) == Some("off") => "",
+            Self::Shell | Self::Team => " If uncommitted work is erased, `agentcoord restore` can bring it back.",
+            Self::Sandboxed => " If uncommitted work is erased, your user can bring it back with `agentcoord restore`.",
         }
     }
 

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use agentcoord::Workspace;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
+use agentcoord::settings::Settings;
 use agentcoord_git::checkout_roots;
 use agentcoord_util::escape::mention;
 
@@ -19,6 +20,7 @@ use crate::state::editors::EditorsFile;
 /// The checkouts of the repository that an event is handled in.
 #[derive(Clone, Copy)]
 pub(crate) struct Checkouts<'a> {
+    pub(crate) settings: &'a Settings,
     /// The root of the agent's own checkout.
     pub(crate) own_root: &'a Path,
     pub(crate) state_dir: &'a Path,

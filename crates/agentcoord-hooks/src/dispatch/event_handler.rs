@@ -19,6 +19,7 @@ use crate::guard::locking::Locker;
 use crate::guard::running_commands::RunningCommands;
 use crate::guard::saving::Saving;
 use crate::state::conversation::StateFile;
+use crate::state::presence::Presence;
 
 /// Handles one event in one repository. It connects to the backend on first use.
 #[derive(Debug)]
@@ -73,6 +74,7 @@ impl EventHandler {
 
     pub(crate) fn checkouts(&self) -> Checkouts<'_> {
         Checkouts {
+            settings: self.settings(),
             own_root: &self.settings().root,
             state_dir: &self.settings().state_dir,
             changed: &self.changes.checkouts,
@@ -113,7 +115,7 @@ impl EventHandler {
     pub(super) fn saving<'a>(&'a self, agent: Option<&'a Agent>) -> Saving<'a> {
         Saving {
             agent,
-            conversation: &self.conversation.key,
+            conversation: Presence::find_first(&self.settings().state_dir, &self.conversation.key),
             event: &self.event,
             changes: &self.changes,
             settings: self.settings(),

@@ -57,7 +57,8 @@ impl EventHandler {
         let subagent = self.identify_agent().await?;
         let name = &subagent.name;
         let greeting = format!(
-            "You are {name} in AgentCoord. Files you edit are locked automatically, even against other subagents."
+            "You are {name} in AgentCoord. Files you edit are locked automatically, even against other subagents.{}",
+            subagent.audience.mention_restore(self.settings())
         );
 
         Ok(match subagent.audience {

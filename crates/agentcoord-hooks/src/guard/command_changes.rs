@@ -16,6 +16,7 @@ use agentcoord_land::was_changed_by_landing;
 use agentcoord_util::escape::mention;
 
 use super::renewal::LOCK_TTL;
+use super::saving::is_reported_as_lost;
 use crate::briefing::messages::send_message_once;
 use crate::context::Checkouts;
 use crate::context::agent::Agent;
@@ -141,6 +142,11 @@ impl CommandChanges<'_> {
                     if !is_news {
                         continue;
                     }
+                }
+
+                let since = changed_at.unwrap_or(since);
+                if is_reported_as_lost(self.checkouts.settings, &lock.name, &root.join(path.as_str()), since) {
+                    continue;
                 }
 
                 let warning = self.warn_both_agents(&lock.name, &root, &path, change).await?;

@@ -10,6 +10,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
 
 use super::renewal::LOCK_TTL_MS;
+use super::saving::is_reported_as_lost;
 use crate::context::Checkouts;
 use crate::context::agent::Agent;
 use crate::context::error::Result;
@@ -49,10 +50,7 @@ impl ForeignChanges<'_> {
         let warnings = change_times
             .iter()
             .zip(&previous_records)
-            .filter_map(|(&(path, changed_at), previous)| {
-                let change = previous.as_ref()?.find_foreign_change(changed_at)?;
-                Some(self.describe(root, path, change))
-            })
+            .filter_map(|(&(path, changed_at), previous)| self.warn(root, path, previous.as_ref()?, changed_at))
             .collect();
         UpcomingChanges {
             warnings,
@@ -130,7 +128,7 @@ impl ForeignChanges<'_> {
 
                 let changed_at = changed_at(&root, path);
                 let change = record.find_foreign_change(changed_at);
-                warnings.extend(change.map(|change| self.describe(&root, path, change)));
+                warnings.extend(self.warn(&root, path, record, changed_at));
                 held_files.push((file, changed_at, change));
             }
         }
@@ -153,10 +151,17 @@ impl ForeignChanges<'_> {
         Ok(warnings)
     }
 
-    fn describe(&self, root: &Path, path: &LockPath, change: ForeignChange) -> String {
-        let file = self.checkouts.display_path(root, path);
+    /// Returns a warning if something else has changed the file, unless the agent hears of that as a loss.
+    fn warn(&self, root: &Path, path: &LockPath, record: &FileRecord, changed_at: Option<u64>) -> Option<String> {
+        let change = record.find_foreign_change(changed_at)?;
+        let since = changed_at.unwrap_or(record.seen_change_at);
+        let full_path = root.join(path.as_str());
+        if is_reported_as_lost(self.checkouts.settings, &self.agent.name, &full_path, since) {
+            return None;
+        }
 
-        match change {
+        let file = self.checkouts.display_path(root, path);
+        Some(match change {
             ForeignChange::Modified => {
                 format!("{file}, which you hold, was changed by someone else after your last edit. Read it again.")
             }
@@ -164,6 +169,6 @@ impl ForeignChanges<'_> {
                 "{file}, which you hold, was removed by someone else after your last edit. Any changes that you hadn't \
                  committed were deleted with it."
             ),
-        }
+        })
     }
 }

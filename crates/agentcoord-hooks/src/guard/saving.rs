@@ -37,11 +37,39 @@ pub fn are_snapshots_on(settings: &Settings) -> bool {
     settings.value(HOOKS_SNAPSHOTS) != Some("off")
 }
 
+/// Opens the repository's snapshots, whether or not hooks take new ones.
+pub fn open_snapshots(settings: &Settings) -> Option<Snapshots> {
+    Snapshots::open(&settings.state_dir, &settings.root, settings.environment())
+}
+
+/// Whether `holder` gets a message about losing its work in a file after `since`, so that it needs no other notice.
+pub(super) fn is_reported_as_lost(settings: &Settings, holder: &str, file: &Path, since: u64) -> bool {
+    let alarms = open_snapshots(settings).and_then(|snapshots| log_failure(snapshots.list_alarms()));
+
+    alarms.iter().flatten().filter(|loss| loss.at >= since).any(|loss| {
+        let lost = loss.files.iter().filter(|lost| lost.path.under(loss.root()) == file);
+        let mut owners = lost.flat_map(FileChange::list_owners).flatten();
+        owners.any(|owner| find_recipient(settings, loss, owner).as_deref() == Some(holder))
+    })
+}
+
+/// Returns the name of the agent that an owner's work belongs to now, unless it has left or caused the loss itself.
+fn find_recipient(settings: &Settings, loss: &Change, owner: &Party) -> Option<String> {
+    let mut suspects = loss.running.iter().map(|running| &running.agent.conversation);
+    match Presence::find_latest(&settings.state_dir, &owner.conversation) {
+        _ if suspects.all(|suspect| *suspect == owner.conversation) => None,
+        Some(presence) if presence.has_ended => None,
+        Some(presence) => Some(presence.name),
+        None => owner.name.clone(),
+    }
+}
+
 /// Takes the snapshots for one event.
 pub(crate) struct Saving<'a> {
     /// `None` if the backend is unavailable.
     pub(crate) agent: Option<&'a Agent>,
-    pub(crate) conversation: &'a str,
+    /// See [`Party::conversation`].
+    pub(crate) conversation: String,
     pub(crate) event: &'a Event,
     pub(crate) changes: &'a RepoChanges,
     pub(crate) settings: &'a Settings,
@@ -89,11 +117,15 @@ impl Saving<'_> {
             let call = self.describe_call(&Losses::default());
             log_failure(snapshots.finish(call, self.changes.runs_in_background))
         };
-        let mut losses = self.open().and_then(finish).unwrap_or_default();
+        let (mut losses, gaps) = self.open().and_then(finish).unwrap_or_default();
         losses.retain(|loss| loss.concerns(&self.party()));
 
-        self.user_notes
-            .get_or_init(|| losses.iter().map(|loss| self.describe_for_user(loss)).collect());
+        // If several agents' calls were running, the first one to finish tells the person.
+        let is_due = |loss: &&Change| !loss.is_announced && loss.is_foreign_to(&self.party());
+        let notes = losses.iter().filter(is_due).map(|loss| self.describe_for_user(loss));
+        let news = gaps.iter().filter(|gap| gap.is_news);
+        let problems = news.map(|gap| format!("AgentCoord: {gap}. `agentcoord restore` can still revert any call."));
+        self.user_notes.get_or_init(|| notes.chain(problems).collect());
         losses
     }
 
@@ -121,17 +153,20 @@ impl Saving<'_> {
         }
     }
 
+    /// Returns `None` if snapshots are off, in which case old copies only have to expire.
     fn open(&self) -> Option<Snapshots> {
+        let snapshots = open_snapshots(self.settings)?;
         if !are_snapshots_on(self.settings) {
+            log_failure(snapshots.expire());
             return None;
         }
-        Snapshots::open(&self.settings.state_dir, &self.settings.root)
+        Some(snapshots)
     }
 
     fn party(&self) -> Party {
         Party {
             name: self.agent.map(|agent| agent.name.clone()),
-            conversation: self.conversation.to_owned(),
+            conversation: self.conversation.clone(),
         }
     }
 
@@ -203,12 +238,7 @@ impl Saving<'_> {
     }
 
     async fn notify_owner(&self, agent: &Agent, loss: &Change, owner: &Party) {
-        let name = match Presence::find_latest(&self.settings.state_dir, &owner.conversation) {
-            Some(presence) if presence.has_ended || presence.conversation == self.conversation => return,
-            Some(presence) => Some(presence.name),
-            None => owner.name.clone(),
-        };
-        let Some(name) = name.filter(|_| owner.conversation != self.conversation) else {
+        let Some(name) = find_recipient(self.settings, loss, owner).filter(|name| *name != agent.name) else {
             return;
         };
 
@@ -236,6 +266,9 @@ impl Saving<'_> {
         let what = match loss.culprit() {
             _ if loss.kind == ChangeKind::PossibleLoss => {
                 format!("Check whether your {tool} has erased uncommitted work that isn't yours")
+            }
+            _ if !loss.is_foreign_to(&self.party()) => {
+                format!("Your {tool} has erased changes that appeared during an earlier command, and may not be yours")
             }
             Some(_) => format!("Your {tool} has erased uncommitted work that isn't yours"),
             None => format!("Uncommitted work that isn't yours has vanished while your {tool} was running"),

@@ -7,7 +7,7 @@ use std::path::Path;
 use agentcoord::core::lock::LockPath;
 use agentcoord::outcome::Refusal;
 use agentcoord_commit::EndangeredFile;
-use agentcoord_git::{Git, split_nul};
+use agentcoord_git::{Git, RepoPath};
 use agentcoord_shell::{Doubt, Extent, TreeWideCommand};
 use agentcoord_system::files::real;
 use agentcoord_util::escape::mention;
@@ -109,15 +109,11 @@ fn find_subdirectory(root: &Path, tree_wide: &TreeWideCommand) -> Option<LockPat
 
 /// Drops the files that git doesn't ignore. If it can't tell, as for a path in a submodule, they all stay.
 fn keep_ignored_files(root: &Path, files: &mut Vec<&EndangeredFile>) {
-    // The prefix keeps a name that starts with a colon from being read as a pathspec.
-    let to_name = |file: &EndangeredFile| format!("./{}", file.path.as_str());
-    let names: String = files.iter().map(|file| to_name(file) + "\0").collect();
+    let to_path = |file: &EndangeredFile| RepoPath::new(file.path.as_str());
+    let paths: Vec<RepoPath> = files.iter().map(|file| to_path(file)).collect();
 
-    let check = Git::at(root).command(["check-ignore", "-z", "--stdin"]).stdin(names);
-    if let Ok(output) = check.run_optional() {
-        let output = output.unwrap_or_default();
-        let ignored: Vec<&[u8]> = split_nul(&output).collect();
-        files.retain(|file| ignored.contains(&to_name(file).as_bytes()));
+    if let Ok(ignored) = Git::at(root).select_ignored(&paths) {
+        files.retain(|file| ignored.contains(&to_path(file)));
     }
 }
 

@@ -33,6 +33,8 @@ pub(crate) struct Presence {
     pub(crate) has_ended: bool,
     /// The conversation that replaced it in that process, as after `/clear`.
     successor: Option<String>,
+    /// The first of the conversations that it has replaced.
+    ancestor: Option<String>,
     /// The approvals whose decisions it hadn't heard when it ended.
     approvals: BTreeSet<String>,
     /// The tasks whose results it was waiting for then. Unlike approvals, these don't pass to a successor.
@@ -55,6 +57,7 @@ impl Presence {
             process: coding_agent.map(|agent| agent.process),
             has_ended: false,
             successor: None,
+            ancestor: Some(Self::find_first(state_dir, conversation)),
             approvals: BTreeSet::new(),
             awaited_tasks: BTreeSet::new(),
         };
@@ -77,12 +80,17 @@ impl Presence {
         );
         let earlier = latest.update(|latest| latest.replace(conversation.to_owned()));
         if let Some(earlier) = earlier.filter(|earlier| earlier != conversation) {
+            let mut ancestor = None;
             Self::update(state_dir, &earlier, |earlier| {
                 // It may have been resumed somewhere else by now.
                 if earlier.process == Some(process) {
                     earlier.successor = Some(conversation.to_owned());
                     earlier.pass_on_approvals(state_dir, session);
+                    ancestor = earlier.ancestor.clone().or(Some(earlier.conversation.clone()));
                 }
+            });
+            Self::update(state_dir, conversation, |own| {
+                own.ancestor = ancestor.or(own.ancestor.take())
             });
         }
     }
@@ -115,6 +123,14 @@ impl Presence {
         let read = |key: &str| file::<Self>(state_dir, key).read_existing().flatten();
         let chain = std::iter::successors(read(conversation), |earlier| read(earlier.successor.as_ref()?));
         chain.take(MAX_SUCCESSORS).last()
+    }
+
+    /// Returns the key of the first conversation whose work this one has taken over, or else its own.
+    pub(crate) fn find_first(state_dir: &Path, conversation: &str) -> String {
+        let presence = file::<Self>(state_dir, conversation).read_existing().flatten();
+        presence
+            .and_then(|presence| presence.ancestor)
+            .unwrap_or_else(|| conversation.to_owned())
     }
 
     /// Whether the agent is still there to care about its work.

@@ -1,15 +1,19 @@
 //! `restore`: lists the uncommitted work that has vanished, and brings it back.
 
+mod held;
 mod view;
 
 use std::path::{Component, Path, PathBuf};
 
+use agentcoord_caller::{is_agent, require_person};
 use agentcoord_commit::Journal;
-use agentcoord_git::RepoPath;
-use agentcoord_hooks::are_snapshots_on;
+use agentcoord_git::{RepoPath, common_dir_of};
+use agentcoord_hooks::{are_snapshots_on, open_snapshots};
 use agentcoord_snapshots::{RestoreRequest, Snapshots};
+use agentcoord_system::files::real;
 
-use self::view::{Dismissed, Listing, Restored};
+use self::held::refuse_if_held;
+use self::view::{Deleted, Dismissed, Listing, Restored};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -19,22 +23,25 @@ use crate::output::{Answer, IntoAnswer};
 const AFTER_HELP: &str = "\
 Hooks save uncommitted files before an agent's command or edit could erase them.
 
-A restore undoes everything that a command did to a file, including what it added, and merges with later edits. If \
-those conflict, the file stays as it is, the saved version is written next to it as FILE.restored, and the exit code is \
-12. A version that an ordinary edit has replaced isn't merged, so any later edit conflicts with it. Every restore \
-prints the command that undoes it.
+A restore reverts a tool call, as `git revert` does with a commit. It takes back the lines that the call added too, but \
+keeps later edits, and whatever commits brought. It only removes a file that the call named and created, or one whose \
+deletion the call undid. A version from --history is merged from the commit that it was based on.
+
+If a file conflicts, it stays as it is, the saved version is written next to it as FILE.restored, and the exit code is \
+12. An agent can't restore over a file that another agent holds. Every restore prints the command that undoes it.
 
 Examples:
-  agentcoord restore                      list the work that has vanished
+  agentcoord restore                      list the calls that can be reverted, likely losses first
   agentcoord restore ID --diff            see what would change
   agentcoord restore ID notes/plan.md     bring back one file
-  agentcoord restore --history src/a.rs   list every saved version of a file";
+  agentcoord restore --history src/a.rs   list every saved version of a file
+  agentcoord restore --delete .env        delete every copy of a file";
 
 /// What to list or restore.
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct Args {
-    /// What to bring back. Without this, list the work that has vanished
+    /// What to bring back. Without this, list the calls that have removed or replaced uncommitted work
     id: Option<String>,
     /// Only these files or directories
     #[arg(value_name = "PATH")]
@@ -51,16 +58,32 @@ pub(crate) struct Args {
     /// List every saved version of a file or directory, including those that ordinary edits have replaced
     #[arg(long, value_name = "PATH", conflicts_with = "id")]
     history: Option<PathBuf>,
+    /// Permanently delete every copy of a file or directory (people only)
+    #[arg(long, value_name = "PATH", conflicts_with_all = ["id", "history"])]
+    delete: Option<PathBuf>,
+    /// Permanently delete all copies (people only)
+    #[arg(long, conflicts_with_all = ["id", "history", "delete"])]
+    delete_all: bool,
 }
 
-/// Lists, restores or dismisses saved work. It doesn't need the backend.
+/// Lists, restores, dismisses or deletes saved work. It works without the backend.
 ///
 /// # Errors
-/// `NOT_FOUND` if there's no such ID or file; `INVALID` outside a git repository.
+/// `NOT_FOUND` if there's no such ID or file; `INVALID` outside a git repository; `LOCK_HELD` if an agent would
+/// change another's file; `HUMANS_ONLY` if it would delete copies.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
     let settings = context.settings();
-    let snapshots = Snapshots::open(&settings.state_dir, &settings.root)
-        .ok_or_else(|| CliError::invalid("snapshots are only taken in a git repository"))?;
+    let snapshots =
+        open_snapshots(settings).ok_or_else(|| CliError::invalid("snapshots are only taken in a git repository"))?;
+
+    if args.delete_all || args.delete.is_some() {
+        require_person(settings, "restore --delete")?;
+        let path = args.delete.map(|path| resolve_path(context, &path)).transpose()?;
+        if snapshots.exist() {
+            snapshots.delete(&path.clone().unwrap_or_default())?;
+        }
+        return Ok(Deleted::new(path.as_ref(), are_snapshots_on(settings)).into_answer());
+    }
 
     let Some(id) = args.id else {
         return Ok(list(context, &snapshots, args.history.as_deref())?.into_answer());
@@ -73,11 +96,16 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
         return Ok(Dismissed::new(id, &files).into_answer());
     }
 
-    let request = RestoreRequest {
+    let mut request = RestoreRequest {
         paths,
         overwrites: args.overwrite,
-        is_dry_run: args.diff,
+        is_dry_run: true,
     };
+    if !args.diff && is_agent(settings) {
+        refuse_if_held(context, &id, &snapshots.restore(&id, &request)?).await?;
+    }
+
+    request.is_dry_run = args.diff;
     let restoration = snapshots.restore(&id, &request)?;
     Ok(Restored::new(id, restoration, &request, settings).into_answer())
 }
@@ -88,21 +116,25 @@ fn list(context: &Context, snapshots: &Snapshots, history: Option<&Path>) -> Res
     // Files may have vanished since the last hook ran.
     if !are_snapshots_on(settings) {
         context.note("no new snapshots are taken, because hooks.snapshots is `off`");
+        snapshots.expire()?;
     } else if snapshots.exist()
         && let Err(error) = snapshots.refresh()
     {
         context.note(&format!("the list may be incomplete: {error}"));
     }
 
-    let changes = match history {
-        Some(path) => snapshots.list_history(&resolve_path(context, path)?)?,
-        None => snapshots.list_losses()?,
+    let (items, other_calls) = if let Some(path) = history {
+        (snapshots.list_history(&resolve_path(context, path)?)?, Vec::new())
+    } else {
+        let losses = snapshots.list_losses()?;
+        let other_calls = snapshots.list_other_calls(&losses)?;
+        (losses, other_calls)
     };
+
+    let view = |change| LossView::new(change, &settings.root);
     Ok(Listing {
-        items: changes
-            .iter()
-            .map(|change| LossView::new(change, &settings.root))
-            .collect(),
+        items: items.iter().map(view).collect(),
+        other_calls: other_calls.iter().map(view).collect(),
         is_history: history.is_some(),
         has_legacy_copies: snapshots.has_legacy_copies(),
     })
@@ -121,13 +153,16 @@ fn resolve_path(context: &Context, path: &Path) -> Result<RepoPath, CliError> {
     }
 
     // A link may have taken the place of one of its directories, so the path is taken literally if possible.
-    let root = agentcoord_git::find_root(&absolute);
-    if let Some(relative) = root.and_then(|root| absolute.strip_prefix(root).ok()) {
-        let parts = relative.iter().map(|part| part.as_encoded_bytes());
-        return Ok(parts.fold(RepoPath::default(), |dir, part| dir.join(part)));
-    }
+    let find_repository = |root: &Path| real(&common_dir_of(root)).ok();
+    let locate = |path: &Path| {
+        let root = agentcoord_git::find_root(path)?;
+        // A submodule's files go by their names in its checkout.
+        let is_submodule = root.starts_with(&settings.root) && find_repository(root) != find_repository(&settings.root);
+        RepoPath::relative(if is_submodule { &settings.root } else { root }, path)
+    };
+    let resolve = || Journal::locate(&absolute).map(|(root, path)| path.under(&root));
 
-    let located = Journal::locate(&absolute).map(|(_, path)| path);
+    let located = locate(&absolute).or_else(|| locate(&resolve()?));
     located.ok_or_else(|| {
         CliError::new(
             Exit::NotFound,

@@ -14,10 +14,13 @@ use crate::output::text::count;
 use crate::output::{Grid, Page, Render, Tone, items};
 
 const MAX_ROWS: usize = 50;
+const MAX_OTHER_ROWS: usize = 15;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Listing {
     pub(super) items: Vec<LossView>,
+    /// The calls that have removed or replaced uncommitted files, but don't seem to have lost any work.
+    pub(super) other_calls: Vec<LossView>,
     #[serde(skip)]
     pub(super) is_history: bool,
     #[serde(skip)]
@@ -26,24 +29,25 @@ pub(super) struct Listing {
 
 impl Render for Listing {
     fn table(&self, page: &mut Page) {
-        let mut grid = Grid::new(["ID", "WHEN", "FILES", "WHOSE", "RUNNING"]).prose(["FILES", "RUNNING"]);
-        for item in &self.items {
-            let cells = [
-                item.id.clone(),
-                ago(item.at),
-                item.summarize_files(),
-                item.summarize_owners(),
-                item.summarize_running(),
-            ];
-            grid.row(Tone::Plain, cells);
-        }
-
         if self.items.is_empty() && self.is_history {
             page.line("No earlier versions have been saved.");
         } else if self.items.is_empty() {
             page.line("No uncommitted work is known to have vanished.");
         } else {
-            page.grid(grid, MAX_ROWS, "add --json to see them all");
+            page.grid(tabulate(&self.items), MAX_ROWS, "add --json to see them all");
+        }
+
+        if !self.other_calls.is_empty() {
+            page.gap();
+            page.line("These calls also removed or replaced uncommitted files, and can be reverted:");
+            page.grid(
+                tabulate(&self.other_calls),
+                MAX_OTHER_ROWS,
+                "add --json to see them all",
+            );
+        }
+
+        if !self.items.is_empty() || !self.other_calls.is_empty() {
             page.gap();
             page.hint("see what would change", "agentcoord restore ID --diff");
             page.hint("bring it back", "agentcoord restore ID [PATH...]");
@@ -65,6 +69,50 @@ impl Render for Listing {
     }
 
     items!(|item| item.id.clone());
+}
+
+fn tabulate(items: &[LossView]) -> Grid {
+    let mut grid = Grid::new(["ID", "WHEN", "FILES", "WHOSE", "RUNNING"]).prose(["FILES", "RUNNING"]);
+    for item in items {
+        let cells = [
+            item.id.clone(),
+            ago(item.at),
+            item.summarize_files(),
+            item.summarize_owners(),
+            item.summarize_running(),
+        ];
+        grid.row(Tone::Plain, cells);
+    }
+    grid
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Deleted {
+    /// The file or directory whose copies have been deleted, or `null` for all of them.
+    path: Option<String>,
+    #[serde(skip)]
+    are_snapshots_on: bool,
+}
+
+impl Deleted {
+    pub(super) fn new(path: Option<&RepoPath>, are_snapshots_on: bool) -> Self {
+        Self {
+            path: path.map(ToString::to_string),
+            are_snapshots_on,
+        }
+    }
+}
+
+impl Render for Deleted {
+    fn table(&self, page: &mut Page) {
+        match self.path.as_deref() {
+            None | Some("") => page.line("All copies have been deleted."),
+            Some(path) => page.line(format!("No copies of {path} are left.")),
+        }
+        if self.are_snapshots_on {
+            page.line("Any uncommitted file that's still here will be saved again, unless git ignores it.");
+        }
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -106,6 +154,8 @@ pub(super) struct Restored {
 struct FileView {
     path: String,
     outcome: &'static str,
+    /// How many lines have gone that were neither in the saved version nor in its commit.
+    removed_lines: usize,
     /// Where the saved version has gone after a conflict.
     #[serde(skip_serializing_if = "Option::is_none")]
     copy: Option<String>,
@@ -161,6 +211,7 @@ impl FileView {
         Self {
             path: file.path.to_string(),
             outcome,
+            removed_lines: file.removed_lines,
             copy,
             error,
             diff: file.diff,
@@ -181,10 +232,7 @@ impl FileView {
         match &self.result {
             Outcome::Restored => (Tone::Plain, format!("{restored} {path}")),
             Outcome::Replaced => (Tone::Plain, format!("{restored} {path}, in place of a newer version")),
-            Outcome::Merged => (
-                Tone::Plain,
-                format!("{restored} {path} by undoing that whole change, and keeping later edits"),
-            ),
+            Outcome::Merged => (Tone::Plain, format!("{restored} {path} by merging it with later edits")),
             Outcome::Removed => (Tone::Plain, format!("{} {path}", verb("Removed", "Would remove"))),
             Outcome::Unchanged => (Tone::Plain, format!("Nothing to restore in {path}")),
             Outcome::Beside(copy) => {
@@ -192,7 +240,10 @@ impl FileView {
                 let line = format!("{path} conflicts with what's there now, so the saved version {goes} {copy}");
                 (Tone::Warn, line)
             }
-            Outcome::Kept => (Tone::Warn, format!("{path} has been edited since, so it stays")),
+            Outcome::Kept => (
+                Tone::Warn,
+                format!("{path} has been changed by a later edit or a commit, so it stays"),
+            ),
             Outcome::Failed(error) => (Tone::Bad, format!("Could not restore {path}: {error}")),
         }
     }
@@ -206,6 +257,15 @@ impl Render for Restored {
         for file in &self.files {
             let (tone, line) = file.describe(self.is_dry_run);
             page.toned(tone, line);
+            if file.removed_lines > 0 {
+                let lines = count(file.removed_lines as u64, "newer line");
+                let verb = if self.is_dry_run {
+                    "would also take"
+                } else {
+                    "also took"
+                };
+                page.toned(Tone::Warn, format!("  That {verb} back {lines}."));
+            }
             if let Some(diff) = file.diff.as_ref().filter(|diff| !diff.is_empty()) {
                 page.diff(diff, 0);
                 page.gap();
@@ -222,6 +282,9 @@ impl Render for Restored {
             }
         }
         if let Some(undo) = &self.undo {
+            if self.files.iter().any(|file| file.removed_lines > 0) {
+                page.hint("see those lines", &format!("agentcoord restore {undo} --diff"));
+            }
             page.hint("undo", &format!("agentcoord restore {undo}"));
         }
     }

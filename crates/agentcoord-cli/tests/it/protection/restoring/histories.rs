@@ -162,6 +162,144 @@ fn every_file_that_existed_before_a_tool_call_can_be_restored() {
     }
 }
 
+/// Apart from the notes, these are committed: plainly, through a filter, despite an ignore rule, or in a submodule.
+const VARIED_FILES: [&str; 7] = [
+    "a.rs",
+    "src/a.rs",
+    "data.csv",
+    "gen/api.rs",
+    "vendor/lib/s.rs",
+    "vendor/lib/notes.md",
+    "notes.md",
+];
+
+const PERSONS_COMMANDS: [&str; 8] = [
+    "echo TEXT >> FILE",
+    "echo TEXT >> FILE",
+    "echo TEXT >> FILE; echo TEXT >> OTHER",
+    "echo TEXT > FILE; git add FILE",
+    "rm FILE",
+    "mv FILE OTHER",
+    "git mv FILE NAME.rs; echo TEXT >> NAME.rs",
+    "git commit -qm Work FILE",
+];
+
+const AGENTS_COMMANDS: [&str; 14] = [
+    "rm -f FILE OTHER",
+    "mv FILE OTHER",
+    "mv FILE NAME.rs",
+    "git mv FILE NAME.rs; echo TEXT >> NAME.rs",
+    "echo TEXT > FILE; echo TEXT >> OTHER",
+    "cp FILE OTHER",
+    "perl -pi -e 's/ \\w+$//' FILE OTHER",
+    "git reset --hard",
+    "git reset --hard --recurse-submodules",
+    "git submodule foreach git clean -fd",
+    "git submodule update --force",
+    "git checkout . && git clean -fd",
+    "git stash -u",
+    "git checkout FILE; rm OTHER",
+];
+
+impl Scene {
+    fn read_working_files(&self) -> BTreeMap<String, String> {
+        let files = self.sh("find . -name .git -prune -o -name .claude -prune -o -type f -print");
+        let read = |file: &str| (file.trim_start_matches("./").to_owned(), self.read(file));
+        files.lines().map(read).collect()
+    }
+
+    /// Lists the files that have been changed, created or deleted, including those in the submodule.
+    fn list_uncommitted_paths(&self) -> Vec<String> {
+        let status = "git status --porcelain -uall --no-renames --ignore-submodules=all | cut -c4-";
+        let paths = self.sh(&format!("{status}; cd vendor/lib; {status} | sed s,^,vendor/lib/,"));
+        paths.lines().map(str::to_owned).collect()
+    }
+
+    /// Lists the IDs of the calls that have changed working files, whether or not they count as losses.
+    pub(super) fn list_calls(&self) -> Vec<String> {
+        let list = self.terminal.data(&["restore"]);
+        let rows = ["items", "other_calls"].map(|field| list[field].as_array().unwrap());
+        let calls = rows.into_iter().flatten().filter(|row| row["running"][0].is_object());
+        calls.map(|row| row["id"].as_str().unwrap().to_owned()).collect()
+    }
+}
+
+#[test]
+fn reverting_the_latest_call_brings_back_every_earlier_version_and_can_be_undone() {
+    for seed in size::seeds(2, 12) {
+        println!("AGENTCOORD_TEST_SEED={seed}");
+        let mut scene = Scene::new();
+        scene.terminal = scene.terminal.variable("AGENTCOORD_HOOKS_MODE", "warn");
+        scene.add_submodule();
+        scene.add_filtered_file();
+        scene.sh("mkdir gen; echo old > gen/api.rs; printf 'gen/\\n.claude/\\n' > .gitignore");
+        scene.sh("git add -f gen .gitignore; git commit -qm Generated");
+        let mut random = Random::new(seed);
+        let mut reverted = 0;
+
+        for step in 0..30 {
+            let mut pick = |commands: &[&str]| {
+                commands[random.below(commands.len())]
+                    .replace("FILE", VARIED_FILES[random.below(VARIED_FILES.len())])
+                    .replace("OTHER", VARIED_FILES[random.below(VARIED_FILES.len())])
+                    .replace("NAME", &format!("step{step}"))
+                    .replace("TEXT", &make_line(&mut random))
+            };
+            for command in [pick(&PERSONS_COMMANDS), pick(&PERSONS_COMMANDS)] {
+                println!("person: {command}");
+                scene.terminal.run_program("sh", &["-c", &command]);
+            }
+            let command = pick(&AGENTS_COMMANDS);
+
+            let earlier_calls = scene.list_calls();
+            let uncommitted = scene.list_uncommitted_paths();
+            let before = scene.read_working_files();
+            let agent = scene.claude(SESSIONS[random.below(3)]);
+            match random.below(5) {
+                0 => {
+                    let file = VARIED_FILES[random.below(VARIED_FILES.len())];
+                    println!("{}: writes {file}", agent.session);
+                    agent.overwrite(file, &make_line(&mut random))
+                }
+                1 => {
+                    println!("{}: a script with {command}", agent.session);
+                    scene.repository.write(".git/script.sh", &command);
+                    agent.try_run("sh .git/script.sh")
+                }
+                _ => {
+                    println!("{}: {command}", agent.session);
+                    agent.try_run(&command)
+                }
+            };
+
+            let after = scene.read_working_files();
+            if uncommitted.iter().all(|file| before.get(file) == after.get(file)) {
+                continue;
+            }
+            let calls = scene.list_calls();
+            let id = calls
+                .iter()
+                .find(|id| !earlier_calls.contains(id))
+                .expect("the call is listed");
+            let restored = scene.terminal.data(&["restore", id]);
+            reverted += 1;
+
+            let found = scene.read_working_files();
+            for file in &uncommitted {
+                assert_eq!(found.get(file), before.get(file), "{file}: {restored}");
+            }
+            for file in before.keys().chain(after.keys()) {
+                let is_expected = [before.get(file), after.get(file)].contains(&found.get(file));
+                assert!(is_expected, "{file}: {restored}");
+            }
+
+            scene.terminal.data(&["restore", restored["undo"].as_str().unwrap()]);
+            assert_eq!(scene.read_working_files(), after, "{restored}");
+        }
+        assert!(reverted >= 5, "only {reverted} calls have replaced any work");
+    }
+}
+
 #[test]
 fn day_without_a_loss_reports_none() {
     for seed in size::seeds(2, 8) {

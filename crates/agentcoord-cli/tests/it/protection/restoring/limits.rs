@@ -25,7 +25,7 @@ impl Scene {
 }
 
 #[test]
-fn only_commands_that_could_write_start_git() {
+fn git_only_starts_for_a_new_file_or_a_command_that_could_write() {
     let mut scene = Scene::new();
     scene.wrap_git("echo >> \"$0.calls\"");
     let agent = scene.claude("one");
@@ -37,10 +37,11 @@ fn only_commands_that_could_write_start_git() {
         scene.read("../bin/git.calls").len()
     };
 
-    assert_eq!(count_calls(&|| agent.write("a.rs", "old\nnew\n")), 0);
+    assert_eq!(count_calls(&|| agent.write("a.rs", "old\nnew\n")), 2);
+    assert_eq!(count_calls(&|| agent.write("a.rs", "old\nnew\nnewer\n")), 0);
     assert_eq!(
         count_calls(&|| agent.write("notes.md", "Use UTC nearly everywhere\n")),
-        0
+        2
     );
     assert_eq!(
         count_calls(&|| drop(agent.run("cat a.rs | grep -c new 2> /dev/null"))),
@@ -62,6 +63,102 @@ fn ignored_files_are_never_copied_and_git_is_left_alone() {
     agent.run("rm .env .gitignore");
     assert!(!scene.has_copy_of("secret") && scene.has_copy_of("^.env"));
     assert_eq!(describe_git(), before);
+}
+
+#[test]
+fn git_decides_what_is_ignored_and_is_asked_again_when_that_may_have_changed() {
+    for (ignore, include) in [
+        ("echo key > src/.gitignore", "git add -f src/key"),
+        ("echo key > .git/info/exclude", "echo '!key' > .gitignore"),
+        (
+            "mkdir -p ../config/git; echo key > ../config/git/ignore",
+            ": > ../config/git/ignore",
+        ),
+        (
+            "echo key > ../rules; git config core.excludesFile $PWD/../rules",
+            ": > ../rules",
+        ),
+    ] {
+        let mut scene = Scene::new();
+        let config = scene.path("../config");
+        scene.terminal = scene.terminal.variable("XDG_CONFIG_HOME", config.to_str().unwrap());
+        let agent = scene.claude("one");
+        agent.write("src/key", "public\n");
+
+        scene.sh(ignore);
+        agent.write("src/key", "secret\n");
+        assert!(!scene.has_copy_of("secret"), "{ignore}");
+
+        scene.sh(&format!("{include}; echo 'Use UTC everywhere' > src/key"));
+        agent.overwrite("src/key", "other\n");
+        assert!(scene.has_copy_of("UTC"), "{include}");
+    }
+}
+
+#[test]
+fn slow_or_broken_submodule_does_not_cost_its_parent_a_snapshot() {
+    for fault in ["exit 128", r#"while [ -e "$0" ]; do sleep 1; done; exit 1"#] {
+        let mut scene = Scene::new();
+        scene.add_submodule();
+        scene.wrap_git(&format!(r#"case "$*" in *vendor/lib*status*) {fault}; esac"#));
+        scene.sh("echo 'Use UTC everywhere' > notes.md");
+
+        let response = scene.claude("one").shell("PreToolUse", "make");
+        assert!(shown(&response).contains("may not be able to restore"), "{response}");
+        assert!(scene.has_copy_of("UTC"), "{fault}");
+    }
+}
+
+#[test]
+fn repository_cannot_pass_off_another_one_as_its_submodule() {
+    let scene = Scene::new();
+    scene.sh("git init -q ../private; echo secret > ../private/notes.md; ln -s ../private link");
+    scene.sh("git config -f .gitmodules submodule.a.path ../private; git config -f .gitmodules submodule.b.path link");
+
+    scene.claude("one").shell("PreToolUse", "make");
+    assert!(scene.has_copy_of("submodule") && !scene.has_copy_of("secret"));
+}
+
+#[test]
+fn person_can_delete_the_copies_of_one_path_or_all_of_them() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    scene.sh("echo stashed-secret > key; git stash -qu; echo first-secret > key; echo 'Use UTC' > notes.md");
+    agent.shell("PreToolUse", "git stash drop");
+    agent.run("rm key notes.md");
+    agent.write("key", "second-secret\n");
+
+    let shell = scene.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", "one");
+    assert_ne!(shell.run(&["restore", "--delete-all"]).exit, 0);
+    assert!(
+        ["stashed-secret", "first-secret", "second-secret"]
+            .iter()
+            .all(|text| scene.has_copy_of(text))
+    );
+
+    scene.terminal.data(&["restore", "--delete", "key"]);
+    assert!(!scene.has_copy_of("secret"));
+    scene.restore_latest();
+    assert_eq!(scene.sh("cat key notes.md"), "second-secret\nUse UTC\n");
+
+    scene.terminal.data(&["restore", "--delete-all"]);
+    assert_eq!(scene.sh("ls .git/agentcoord/snapshots/objects"), "");
+}
+
+#[test]
+fn copies_expire_while_snapshots_are_off() {
+    let mut scene = Scene::new();
+    scene.sh("echo first-secret > key; echo second-secret > other");
+    scene.claude("one").run("rm key");
+    scene.terminal = scene.terminal.variable("AGENTCOORD_HOOKS_SNAPSHOTS", "off");
+
+    scene.sh("rm .git/agentcoord/snapshots/growth");
+    scene.claude("two").fire("SessionStart");
+    assert!(scene.has_copy_of("first-secret") && scene.has_copy_of("second-secret"));
+
+    scene.sh("cd .git/agentcoord/snapshots; rm growth; find . -type f -exec touch -t 202001010000 {} +");
+    scene.claude("three").fire("SessionStart");
+    assert!(!scene.has_copy_of("secret"));
 }
 
 #[test]
@@ -131,42 +228,50 @@ fn slow_repository_has_the_files_saved_that_a_command_names_or_discards() {
 }
 
 #[test]
-fn change_that_cannot_be_checked_is_reported_as_a_possible_loss() {
-    // The search among the commits fails, or uses up the hook's time.
-    for fault in ["exit 128", "sleep 1"] {
-        let mut scene = Scene::new();
-        scene.wrap_git(&format!(r#"case "$*" in *--reflog* | *--batch-check*) {fault}; esac"#));
-        scene.sh("echo 'Use UTC everywhere' > notes.md; echo 'echo generated > notes.md' > build.sh");
+fn change_that_there_is_no_time_to_check_is_reported_as_a_possible_loss() {
+    let mut scene = Scene::new();
+    scene.wrap_git(r#"case "$*" in *--reflog* | *--batch-check*) sleep 1; esac"#);
+    scene.sh("echo 'Use UTC everywhere' > notes.md; echo 'echo generated > notes.md' > build.sh");
 
-        let response = scene.claude("one").run("sh build.sh");
-        assert!(
-            shown(&response).contains("notes.md may have vanished"),
-            "{fault}: {response}"
-        );
-        assert!(told(&response).contains("Check whether your command"), "{response}");
-        assert!(
-            scene
-                .terminal
-                .run(&["status"])
-                .stdout
-                .contains("notes.md (unconfirmed)")
-        );
+    let response = scene.claude("one").run("sh build.sh");
+    assert!(shown(&response).contains("notes.md may have vanished"), "{response}");
+    assert!(told(&response).contains("Check whether your command"), "{response}");
+    assert!(
+        scene
+            .terminal
+            .run(&["status"])
+            .stdout
+            .contains("notes.md (unconfirmed)")
+    );
 
-        scene.restore_latest();
-        assert_eq!(scene.read("notes.md"), "Use UTC everywhere\n");
-    }
+    scene.restore_latest();
+    assert_eq!(scene.read("notes.md"), "Use UTC everywhere\n");
 }
 
 #[test]
-fn restoring_a_possible_loss_does_not_revert_a_newer_commit() {
+fn failure_of_git_is_reported_once_and_the_calls_can_still_be_reverted() {
     let mut scene = Scene::new();
     scene.wrap_git(r#"case "$*" in *--reflog*) exit 128; esac"#);
-    scene.sh("echo 'fn parse() {}' >> a.rs; echo 'echo newer > a.rs; git commit -qam newer' > update.sh");
-    scene.claude("one").run("sh update.sh");
+    scene.sh("echo 'Use UTC' > notes.md; echo 'fn parse() {}' >> a.rs");
+    scene.sh("echo 'echo newer > a.rs; git commit -qam newer' > .git/update.sh");
+    let agent = scene.claude("one");
 
-    assert_eq!(scene.terminal.run(&["restore", &scene.find_loss()]).exit, 12);
-    assert_eq!(scene.read("a.rs"), "newer\n");
-    assert_eq!(scene.read("a.rs.restored"), "old\nfn parse() {}\n");
+    assert!(shown(&agent.run("rm notes.md")).contains("git has failed, so losses may go unreported"));
+    scene.terminal.data(&["restore", &scene.find_other_call()]);
+    assert_eq!(scene.read("notes.md"), "Use UTC\n");
+
+    assert_eq!(shown(&agent.run("sh .git/update.sh")), "");
+    assert_eq!(scene.list_losses(), [] as [Value; 0]);
+    assert!(
+        scene
+            .terminal
+            .run(&["doctor"])
+            .stdout
+            .contains("losses may go unreported")
+    );
+
+    assert_eq!(scene.terminal.run(&["restore", &scene.find_other_call()]).exit, 12);
+    assert_eq!(scene.sh("cat a.rs a.rs.restored"), "newer\nold\nfn parse() {}\n");
 }
 
 #[test]

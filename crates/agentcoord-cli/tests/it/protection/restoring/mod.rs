@@ -3,6 +3,7 @@
 mod histories;
 mod limits;
 mod reporting;
+mod reverting;
 mod writing;
 
 use serde_json::{Value, json};
@@ -35,6 +36,27 @@ impl Scene {
     #[track_caller]
     fn find_loss(&self) -> String {
         self.list_losses()[0]["id"].as_str().unwrap().to_owned()
+    }
+
+    /// Returns the ID of the newest call that isn't listed as a loss.
+    #[track_caller]
+    fn find_other_call(&self) -> String {
+        let list = self.terminal.data(&["restore"]);
+        list["other_calls"][0]["id"].as_str().unwrap().to_owned()
+    }
+
+    /// Commits a submodule at `vendor/lib`, which has `s.rs` and `t.rs`.
+    fn add_submodule(&self) {
+        self.sh("git init -q ../lib; cd ../lib; echo old | tee s.rs t.rs; git add .; \
+                 git -c user.name=Ada -c user.email=ada@example.com commit -qm Start");
+        self.sh("git -c protocol.file.allow=always submodule add -q ../lib vendor/lib; git commit -qm Vendor");
+    }
+
+    /// Commits `data.csv`, which git stores through a filter.
+    fn add_filtered_file(&self) {
+        self.sh("git config filter.pack.clean base64; git config filter.pack.smudge 'base64 -d'");
+        self.sh("echo '*.csv filter=pack' > .gitattributes; seq -f row%g 50 > data.csv");
+        self.sh("git add .gitattributes data.csv; git commit -qm Data");
     }
 
     #[track_caller]

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::super::fixture::Scene;
+use super::super::program::Program;
 use super::{last_word, shown};
 use crate::conversation::told;
 
@@ -19,13 +20,16 @@ fn owner_is_told_and_nobody_is_blamed_for_what_a_script_does() {
     careless.shell("PreToolUse", "sh .git/tidy.sh");
     bystander.shell("PreToolUse", "make");
     scene.sh("sh .git/tidy.sh");
-    for response in [
+    let responses = [
         bystander.shell("PostToolUse", "make"),
         careless.shell("PostToolUse", "sh .git/tidy.sh"),
-    ] {
-        assert!(told(&response).contains("has vanished while your command was running: new.rs (claude-"));
-        assert!(shown(&response).contains("vanished during `sh .git/tidy.sh`, `make`"));
+    ];
+    for response in &responses {
+        assert!(told(response).contains("has vanished while your command was running: new.rs (claude-"));
+        assert_eq!(told(response).matches("new.rs").count(), 1, "{response}");
     }
+    assert!(shown(&responses[0]).contains("vanished during `sh .git/tidy.sh`, `make`"));
+    assert_eq!(shown(&responses[1]), "");
 
     let losses = scene.list_losses();
     assert_eq!((losses.len(), &losses[0]["culprit"]), (1, &Value::Null));
@@ -33,6 +37,100 @@ fn owner_is_told_and_nobody_is_blamed_for_what_a_script_does() {
     let news = owner.run("true");
     let advice = format!("agentcoord restore {}", scene.find_loss());
     assert_eq!(told(&news).matches(&advice).count(), 1, "{news}");
+    assert_eq!(told(&news).matches("new.rs").count(), 1, "{news}");
+}
+
+#[test]
+fn what_appears_during_a_command_has_no_owner_and_its_removal_is_mentioned_once() {
+    for command in ["git checkout -- . && git clean -f", "rm notes.md"] {
+        let scene = Scene::new();
+        let agent = scene.claude("one");
+        agent.shell("PreToolUse", "make");
+        scene.sh(&format!("{NOTES}; echo 'fn parse() {{}}' >> a.rs"));
+        agent.shell("PostToolUse", "make");
+
+        let response = agent.run(command);
+        assert!(
+            told(&response).contains("may not be yours") && told(&response).contains("notes.md"),
+            "{response}"
+        );
+        assert_eq!(shown(&response), "");
+        assert_eq!(agent.run("sh -c 'exit 0'"), Value::Null);
+        assert!(!scene.terminal.run(&["status"]).stdout.contains("erased"));
+
+        assert_eq!(scene.list_losses()[0]["owners"], json!([null]));
+        scene.restore_latest();
+        assert_eq!(
+            scene.sh("cat a.rs notes.md"),
+            "old\nfn parse() {}\nUse UTC everywhere\n"
+        );
+    }
+}
+
+#[test]
+fn build_that_replaces_or_removes_its_own_output_is_no_loss() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    for script in ["echo first > report.txt", "echo second > report.txt", "rm report.txt"] {
+        scene.repository.write(".git/build.sh", script);
+        assert_eq!(agent.run("sh .git/build.sh"), Value::Null, "{script}");
+    }
+    assert_eq!(scene.list_losses(), [] as [Value; 0]);
+}
+
+#[test]
+fn work_keeps_its_owner_through_clear() {
+    let scene = Scene::new();
+    let mut author = Program::claude(&scene, "one");
+    author.append("plan.md", "Fix the parser").unwrap();
+    author.append("notes.md", "Use UTC everywhere").unwrap();
+    author.clear("two");
+    author.clear("three");
+
+    author.run("rm plan.md").unwrap();
+    assert!(!scene.terminal.run(&["status"]).stdout.contains("erased"));
+
+    scene.repository.write(".git/tidy.sh", "rm notes.md");
+    assert!(shown(&scene.claude("other").run("sh .git/tidy.sh")).contains("notes.md"));
+    assert!(told(&author.fire("UserPromptSubmit")).contains("Your uncommitted work in"));
+}
+
+#[test]
+fn every_agent_is_told_that_restore_exists_unless_snapshots_are_off() {
+    let mut scene = Scene::new();
+    for (setting, is_told) in [("on", true), ("off", false)] {
+        scene.terminal = scene.terminal.variable("AGENTCOORD_HOOKS_SNAPSHOTS", setting);
+        for response in [
+            scene.claude("one").fire("SessionStart"),
+            scene.claude("one").subagent("helper").fire("SubagentStart"),
+            scene.agent("codex", "two", ".").fire("SessionStart"),
+        ] {
+            assert_eq!(told(&response).contains("`agentcoord restore`"), is_told, "{response}");
+        }
+    }
+}
+
+#[test]
+fn filtered_file_is_only_lost_if_it_had_uncommitted_changes() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    scene.add_filtered_file();
+
+    assert_eq!(agent.overwrite("data.csv", "new\n"), Some(Value::Null));
+    assert_eq!(agent.run("git checkout data.csv"), Value::Null);
+    scene.sh("echo 'Use UTC everywhere' >> data.csv");
+    for command in [
+        "git stash",
+        "git stash pop",
+        "git switch -qc topic && git commit -qam Work && git switch -q -",
+    ] {
+        assert_eq!(shown(&agent.run(command)), "", "{command}");
+    }
+
+    scene.sh("echo 'Ask Ann' >> data.csv");
+    assert!(shown(&agent.run("git checkout data.csv")).contains("data.csv"));
+    scene.restore_latest();
+    assert!(scene.read("data.csv").ends_with("row50\nAsk Ann\n"));
 }
 
 #[test]

@@ -169,7 +169,7 @@ fn history_has_a_file_that_was_committed_or_ignored_before_it_was_removed() {
 }
 
 #[test]
-fn version_from_the_history_comes_back_whole_or_as_a_conflict() {
+fn version_from_the_history_is_merged_from_its_own_commit() {
     let scene = Scene::new();
     let agent = scene.claude("one");
     scene.sh("seq 20 > a.rs; git commit -qam Numbers; echo mine >> a.rs");
@@ -179,10 +179,30 @@ fn version_from_the_history_comes_back_whole_or_as_a_conflict() {
     let id = history["items"][0]["id"].as_str().unwrap();
     agent.run("git checkout a.rs");
 
+    scene.sh("sed 's/^10$/later/' a.rs > edited; mv edited a.rs");
+    scene.terminal.data(&["restore", id]);
+    assert_eq!(scene.read("a.rs"), mine.replace("10", "later"));
+
+    scene.sh("git checkout a.rs; echo other >> a.rs");
     assert_eq!(scene.terminal.run(&["restore", id]).exit, 12);
     assert_eq!(scene.read("a.rs.restored"), mine);
     scene.terminal.data(&["restore", id, "--overwrite"]);
     assert_eq!(scene.read("a.rs"), mine);
+}
+
+#[test]
+fn version_comes_back_after_its_commit_has_been_reset_away() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    scene.sh("echo mine >> a.rs");
+    agent.run("git commit -qam Work");
+    agent.run("git reset --hard HEAD~1");
+
+    let history = scene.terminal.data(&["restore", "--history", "a.rs"]);
+    scene
+        .terminal
+        .data(&["restore", history["items"][0]["id"].as_str().unwrap()]);
+    assert_eq!(scene.read("a.rs"), "old\nmine\n");
 }
 
 #[test]

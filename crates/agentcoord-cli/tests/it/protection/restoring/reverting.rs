@@ -1,0 +1,150 @@
+//! A restore reverts a whole tool call, whatever the hooks made of it.
+
+use serde_json::{Value, json};
+
+use super::super::fixture::Scene;
+use super::{last_word, shown};
+
+#[test]
+fn call_that_seemed_harmless_is_listed_after_the_losses_and_says_what_it_takes_back() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    scene.sh("seq -f 'line %g' 30 > notes.md; echo 'Ask Ann' > todo.md");
+    let notes = scene.read("notes.md");
+
+    agent.run("rm todo.md");
+    agent.overwrite("notes.md", &notes.replace("line 5\n", "theirs\nmore of theirs\n"));
+    scene.sh("echo later >> notes.md");
+
+    let id = scene.find_other_call();
+    let list = scene.terminal.run(&["restore"]).expect_success();
+    assert!(
+        list.find(&scene.find_loss()).unwrap() < list.find(&id).unwrap(),
+        "{list}"
+    );
+    assert_eq!(scene.list_losses().len(), 1);
+
+    let said = scene.terminal.run(&["restore", &id]).expect_success();
+    assert!(said.contains("That also took back 2 newer lines."), "{said}");
+    assert_eq!(scene.read("notes.md"), format!("{notes}later\n"));
+    assert_eq!(scene.terminal.data(&["restore"])["other_calls"], json!([]));
+}
+
+#[test]
+fn lost_rename_comes_back_whole() {
+    let scene = Scene::new();
+    scene.sh("git mv a.rs z.rs; echo 'fn parse() {}' >> z.rs");
+    scene.claude("one").run("git reset --hard");
+
+    let said = scene.restore_latest();
+    assert!(said.contains("Removed a.rs") && !said.contains("took back"), "{said}");
+    assert_eq!(scene.sh("echo *.rs; cat z.rs"), "b.rs z.rs\nold\nfn parse() {}\n");
+}
+
+#[test]
+fn only_a_file_that_the_call_named_and_created_is_removed() {
+    for (command, status) in [
+        ("mv notes.md plan.md", ""),
+        ("echo new > notes.md; echo new > plan.md", ""),
+        ("rm notes.md; sh .git/build.sh", "?? report.txt\n"),
+        ("rm notes.md; echo more >> .env; : > .git/info/exclude", "?? .env\n"),
+        ("rm notes.md; mv b.rs c.rs", " D b.rs\n?? c.rs\n"),
+    ] {
+        let scene = Scene::new();
+        scene.sh("echo 'Use UTC everywhere' > notes.md; echo secret > .env; echo .env > .git/info/exclude");
+        scene.repository.write(".git/build.sh", "echo output > report.txt");
+        scene.claude("one").run(command);
+
+        let id = scene.list_calls().remove(0);
+        scene.terminal.data(&["restore", &id]);
+        assert_eq!(scene.read("notes.md"), "Use UTC everywhere\n");
+        assert_eq!(
+            scene.sh("git status --porcelain -- ':!.claude' ':!notes.md'"),
+            status,
+            "{command}"
+        );
+    }
+}
+
+#[test]
+fn file_that_has_been_edited_since_is_not_removed() {
+    let scene = Scene::new();
+    scene.sh("echo 'Use UTC everywhere' > notes.md");
+    scene.claude("one").run("mv notes.md plan.md");
+    scene.sh("echo later >> plan.md");
+
+    assert_eq!(scene.terminal.run(&["restore", &scene.find_other_call()]).exit, 12);
+    assert_eq!(
+        scene.sh("cat notes.md plan.md"),
+        "Use UTC everywhere\nUse UTC everywhere\nlater\n"
+    );
+}
+
+#[test]
+fn what_commits_brought_during_the_call_stays() {
+    let scene = Scene::new();
+    scene.sh("seq 20 > a.rs; git commit -qam Count; git switch -qc upstream");
+    scene.sh("(echo theirs; seq 20) > a.rs; echo theirs > b.rs; git commit -qam Theirs; git switch -q -");
+    scene.sh("echo 'Use UTC everywhere' >> a.rs; rm b.rs");
+    scene.claude("one").run("git reset --hard upstream");
+
+    let said = scene.terminal.run(&["restore", &scene.find_loss()]);
+    assert!(
+        said.exit == 12 && said.stdout.contains("b.rs has been changed"),
+        "{}",
+        said.text()
+    );
+    assert_eq!(
+        scene.sh("cat b.rs; sed -n '1p;$p' a.rs"),
+        "theirs\ntheirs\nUse UTC everywhere\n"
+    );
+}
+
+#[test]
+fn submodule_is_saved_whatever_the_command() {
+    for command in [
+        "git submodule update --init --force",
+        "git submodule foreach git reset --hard",
+        "git reset --hard --recurse-submodules",
+        "git submodule deinit -f vendor/lib",
+    ] {
+        let scene = Scene::new();
+        scene.add_submodule();
+        scene.sh("echo 'fn parse() {}' >> vendor/lib/s.rs");
+
+        let response = scene.claude("one").run(command);
+        assert!(shown(&response).contains("vendor/lib/s.rs"), "{command}: {response}");
+        scene
+            .terminal
+            .data(&["restore", last_word(shown(&response)), "vendor/lib/s.rs"]);
+        assert_eq!(scene.read("vendor/lib/s.rs"), "old\nfn parse() {}\n", "{command}");
+        assert!(!scene.path("s.rs").exists(), "{command}");
+        assert_eq!(scene.list_losses(), [] as [Value; 0], "{command}");
+    }
+}
+
+#[test]
+fn agent_cannot_restore_over_a_file_that_another_holds() {
+    let scene = Scene::new();
+    let [careless, holder] = ["one", "two"].map(|session| scene.claude(session));
+    scene.sh("seq 20 > a.rs; git commit -qam Count; echo 'Use UTC' | tee -a a.rs b.rs");
+    careless.run("git checkout a.rs b.rs");
+    careless.fire("Stop");
+    let id = scene.find_loss();
+    let held = format!("theirs\n{}", scene.read("a.rs"));
+    holder.write("a.rs", &held);
+
+    let shell = |session| scene.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", session);
+    let said = shell("one").run(&["restore", &id]);
+    assert!(
+        said.exit == 4 && said.stderr.contains(&holder.name()),
+        "{}",
+        said.text()
+    );
+    assert_eq!(scene.sh("cat a.rs b.rs"), format!("{held}old\n"));
+
+    shell("one").data(&["restore", &id, "--diff"]);
+    shell("one").data(&["restore", &id, "b.rs"]);
+    shell("two").data(&["restore", &id]);
+    assert_eq!(scene.sh("cat a.rs b.rs"), format!("{held}Use UTC\nold\nUse UTC\n"));
+}
