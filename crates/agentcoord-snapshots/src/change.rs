@@ -33,7 +33,7 @@ pub struct Change {
     /// Whether they were predicted to discard the files' changes.
     #[serde(default)]
     pub(crate) is_discarded: bool,
-    /// Whether a hook has shown it to a person.
+    /// Whether a hook has told the person and the owners about it.
     #[serde(default)]
     pub is_announced: bool,
     /// Whether the files were in a stash entry.

@@ -42,11 +42,12 @@ pub fn open_snapshots(settings: &Settings) -> Option<Snapshots> {
     Snapshots::open(&settings.state_dir, &settings.root, settings.environment())
 }
 
-/// Whether `holder` gets a message about losing its work in a file after `since`, so that it needs no other notice.
+/// Whether `holder` has been sent a message about losing its work in a file after `since`. That's notice enough.
 pub(super) fn is_reported_as_lost(settings: &Settings, holder: &str, file: &Path, since: u64) -> bool {
     let alarms = open_snapshots(settings).and_then(|snapshots| log_failure(snapshots.list_alarms()));
+    let is_sent = |loss: &&Change| loss.is_announced && loss.at >= since;
 
-    alarms.iter().flatten().filter(|loss| loss.at >= since).any(|loss| {
+    alarms.iter().flatten().filter(is_sent).any(|loss| {
         let lost = loss.files.iter().filter(|lost| lost.path.under(loss.root()) == file);
         let mut owners = lost.flat_map(FileChange::list_owners).flatten();
         owners.any(|owner| find_recipient(settings, loss, owner).as_deref() == Some(holder))

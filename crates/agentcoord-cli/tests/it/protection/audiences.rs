@@ -89,7 +89,8 @@ fn codex_is_referred_to_mcp_tools_instead_of_commands() {
         (codex.subagent("helper").fire("SubagentStart"), "locked automatically"),
         (codex.fire("Stop"), "`lock_release`"),
     ] {
-        let text = response.to_string();
+        let for_user = "your user can bring it back with `agentcoord restore`";
+        let text = response.to_string().replace(for_user, "");
         assert!(text.contains(tool) && !text.contains("agentcoord"), "{text}");
     }
 }

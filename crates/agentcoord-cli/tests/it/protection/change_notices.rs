@@ -9,7 +9,7 @@ use crate::hooks::{PLACE, change};
 /// What happens to a held file while another agent's command runs.
 #[test]
 fn every_change_of_a_held_file_is_told() {
-    let scene = Scene::new();
+    let scene = Scene::without_snapshots();
     let holder = scene.agent("claude-code", "holder", ".");
     let other = scene.agent("claude-code", "other", ".");
     let bash = |event: &str, id: &str, command: &str| {
@@ -148,7 +148,7 @@ fn holder_is_told_of_a_change_however_long_ago_its_own_edit_was() {
 
 #[test]
 fn holder_is_told_once_each_time_its_file_is_deleted() {
-    let scene = Scene::new();
+    let scene = Scene::without_snapshots();
     let [holder, other] = ["holder", "other"].map(|session| scene.agent("claude-code", session, "."));
     let delete = || std::fs::remove_file(scene.path("src/a.rs")).unwrap();
     let assert_told = |answer: Value| {
@@ -197,7 +197,7 @@ fn holder_is_told_when_an_explicitly_locked_file_or_a_whole_worktree_is_deleted(
     ] {
         let text = told(&answer);
         assert!(
-            text.contains("nested/a.rs, which") && text.contains("src/b.rs, which"),
+            text.matches("nested/a.rs").count() == 1 && text.contains("src/b.rs, which"),
             "{answer}"
         );
         assert!(!text.contains("planned"), "{answer}");

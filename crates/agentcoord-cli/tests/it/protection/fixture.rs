@@ -29,6 +29,13 @@ impl Scene {
         }
     }
 
+    /// Returns a scene in which no change counts as a loss, which would be reported instead of the change itself.
+    pub(super) fn without_snapshots() -> Self {
+        let mut scene = Self::new();
+        scene.terminal = scene.terminal.variable("AGENTCOORD_HOOKS_SNAPSHOTS", "off");
+        scene
+    }
+
     pub(crate) fn path(&self, file: &str) -> PathBuf {
         self.repository.root().join(file)
     }

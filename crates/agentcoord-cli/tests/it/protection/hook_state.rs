@@ -82,7 +82,7 @@ fn state_of_ended_conversations_is_deleted_and_uncommitted_work_is_not_forgotten
 /// A hook that opened any of the other conversations' state files would wait for our lock on it, and time out.
 #[test]
 fn hook_after_a_command_reads_no_state_but_its_own_and_the_holders() {
-    let scene = Scene::new();
+    let scene = Scene::without_snapshots();
     scene.agent("claude-code", "earlier", ".").write("b.rs", "new\n");
     let [earlier]: [PathBuf; 1] = state_files(&scene).try_into().unwrap();
     let earlier = File::options().write(true).open(earlier).unwrap();

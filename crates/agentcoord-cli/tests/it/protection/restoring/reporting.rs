@@ -41,6 +41,18 @@ fn owner_is_told_and_nobody_is_blamed_for_what_a_script_does() {
 }
 
 #[test]
+fn holder_is_still_warned_if_the_call_that_erased_its_work_never_reports_back() {
+    let scene = Scene::new();
+    let [holder, interrupted] = ["one", "two"].map(|session| scene.claude(session));
+    holder.write("new.rs", "fn parse() {}\n");
+    interrupted.shell("PreToolUse", "make");
+    scene.sh("rm new.rs");
+
+    assert_eq!(scene.list_losses().len(), 1);
+    assert!(told(&holder.edited("b.rs")).contains("new.rs, which you hold, was removed"));
+}
+
+#[test]
 fn what_appears_during_a_command_has_no_owner_and_its_removal_is_mentioned_once() {
     for command in ["git checkout -- . && git clean -f", "rm notes.md"] {
         let scene = Scene::new();
