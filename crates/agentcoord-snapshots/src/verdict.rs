@@ -195,9 +195,15 @@ impl Judge<'_> {
         let blobs = evidence.committed.list(&entry.path);
         let mut committed: Vec<&str> = blobs.iter().map(|blob| blob.hash.as_str()).collect();
 
-        // Comparing through git's filters takes a process for each file, so that's only done to confirm a loss.
+        // Comparing through git's filters takes a process for each file, so that's only done to confirm a loss, and
+        // not if git has just checked the file out exactly as it stores it.
+        let is_unfiltered = departure.is_clean
+            && departure
+                .after
+                .version()
+                .is_some_and(|after| committed.contains(&&*after.hash));
         let verdict = self.weigh(departure, evidence, &committed);
-        if !matches!(verdict, Verdict::Lost(_)) || self.is_out_of_time() {
+        if !matches!(verdict, Verdict::Lost(_)) || is_unfiltered || self.is_out_of_time() {
             return Ok(verdict);
         }
 
