@@ -28,8 +28,12 @@ FAULTS = {
     "worker ends": "without claiming",
     "schedule": "running this schedule",
     "frozen": "heartbeat|was lost",
+    "crash loop": "crashed [3-9] times",
+    "retries": "no run succeeds: PermissionError",
+    "recurring": "no run succeeds: PermissionError",
+    "skipping": "skipped, because \\w{8} is waiting for a message",
 }
-ROUNDS = 3
+ROUNDS = 4
 
 
 @pytest.fixture
@@ -70,6 +74,11 @@ class Queue:
     def is_done(self):
         return all(self.web.tasks.get(task).status in ("completed", "cancelled") for task in self.tasks)
 
+    def cancel_tasks(self):
+        for task in self.tasks:
+            if self.web.tasks.get(task).status not in ("completed", "cancelled"):
+                self.web.cancel_task(task)
+
     def break_down(self):
         if self.fault in ("deploy", "schedule"):
             self.stop()
@@ -94,8 +103,21 @@ class Queue:
             self.stuck = self.add(8, requires="gpu")
         elif self.fault == "cleanup":
             self.web.cancel_task(*self.add(1, delay=3600, cleanup=f"{self.tag}.cleanup"))
-        elif self.fault != "schedule":
+        elif self.fault == "retries":
+            # One task's failures don't make a worker back off.
+            self.add(1)
+        elif self.fault not in ("schedule", "skipping", "recurring"):
             self.add(8)
+
+    def stay_broken(self):
+        # A limiter's pause can't be ended, so keep extending a short one.
+        if self.fault == "limiter":
+            self.web.limiter(f"api-{self.tag}", per=1, requests=1000).pause(10)
+        elif self.fault == "crash loop" and self.worker.poll() is not None:
+            # A task that kills several workers would be given up on.
+            self.cancel_tasks()
+            self.add(1)
+            self.start()
 
     def recover(self):
         if self.fault in ("typo", "capability"):
@@ -105,6 +127,13 @@ class Queue:
             self.start(f"{self.tag}.cleanup")
         elif self.fault == "frozen":
             self.worker.send_signal(signal.SIGCONT)
+        elif self.fault == "skipping":
+            for task in self.web.tasks.list(tags=self.tag, status="scheduled"):
+                self.web.send_to_task(task.id, "42")
+        elif self.fault == "crash loop":
+            self.stop(signal.SIGKILL)
+            self.cancel_tasks()
+            self.start()
         elif self.fault in ("deploy", "crash", "asleep", "worker ends", "schedule"):
             self.start()
 
@@ -141,13 +170,11 @@ def test_every_stall_is_on_the_first_screen_until_the_service_recovers(service, 
                 explained.add(queue.tag)
         return len(explained) == len(broken)
 
-    # A limiter's pause can't be ended, so keep extending a short one.
-    def keep_paused():
+    def keep_broken():
         for queue in broken:
-            if queue.fault == "limiter":
-                web.limiter(f"api-{queue.tag}", per=1, requests=1000).pause(10)
+            queue.stay_broken()
 
-    eventually(lambda: keep_paused() or (has_explained_all() and find_stalled_tags() == explained))
+    eventually(lambda: keep_broken() or (has_explained_all() and find_stalled_tags() == explained))
 
     Path("broken").unlink()
     for queue in broken:
@@ -179,6 +206,18 @@ def test_work_that_nobody_expects_to_start_raises_nothing(service, web, agentcoo
     agentcoord("--as", "claude", "tasks", "add", "Fix the login form", "--tag", "frontend")
     agentcoord("tasks", "add", "Update the README")
     assert list_all_incidents() == []
+
+
+def test_advice_names_a_task_that_is_in_the_way(service, web, agentcoord):
+    Path("broken").touch()
+    Queue(service, web, "search", "outage").add(30)
+    [parent] = Queue(service, web, "export", "none").add(1, "parent")
+    eventually(lambda: len([text for text in list_incidents() if text.startswith("stalled")]) == 2)
+
+    inbox = agentcoord("inbox")
+    assert f"`agentcoord tasks show {parent}` is one of them. If they're waiting for these tasks" in inbox
+    [failed] = re.findall(r"`agentcoord tasks show (\w+)` has the latest error", inbox)
+    assert "the provider is down" in agentcoord("tasks", "show", failed)
 
 
 def test_clock_starts_when_a_task_last_became_ready(service, web, agentcoord):
@@ -300,3 +339,4 @@ def test_a_failing_tenant_is_named_although_its_tasks_take_turns(service, web, a
     eventually(is_reported)
     [command] = re.findall(r"`agentcoord (tasks --group [^`]*)`", " ".join(agentcoord("inbox").split()))
     assert tasks[0] in agentcoord(*shlex.split(command))
+    assert "acme" in on_terminal("status").splitlines()[1]

@@ -37,6 +37,7 @@ function agent.mark_ended(key, reason, evicted)
     session.evicted = evicted
     session.settling = true
     put('session', key, session)
+    workers.keep_runs(key)
     workers.open_vacancies(key, session)
 
     if session.client then

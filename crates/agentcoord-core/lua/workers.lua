@@ -84,13 +84,85 @@ function workers.sample_backlog()
     end
 end
 
+-- Replaces a live session's report of its runs, if the heartbeat has one.
+function workers.record_runs(key, runs)
+    if runs and #runs > 0 then
+        put('pulse', key .. '/runs', {beat = now, progress = now, runs = runs})
+    end
+end
+
+function workers.get_runs(tag)
+    return key_table.get(key_kinds.Runs, 'tag/' .. tag) or {tag = tag, runs = {}, crashes = {}, crash_heartbeat = 0}
+end
+
+function workers.put_runs(stored)
+    for _, list in ipairs({stored.runs, stored.crashes}) do
+        while #list > limits.RECENT_RUNS do
+            table.remove(list, 1)
+        end
+    end
+    local expires = (math.floor(now / limits.RUNS_PERIOD) + 2) * limits.RUNS_PERIOD
+    key_table.put(key_kinds.Runs, 'tag/' .. stored.tag, stored, expires)
+end
+
+-- Mirrors TagRuns::merge.
+function workers.merge_runs(stored, report)
+    for _, run in ipairs(report.runs) do
+        table.insert(stored.runs, run)
+    end
+    for _, member in ipairs({'completed_at', 'advanced_at'}) do
+        stored[member] = report[member] and math.max(report[member], stored[member] or 0) or stored[member]
+    end
+
+    local failing_since
+    for _, since in pairs({stored.failing_since, report.failing_since}) do
+        if since >= (stored.advanced_at or 0) then
+            failing_since = math.min(since, failing_since or since)
+        end
+    end
+    stored.failing_since = failing_since
+end
+
+-- Adds an ended session's last report to the records of its tags.
+function workers.keep_runs(key)
+    local pulse = get('pulse', key .. '/runs')
+    if not pulse then
+        return
+    end
+
+    for _, report in ipairs(pulse.runs) do
+        local stored = workers.get_runs(report.tag)
+        workers.merge_runs(stored, report)
+        workers.put_runs(stored)
+    end
+    delete('pulse', key .. '/runs')
+end
+
+-- Counts a crash, if this worker has started since the last one. Otherwise, they were probably lost together.
+function workers.count_crash(session, vacancy)
+    local stored = workers.get_runs(vacancy.tag)
+    local last = stored.crashes[#stored.crashes]
+    local is_too_soon = last and wall < last + limits.CRASH_GAP
+    if session.evicted or is_too_soon or session.started_at < stored.crash_heartbeat then
+        return
+    end
+
+    table.insert(stored.crashes, wall)
+    stored.crashed_worker = vacancy.worker
+    stored.crash_reason = vacancy.reason
+    stored.crash_heartbeat = vacancy.since
+    workers.put_runs(stored)
+end
+
 -- Leaves a vacancy for each tag of a session that has ended without retiring.
 function workers.open_vacancies(key, session)
     for _, tag in ipairs(workers.take_record(key).tags) do
         local silence = math.max(0, now - last_heartbeat(key))
-        key_table.put(key_kinds.Vacancy, workers.folder(session) .. '/' .. tag, {
+        local vacancy = {
             tag = tag, capabilities = session.capabilities, worker = session.name, host = session.host,
             reason = session.reason, since = math.max(0, wall - silence),
-        }, limits.NEVER)
+        }
+        key_table.put(key_kinds.Vacancy, workers.folder(session) .. '/' .. tag, vacancy, limits.NEVER)
+        workers.count_crash(session, vacancy)
     end
 end

@@ -2,6 +2,7 @@
 
 mod handlers;
 mod record;
+mod runs;
 mod workers;
 
 use async_trait::async_trait;
@@ -10,6 +11,7 @@ pub use handlers::{
     WorkerReport,
 };
 pub use record::{AgentRecord, PulseRecord, SessionRecord};
+pub use runs::{EndedRun, RunEnding, TagRuns};
 use serde::{Deserialize, Serialize};
 pub(crate) use workers::WorkerRecord;
 pub use workers::{ANY_TAG, LastWorker, LiveWorker, UnservedTasks, Vacancy, Workforce};

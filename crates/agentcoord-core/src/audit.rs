@@ -41,6 +41,41 @@ impl Verb for AppendAudit {
     }
 }
 
+/// Appends an entry to the audit log. The entry is stored byte for byte as the client sent it.
+///
+/// Unless it reports a loss of data, this is equivalent to a plain [`AppendAudit`].
+///
+/// # Behavior
+/// - `audit_sequence_has_no_gaps`; `audit_entry_can_record_a_loss_of_data`.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct AppendAuditEntry {
+    pub entry: String,
+    /// What the backend has lost, if that's what the entry is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loss: Option<String>,
+}
+
+impl Verb for AppendAuditEntry {
+    const NAME: &'static str = AppendAudit::NAME;
+    type Reply = Appended;
+
+    fn validate(&self) -> Result<()> {
+        check::nonblank_text("entry", &self.entry, limits::BLOB_BYTES)
+    }
+}
+
+/// The backend's latest loss of data.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DataLoss {
+    /// When it was noticed.
+    pub at: WallMs,
+    pub reason: String,
+}
+
 /// The outcome of an append.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Appended {

@@ -125,6 +125,10 @@ key_kinds! {
     Vacancy = "vacancy/" as crate::agent::Vacancy,
     /// `last-worker/TAG` says which worker with a tag was the last to exit cleanly.
     LastWorker = "last-worker/" as crate::agent::LastWorker,
+    /// `runs/tag/TAG` has the last runs of a tag's former workers, and their crashes.
+    Runs = "runs/" as crate::agent::TagRuns,
+    /// `data-loss/` says when the backend was last found to have lost data.
+    DataLoss = "data-loss/" as crate::audit::DataLoss,
     /// `workforce/` says what kinds of agents the workspace has had.
     Workforce = "workforce/" as crate::agent::Workforce,
     /// `backlog/` has the last two counts of the ready tasks.

@@ -32,6 +32,9 @@ pub struct Schedule {
     pub last_run: Option<WallMs>,
     /// That task's short ID.
     pub last_task: Option<String>,
+    /// How many runs it has skipped since then, because that task was unfinished.
+    #[serde(default)]
+    pub skipped_runs: u64,
     /// Whether it has been removed. That stops its processes, whereas they'd restore a record that had been lost.
     pub is_removed: bool,
     /// The process that's [bidding](BidForSchedule) for its own times, identified by when it started the schedule.

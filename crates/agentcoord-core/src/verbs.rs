@@ -66,7 +66,7 @@ macro_rules! with_all_verbs {
             workflow/log: SaveCallLog,
             workflow/restart: RestartTask,
             workflow/redo: RedoStep,
-            audit/append: AppendAudit (adds_content),
+            audit/append: AppendAuditEntry (adds_content),
             audit/seal: SealAudit,
             limiter/admit: AdmitCalls,
             limiter/correct: CorrectCharge,

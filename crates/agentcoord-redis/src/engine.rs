@@ -121,11 +121,19 @@ impl RedisEngine {
 
     /// Returns whether the server refuses new content for lack of memory. This works even if it hides its memory use.
     pub async fn is_full(&self) -> bool {
-        // A full server refuses any script that has a header without the `allow-oom` flag.
+        let outcome = self.check_writable().await;
+        outcome.is_err_and(|error| crate::error::is_out_of_memory(&error))
+    }
+
+    /// Checks that the server accepts writes, without making one.
+    ///
+    /// # Errors
+    /// The error that a write would get.
+    pub async fn check_writable(&self) -> Result<()> {
+        // A script that has a header without any flags counts as a write.
         let mut pipe = redis::pipe();
         pipe.cmd("EVAL").arg("#!lua\nreturn 1").arg(0);
-        let reply = self.connection.read(&pipe).await.map_err(self.read_error());
-        reply.is_err_and(|error| crate::error::is_out_of_memory(&error))
+        self.connection.read(&pipe).await.map(drop).map_err(self.read_error())
     }
 
     /// Builds a transaction's command, which starts with `FCALL` and a function, or `EVAL` and a script. `known` is the

@@ -51,6 +51,18 @@ pub fn is_out_of_memory(error: &Error) -> bool {
     iter::successors(error.source(), |&cause| cause.source()).any(|cause| cause.is::<OutOfMemory>())
 }
 
+/// The cause of an `Unavailable` error from a server that refuses all writes, with its error code.
+#[derive(Debug, thiserror::Error)]
+#[error("Redis refuses all writes")]
+struct WritesRefused(String);
+
+/// If an operation failed because the server refuses all writes, returns its error code, such as `MISCONF`.
+#[must_use]
+pub fn find_write_refusal(error: &Error) -> Option<&str> {
+    let mut causes = iter::successors(error.source(), |&cause| cause.source());
+    causes.find_map(|cause| Some(cause.downcast_ref::<WritesRefused>()?.0.as_str()))
+}
+
 /// Error codes for commands that were refused for a reason that may be temporary.
 const TRANSIENT_CODES: [&str; 11] = [
     "OOM",
@@ -269,10 +281,10 @@ impl Fault {
                 ),
                 source: Some(OutOfMemory.into()),
             },
-            Self::Refused { code, detail } => Error::unavailable(format!(
-                "Redis refused the command ({code} {detail}): {}",
-                hint_for(&code)
-            )),
+            Self::Refused { code, detail } => Error::Unavailable {
+                reason: format!("Redis refused the command ({code} {detail}): {}", hint_for(&code)),
+                source: matches!(code.as_str(), "MISCONF" | "NOREPLICAS").then(|| WritesRefused(code).into()),
+            },
             Self::Unusable { policy, reason } => Error::Refused { policy, reason },
             Self::Fenced(reason) => Error::Fenced { epoch, reason },
             Self::Corrupt { key, detail } => Error::corrupt(key, detail),

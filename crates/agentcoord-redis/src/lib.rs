@@ -38,7 +38,7 @@ pub use change_feed::{RedisFeed, RedisFollower};
 pub use config::{Deadlines, RedisUrl};
 pub use connection::Admission;
 pub use engine::{RedisEngine, StepOutcome};
-pub use error::is_out_of_memory;
+pub use error::{find_write_refusal, is_out_of_memory};
 pub use failback_writer::{Change, FailbackWriter, new_generation};
 pub use memory::Memory;
 pub use namespace::{

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::attention::Omitted;
+use agentcoord::attention::{BacklogReader, Omitted};
 use agentcoord::core::agent::Agent;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::monitoring::backlog::ReadyBacklog;
@@ -18,6 +18,7 @@ use agentcoord_hooks::install::{Gap, find_gaps};
 use agentcoord_plan::{GraphProgress, NodeState};
 use agentcoord_system::signals::Signal;
 use agentcoord_team::RunStanding;
+use agentcoord_util::text::truncate;
 use indexmap::IndexMap;
 use serde::Serialize;
 
@@ -39,6 +40,7 @@ use crate::output::inbox::{self, Inbox, IncidentView};
 use crate::output::losses::{LossView, add_loss_line};
 use crate::output::needs::NeedView;
 use crate::output::pause::{PauseView, describe_pauses};
+use crate::output::tags::{TagView, name_tag};
 use crate::output::text::{brief_list, count, join_nonempty};
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, render, stdout_is_terminal, write};
 use crate::process::{Signals, StopConditions};
@@ -49,6 +51,8 @@ const RESERVED_ROWS: usize = 6;
 const MIN_AGENT_ROWS: usize = 3;
 /// No screen has room for more. The rest are only counted, except in JSON.
 const MAX_READ_APPROVALS: usize = 100;
+const MAX_UNWELL_TAGS: usize = 4;
+const MAX_REASON_CHARS: usize = 140;
 const MAX_LISTED_BRANCHES: usize = 6;
 const MAX_LISTED_FILES: usize = 3;
 /// The shortest time between two updates.
@@ -72,6 +76,8 @@ pub(crate) struct View {
     omitted: Omitted,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     incidents: Vec<IncidentView>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unwell_tags: Vec<TagView>,
     #[serde(skip)]
     inbox: Inbox,
     agents: Vec<AgentView>,
@@ -206,6 +212,7 @@ impl View {
         RESERVED_ROWS
             + expired_rows
             + usize::from(self.backlog.is_some())
+            + self.describe_unwell_tags().len()
             + run_rows
             + describe_pauses(&self.pauses).len()
             + self.waits.len()
@@ -213,6 +220,32 @@ impl View {
             + self.machine.len()
             + guard_rows
             + usize::from(!self.erased.is_empty())
+    }
+
+    /// Returns a line for each tag that looks unwell, and another for its latest reason.
+    fn describe_unwell_tags(&self) -> Vec<String> {
+        let tags = Vec::from_iter(self.inbox.unwell_tags());
+        let (shown, others) = tags.split_at(tags.len().min(MAX_UNWELL_TAGS));
+
+        let mut lines = Vec::new();
+        for tag in shown {
+            lines.extend(
+                tag.concern
+                    .iter()
+                    .map(|concern| format!("{}: {concern}", name_tag(&tag.tag))),
+            );
+            let task = tag.latest_task.as_ref().map(|id| format!("{id}: ")).unwrap_or_default();
+            lines.extend(
+                tag.latest_reason
+                    .iter()
+                    .map(|reason| format!("  {task}{}", truncate(reason, MAX_REASON_CHARS))),
+            );
+        }
+        if !others.is_empty() {
+            let names = Vec::from_iter(others.iter().map(|tag| name_tag(&tag.tag)));
+            lines.push(format!("also {}", brief_list(&names, MAX_UNWELL_TAGS)));
+        }
+        lines
     }
 
     /// Adds the labelled lines at the bottom: locks, tasks, teams, landings, build slots, the backend and any warning.
@@ -235,6 +268,12 @@ impl View {
         if let Some(backlog) = &self.backlog {
             let tone = if backlog.is_growing() { Tone::Warn } else { Tone::Plain };
             page.toned(tone, format!("backlog {}", backlog.describe()));
+        }
+        for (index, line) in self.describe_unwell_tags().iter().enumerate() {
+            page.toned(
+                Tone::Warn,
+                format!("{:<8}{line}", if index == 0 { "unwell" } else { "" }),
+            );
         }
         for (index, pause) in describe_pauses(&self.pauses).iter().enumerate() {
             page.toned(
@@ -306,7 +345,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     if args.watch {
         return Ok(watch_status(context).await?.into_answer());
     }
-    Ok(read_status(context).await?.into_answer())
+    Ok(read_status(context, &BacklogReader::brief()).await?.into_answer())
 }
 
 /// Redraws the status after each change, until the command is stopped. Resizing the terminal counts as a change.
@@ -323,10 +362,11 @@ async fn watch_status(context: &Context) -> Result<Exit, CliError> {
     let mut stream = context.connection().await?.events(None);
     // Start the stream before the first read, so that no change is missed in between.
     stream.begin().await?;
+    let reader = BacklogReader::brief();
 
     loop {
         let answer = tokio::select! {
-            answer = events::retry_while_unavailable(context, async || read_status(context).await) => answer?,
+            answer = events::retry_while_unavailable(context, async || read_status(context, &reader).await) => answer?,
             exit = stop.next() => return Ok(exit),
         };
         let text = render(&answer, &context.meta().await, context.render_options())?;
@@ -374,7 +414,7 @@ fn overwrite_screen(text: &str) -> String {
     format!("\u{1b}[H{}\u{1b}[J", text.replace('\n', "\u{1b}[K\n"))
 }
 
-async fn read_status(context: &Context) -> Result<View, CliError> {
+async fn read_status(context: &Context, reader: &BacklogReader) -> Result<View, CliError> {
     // This runs git, so do it in parallel with the backend queries.
     let settings = context.settings().clone();
     let unprotected = tokio::task::spawn_blocking(move || find_gaps(&settings));
@@ -386,8 +426,7 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
     let max_approvals = (context.options().format == Format::Table).then_some(MAX_READ_APPROVALS);
     let read_pauses = async { Ok(store.pauses().await?) };
     let read_backlog = async { Ok(ReadyBacklog::read(&store).await?) };
-    let (survey, tasks, pauses, backlog) =
-        tokio::try_join!(biased; survey_up_to(context, max_approvals), read_tasks(), read_pauses, read_backlog)?;
+    let (survey, tasks, pauses, backlog) = tokio::try_join!(biased; survey_up_to(context, reader, max_approvals), read_tasks(), read_pauses, read_backlog)?;
     let (mut state, (progress, scheduled)) = if survey.has_evicted { read_tasks().await? } else { tasks };
     let Survey {
         inbox,
@@ -438,6 +477,7 @@ async fn read_status(context: &Context) -> Result<View, CliError> {
         needs: inbox.needs.clone(),
         omitted: inbox.omitted,
         incidents: inbox.incidents.clone(),
+        unwell_tags: inbox.tags.iter().filter(|tag| tag.concern.is_some()).cloned().collect(),
         inbox,
         locks,
         expired_summary: view::summarize_expired(&expired),

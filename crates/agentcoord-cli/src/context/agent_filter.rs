@@ -6,7 +6,7 @@ use super::Context;
 use crate::error::CliError;
 
 /// Filters a list by agent.
-#[derive(Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 #[group(multiple = false)]
 pub(crate) struct AgentFilter {
     /// Only show results for the current agent

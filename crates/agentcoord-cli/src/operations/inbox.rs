@@ -1,6 +1,6 @@
 //! Reads what needs a person.
 
-use agentcoord::attention::{FailureGroup, Need, NeedKind, list_incidents};
+use agentcoord::attention::{BacklogReader, FailureGroup, Need, NeedKind, read_health};
 use agentcoord::core::agent::Agent;
 use agentcoord::core::boxed;
 use agentcoord::expired::ExpiredProcess;
@@ -30,40 +30,50 @@ pub(crate) async fn read_inbox(context: &Context) -> Result<Inbox, CliError> {
 }
 
 pub(crate) async fn survey(context: &Context) -> Result<Survey, CliError> {
-    survey_up_to(context, None).await
+    survey_up_to(context, &context.backlog, None).await
 }
 
 /// Like [`survey`], but only counts the approvals after the oldest `max_approvals`.
 #[boxed]
-pub(crate) async fn survey_up_to(context: &Context, max_approvals: Option<usize>) -> Result<Survey, CliError> {
+pub(crate) async fn survey_up_to(
+    context: &Context,
+    reader: &BacklogReader,
+    max_approvals: Option<usize>,
+) -> Result<Survey, CliError> {
     let connection = context.connection().await?;
     let store = context.store().await?;
     let stuck_after = context.settings().duration(STUCK_AFTER);
 
     let mut has_evicted = false;
-    let (agents, backlog, incidents) = loop {
-        let (agents, backlog, incidents) = tokio::try_join!(
+    let (agents, backlog, health) = loop {
+        let (agents, backlog, health) = tokio::try_join!(
             biased;
             store.agents().list(false),
-            context.backlog.read_up_to(&store, max_approvals),
-            list_incidents(connection, stuck_after),
+            reader.read_up_to(&store, max_approvals),
+            read_health(connection, stuck_after),
         )?;
         // If the only worker has crashed, no other process is left to notice.
-        if !connection.evict_ended(&agents).await {
-            break (agents, backlog, incidents);
+        if health.is_frozen || !connection.evict_ended(&agents).await {
+            break (agents, backlog, health);
         }
         has_evicted = true;
     };
 
     let omitted = backlog.omitted();
     let failures = backlog.failure_groups().to_vec();
-    let expired = backlog.expired().to_vec();
+    let mut expired = backlog.expired().to_vec();
     let unread_approvals = backlog.count_unread_approvals();
-    let needs = backlog.into_needs(&store, &agents, stuck_after).await?;
+    let ungrouped_failures = backlog.count_ungrouped_failures();
+    let mut needs = backlog.into_needs(&store, &agents, stuck_after).await?;
+    // No agent can send a heartbeat or make progress, through no fault of its own.
+    if health.is_frozen {
+        needs.retain(|need| !matches!(need.kind(), NeedKind::Silent | NeedKind::Stuck));
+        expired.clear();
+    }
 
     // An agent isn't stuck if it's waiting for one of the approvals that were left out.
     if unread_approvals > 0 && needs.iter().any(|need| need.kind() == NeedKind::Stuck) {
-        let mut complete = survey(context).await?;
+        let mut complete = survey_up_to(context, reader, None).await?;
         complete.has_evicted |= has_evicted;
         return Ok(complete);
     }
@@ -83,7 +93,8 @@ pub(crate) async fn survey_up_to(context: &Context, max_approvals: Option<usize>
     Ok(Survey {
         inbox: Inbox {
             unread_approvals,
-            ..Inbox::new(views, omitted, &incidents, &failures)
+            ungrouped_failures,
+            ..Inbox::new(views, omitted, &health, &failures)
         },
         needs,
         failures,

@@ -21,6 +21,7 @@ pub(crate) mod page;
 pub(crate) mod pause;
 pub(crate) mod payload;
 pub(crate) mod reply;
+pub(crate) mod tags;
 pub(crate) mod text;
 pub(crate) mod tone;
 mod wrapping;

@@ -1,6 +1,8 @@
-//! `status` counts a long backlog of approvals without reading it.
+//! `status` counts a long backlog of approvals or failures without reading it.
 
-use agentcoord::{BackendChoice, CoordinationClient, NewTask};
+use std::path::Path;
+
+use agentcoord::{BackendChoice, CoordinationClient, Failure, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::Traffic;
 
@@ -8,16 +10,20 @@ use crate::terminal::Repository;
 
 const TASKS: usize = 450;
 
+async fn open_session(server: &RedisServer, dir: &Path) -> CoordinationClient {
+    let session = CoordinationClient::session("worker")
+        .dir(dir)
+        .state_dir(dir.join("state"));
+    let session = session.backend(BackendChoice::Redis).namespace("shared");
+    session.redis_url(server.url()).await.unwrap()
+}
+
 #[tokio::test]
 async fn status_only_reads_every_approval_for_json() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let state = tempfile::tempdir().unwrap();
-    let session = CoordinationClient::session("worker")
-        .dir(state.path())
-        .state_dir(state.path().join("state"));
-    let session = session.backend(BackendChoice::Redis).namespace("shared");
-    let agent = session.redis_url(server.url()).await.unwrap();
+    let agent = open_session(&server, state.path()).await;
 
     let tasks = (0..TASKS).map(|_| NewTask::titled("Refund"));
     agent.create_tasks(tasks.collect()).await.unwrap();
@@ -37,4 +43,38 @@ async fn status_only_reads_every_approval_for_json() {
     assert!(text.contains(&format!("{} more", TASKS - listed)), "{text}");
     assert!(text.contains(&format!("tasks   {TASKS} waiting\n")), "{text}");
     assert_eq!(person.data(&["status"])["needs"].as_array().unwrap().len(), TASKS);
+}
+
+#[tokio::test]
+async fn status_only_groups_the_latest_failures_and_says_so() {
+    let server = RedisServer::start();
+    let repository = Repository::new();
+    let state = tempfile::tempdir().unwrap();
+    let agent = open_session(&server, state.path()).await;
+
+    let tasks = (0..900).map(|_| NewTask::titled("Charge"));
+    agent.create_tasks(tasks.collect()).await.unwrap();
+    let worker = agent.worker([]).concurrency(16).limit(900);
+    worker
+        .run(async |_| Err::<(), _>(Failure::fatal("declined")))
+        .await
+        .unwrap();
+    agent.close().await.unwrap();
+
+    let person = repository.on_redis(&server.url());
+    let mut traffic = Traffic::record(&server);
+    let text = person.run(&["status"]).expect_success();
+    assert!(
+        traffic
+            .take()
+            .iter()
+            .filter(|command| command.contains(":task:"))
+            .count()
+            < 900
+    );
+    assert!(
+        text.contains("Only the latest failures are grouped, and not 400 older ones"),
+        "{text}"
+    );
+    assert!(person.run(&["inbox"]).expect_success().contains("900 tasks"));
 }

@@ -1,5 +1,5 @@
 -- agent/heartbeat: records a heartbeat, and progress if the caller made any.
--- request {progress, handlers, is_complete, tags, is_service, worker}
+-- request {progress, handlers, is_complete, tags, is_service, worker, runs}
 -- returns {ttl}
 
 local function record_handlers(session, request)
@@ -63,6 +63,7 @@ return run_transaction(function(request)
     record_actor_heartbeat(actor, request.progress)
     record_handlers(actor.id, request)
     workers.enlist(actor.id, actor.session, request)
+    workers.record_runs(actor.id, request.runs)
     if request.worker then
         workers.sample_backlog()
     end

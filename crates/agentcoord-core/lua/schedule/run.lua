@@ -34,11 +34,13 @@ return run_transaction(function(request)
 
     local created_by = 'schedule:' .. times.name
     if request.skip_if_unfinished and is_last_task_unfinished(schedule, created_by) then
+        schedule.skipped_runs = schedule.skipped_runs + 1
         key_table.put(key_kinds.Schedule, record_name, schedule, limits.NEVER)
         return create_nothing()
     end
 
     local key = task.insert(request.task, created_by, request.options)
+    schedule.skipped_runs = 0
     schedule.last_run = wall
     schedule.last_task = key
     key_table.put(key_kinds.Schedule, record_name, schedule, limits.NEVER)

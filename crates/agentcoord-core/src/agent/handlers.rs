@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::workers::ANY_TAG;
-use super::{Beat, Heartbeat};
+use super::{Beat, Heartbeat, TagRuns};
 use crate::error::Result;
 use crate::ids::Token;
 use crate::op::Verb;
@@ -22,6 +22,7 @@ use crate::{check, limits};
 /// - `only_a_lost_worker_leaves_its_tasks_unserved`; `a_successor_closes_a_vacancy`.
 /// - `a_clean_exit_says_whether_the_worker_was_a_service`; `workers_sample_the_backlog_when_it_changes`.
 /// - `worker_says_what_holds_it_back`.
+/// - `a_tags_runs_outlast_its_workers`; `workers_that_are_lost_together_count_as_one_crash`.
 /// - `another_crash_only_counts_once_a_worker_has_restarted_the_task`, if it has said that it marks restarts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -40,6 +41,10 @@ pub struct SendHeartbeat {
     /// How its workers are doing, if it has ever had any.
     #[doc(hidden)]
     pub worker: Option<WorkerReport>,
+    /// Its workers' recent runs, by tag. If this is empty, the last report stands.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub runs: Vec<TagRuns>,
 }
 
 impl SendHeartbeat {
@@ -85,6 +90,7 @@ impl Verb for SendHeartbeat {
             check::name("tag", tag)?;
         }
         check::range("tags", self.tags.len() as u64, 0, limits::CLAIM_TAGS as u64)?;
+        check::range("runs", self.runs.len() as u64, 0, limits::CLAIM_TAGS as u64)?;
         let backoffs = self.worker.as_ref().map_or(0, |worker| worker.backoffs.len());
         check::range("backoffs", backoffs as u64, 0, limits::CLAIM_TAGS as u64)?;
         check::range("handlers", self.handlers.len() as u64, 0, limits::WORK_PER_STEP as u64)
@@ -206,8 +212,12 @@ record! {
     /// A [`PulseRecord`](super::PulseRecord) with all its fields. That type has been released, so it can't have more.
     ///
     /// It does no harm if an older release or a failover drops the others, because the next heartbeat restores them.
+    /// `runs` is only set in a session's [second pulse](TagRuns::pulse_key).
     #[doc(hidden)]
-    FullPulseRecord { beat: LeaseMs, progress: LeaseMs;; handlers: Vec<HandlerPulse>, worker: WorkerPulse }
+    FullPulseRecord {
+        beat: LeaseMs, progress: LeaseMs;;
+        handlers: Vec<HandlerPulse>, worker: WorkerPulse, runs: Vec<TagRuns>
+    }
 }
 
 impl Record for FullPulseRecord {

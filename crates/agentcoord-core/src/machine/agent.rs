@@ -306,6 +306,7 @@ pub(super) fn heartbeat(txn: &mut Transaction<'_>, request: SendHeartbeat) -> Tr
     txn.record_actor_heartbeat(&actor, request.progress)?;
     record_handlers(txn, actor.id.as_str(), &request)?;
     workers::enlist(txn, actor.id.as_str(), &actor.session, &request)?;
+    workers::record_runs(txn, actor.id.as_str(), request.runs)?;
     if request.worker.is_some() {
         workers::sample_backlog(txn)?;
     }

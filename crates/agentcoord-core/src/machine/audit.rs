@@ -1,15 +1,19 @@
 //! The rules for the append-only audit log.
 
-use crate::audit::{AppendAudit, Appended, SealAudit, Sealed};
+use crate::audit::{AppendAuditEntry, Appended, DataLoss, SealAudit, Sealed};
 use crate::error::Policy;
 use crate::limits::SEAL_RUN;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::op::Actor;
 use crate::record::{AuditRecord, SealRecord};
+use crate::time::NEVER;
 
-pub(super) fn append(txn: &mut Transaction<'_>, request: AppendAudit) -> TransactionResult<Appended> {
+pub(super) fn append(txn: &mut Transaction<'_>, request: AppendAuditEntry) -> TransactionResult<Appended> {
     if matches!(txn.call.actor, Actor::Session(_)) {
         txn.require_actor()?;
+    }
+    if let Some(reason) = request.loss {
+        txn.put_typed("", &DataLoss { at: txn.wall, reason }, NEVER)?;
     }
     let seq = append_entry(txn, request.entry)?;
     Ok(Appended { seq })

@@ -87,11 +87,13 @@ pub(super) fn run(txn: &mut Transaction<'_>, request: RunSchedule) -> Transactio
 
     let created_by = format!("schedule:{}", times.name);
     if request.skip_if_unfinished && is_last_task_unfinished(txn, &schedule, &created_by)? {
+        schedule.skipped_runs += 1;
         txn.put_typed(&Schedule::record_name(&times.name), &schedule, NEVER)?;
         return Ok(create_nothing(txn));
     }
 
     let key = task::insert(txn, request.task, request.options.as_ref(), &created_by, None)?;
+    schedule.skipped_runs = 0;
     schedule.last_run = Some(wall);
     schedule.last_task = Some(key.clone());
     txn.put_typed(&Schedule::record_name(&times.name), &schedule, NEVER)?;

@@ -56,6 +56,7 @@ pub(super) fn mark_ended(
     // This makes the session due immediately, so that any later transaction continues with its holdings.
     session.settling = Some(true);
     txn.put(key, &session)?;
+    workers::keep_runs(txn, key)?;
     workers::open_vacancies(txn, key, &session)?;
 
     if let Some(client) = &session.client {

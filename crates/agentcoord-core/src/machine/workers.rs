@@ -1,6 +1,8 @@
 //! Records the tags of workers, and what they leave behind.
 
-use crate::agent::{ANY_TAG, LastWorker, SendHeartbeat, SessionKind, Vacancy, WorkerRecord, Workforce};
+use crate::agent::{
+    ANY_TAG, FullPulseRecord, LastWorker, SendHeartbeat, SessionKind, TagRuns, Vacancy, WorkerRecord, Workforce,
+};
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
@@ -89,6 +91,68 @@ pub(super) fn sample_backlog(txn: &mut Transaction<'_>) -> TransactionResult<()>
     txn.put_typed("", &samples, NEVER)
 }
 
+/// Replaces a live session's report of its runs, if the heartbeat has one.
+pub(super) fn record_runs(txn: &mut Transaction<'_>, key: &str, runs: Vec<TagRuns>) -> TransactionResult<()> {
+    if runs.is_empty() {
+        return Ok(());
+    }
+
+    let pulse = FullPulseRecord {
+        beat: txn.now,
+        progress: txn.now,
+        handlers: None,
+        worker: None,
+        runs: Some(runs),
+    };
+    txn.put(&TagRuns::pulse_key(key), &pulse)
+}
+
+/// Adds an ended session's last report to the records of its tags.
+pub(super) fn keep_runs(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    let key = TagRuns::pulse_key(key);
+    let Some(pulse) = txn.get::<FullPulseRecord>(&key)? else {
+        return Ok(());
+    };
+
+    for report in pulse.runs.unwrap_or_default() {
+        let mut stored = get_runs(txn, &report.tag)?;
+        stored.merge(&report);
+        put_runs(txn, stored)?;
+    }
+    txn.delete::<FullPulseRecord>(&key)
+}
+
+/// Counts a crash, if this worker has started since the last one. Otherwise, they were probably lost together.
+fn count_crash(txn: &mut Transaction<'_>, session: &SessionRecord, vacancy: &Vacancy) -> TransactionResult<()> {
+    let mut stored = get_runs(txn, &vacancy.tag)?;
+    let is_too_soon = stored
+        .crashes
+        .last()
+        .is_some_and(|at| txn.wall < at + limits::CRASH_GAP);
+    if session.evicted == Some(true) || is_too_soon || session.started_at < stored.crash_heartbeat {
+        return Ok(());
+    }
+
+    stored.crashes.push(txn.wall);
+    stored.crashed_worker.clone_from(&vacancy.worker);
+    stored.crash_reason.clone_from(&vacancy.reason);
+    stored.crash_heartbeat = vacancy.since;
+    put_runs(txn, stored)
+}
+
+fn get_runs(txn: &mut Transaction<'_>, tag: &str) -> TransactionResult<TagRuns> {
+    let stored = txn.get_typed(&TagRuns::record_name(tag))?;
+    Ok(TagRuns {
+        tag: tag.to_owned(),
+        ..stored.unwrap_or_default()
+    })
+}
+
+fn put_runs(txn: &mut Transaction<'_>, mut runs: TagRuns) -> TransactionResult<()> {
+    runs.trim();
+    txn.put_typed(&TagRuns::record_name(&runs.tag), &runs, TagRuns::expiry(txn.now))
+}
+
 /// Leaves a vacancy for each tag of a session that has ended without retiring.
 pub(super) fn open_vacancies(txn: &mut Transaction<'_>, key: &str, session: &SessionRecord) -> TransactionResult<()> {
     for tag in take_record(txn, key)?.tags {
@@ -103,6 +167,7 @@ pub(super) fn open_vacancies(txn: &mut Transaction<'_>, key: &str, session: &Ses
             since: txn.wall.saturating_sub(silence),
         };
         txn.put_typed(&name, &vacancy, NEVER)?;
+        count_crash(txn, session, &vacancy)?;
     }
     Ok(())
 }

@@ -11,9 +11,10 @@ use super::{SCAN_PAGE_SIZE, Store};
 use crate::audit::chain::{HASH_DIGITS, Hash};
 use crate::audit::label::{self, LABEL_DIGITS, Sought};
 use crate::audit::verify::{Place, Stored};
-use crate::audit::{AuditEntry, AuditLog, Extent};
+use crate::audit::{AuditEntry, AuditLog, DataLoss, Extent};
 use crate::boxed;
 use crate::error::{Error, Result};
+use crate::key_table::KeyKind;
 use crate::limits::SEAL_RUN;
 use crate::op::decode;
 use crate::page::Page;
@@ -86,6 +87,12 @@ impl AuditLog for Store {
 }
 
 impl Store {
+    /// Reads the backend's latest loss of data, if it has had any.
+    #[doc(hidden)]
+    pub async fn data_loss(&self) -> Result<Option<DataLoss>> {
+        Ok(self.get_typed(vec![KeyKind::DataLoss.key("")]).await?.pop().flatten())
+    }
+
     /// Reads entries `first` through `last`, oldest first. They must all exist. Entries whose label rules out a match
     /// are skipped, but the rest may still include some that don't match.
     ///

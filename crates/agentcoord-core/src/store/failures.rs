@@ -7,7 +7,7 @@ use futures_util::future::{try_join, try_join3};
 
 use super::{FETCH_PAGE_SIZE, Store};
 use crate::key_table::KeyKind;
-use crate::record::TaskRecord;
+use crate::record::{FailedAttemptRecord, TaskRecord};
 use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::TaskStatus;
 use crate::time::WallMs;
@@ -68,6 +68,14 @@ impl Store {
             .zip(tasks)
             .map(|(log, task)| log.unwrap_or_default().failure_site(task))
             .collect())
+    }
+
+    /// Reads why a task's last failed attempt failed. Cancelling the task replaces its error, but not this.
+    #[doc(hidden)]
+    pub async fn last_failure(&self, key: &str, task: &TaskRecord) -> Result<Option<String>> {
+        let key = FailedAttemptRecord::key(key, task.failed_attempts.unwrap_or(0));
+        let attempt = self.get::<FailedAttemptRecord>(&key).await?;
+        Ok(attempt.map(|attempt| attempt.reason))
     }
 
     /// Lists when each task completed or failed after `since`, without reading it. A dead task counts as failed.

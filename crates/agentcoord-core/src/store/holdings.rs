@@ -139,6 +139,17 @@ impl Store {
         Ok(Some((name, self.state().await?.clock.wall_at(since))))
     }
 
+    /// Returns when a claimed task's handler last made progress, unless it's waiting or no heartbeat has mentioned it.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn handler_progress(&self, task: &TaskRecord) -> Result<Option<WallMs>> {
+        let Some(handler) = self.read_handler(task).await?.filter(|handler| !handler.is_waiting) else {
+            return Ok(None);
+        };
+        let active_until = handler.progress.max(handler.busy_until.unwrap_or(0));
+        Ok(Some(self.state().await?.clock.wall_at(active_until)))
+    }
+
     pub(super) async fn read_handler(&self, task: &TaskRecord) -> Result<Option<HandlerPulse>> {
         let Some(session) = &task.session else { return Ok(None) };
         let pulse = self.get::<FullPulseRecord>(session.as_str()).await?;

@@ -1,15 +1,15 @@
 //! Reads the live workers, and the tasks that lost ones have left behind.
 
 use std::cmp::Reverse;
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::slice;
 
 use futures_util::future::{try_join, try_join3};
 
 use super::{FETCH_PAGE_SIZE, Store, record_keys};
 use crate::agent::{
-    ANY_TAG, FullPulseRecord, LastWorker, LiveWorker, SessionKind, UnservedTasks, Vacancy, WorkerActivity, WorkerPulse,
-    WorkerRecord, Workforce,
+    ANY_TAG, FullPulseRecord, LastWorker, LiveWorker, SessionKind, TagRuns, UnservedTasks, Vacancy, WorkerActivity,
+    WorkerPulse, WorkerRecord, Workforce,
 };
 use crate::ids::Id;
 use crate::key_table::KeyKind;
@@ -17,7 +17,10 @@ use crate::record::SessionRecord;
 use crate::table::{Keyed, Range};
 use crate::task::{Task, TaskFilter, TaskStatus};
 use crate::time::LeaseClock;
-use crate::{Result, boxed};
+use crate::{Result, boxed, limits};
+
+/// How many tags without a live worker are read for each period. A program may give each task a tag of its own.
+const MAX_FORMER_TAGS: usize = 32;
 
 impl Store {
     /// Lists the processes that claim tasks, apart from any that run a release which doesn't record its tags.
@@ -46,6 +49,33 @@ impl Store {
         let (pulses, state) = try_join(self.get_all::<FullPulseRecord>(&keys), self.state()).await?;
         let describe = |pulse: Option<_>| Some(describe_activity(pulse?, &state.clock));
         Ok(pulses.into_iter().map(describe).collect())
+    }
+
+    /// Reads the recent runs that each of these workers has reported, in the same order, and the stored ones.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn recent_runs(&self, workers: &[LiveWorker]) -> Result<(Vec<Vec<TagRuns>>, Vec<TagRuns>)> {
+        let keys = Vec::from_iter(workers.iter().map(|worker| TagRuns::pulse_key(worker.session.as_str())));
+        let (pulses, state) = try_join(self.get_all::<FullPulseRecord>(&keys), self.state()).await?;
+        let reports = pulses.into_iter().map(|pulse| pulse.and_then(|pulse| pulse.runs));
+
+        let latest = TagRuns::expiry(state.clock.now);
+        let scan = async |expires| {
+            let range = KeyKind::Runs.entries_expiring_at(expires, TagRuns::FOLDER);
+            self.engine.scan(&range, MAX_FORMER_TAGS).await
+        };
+        let (newer, older) = try_join(scan(latest), scan(latest - limits::RUNS_PERIOD)).await?;
+        let mut keys = BTreeSet::from_iter(record_keys(newer.iter().chain(&older)));
+        if newer.len().max(older.len()) == MAX_FORMER_TAGS {
+            let tags = workers.iter().flat_map(|worker| &worker.tags);
+            keys.extend(tags.map(|tag| KeyKind::Runs.key(TagRuns::record_name(tag))));
+        }
+
+        let stored = self.get_typed(Vec::from_iter(keys)).await?;
+        Ok((
+            reports.map(Option::unwrap_or_default).collect(),
+            stored.into_iter().flatten().collect(),
+        ))
     }
 
     /// Reads which worker with each of these tags was the last to exit cleanly, in the same order.

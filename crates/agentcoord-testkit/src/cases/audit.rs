@@ -4,7 +4,7 @@ use agentcoord_core::Error;
 use agentcoord_core::audit::chain::{HASH_DIGITS, Head};
 use agentcoord_core::audit::label::{self, LABEL_DIGITS, Sought};
 use agentcoord_core::audit::verify::{Place, Stored};
-use agentcoord_core::audit::{AppendAudit, Extent, SealAudit};
+use agentcoord_core::audit::{AppendAudit, AppendAuditEntry, Extent, SealAudit};
 use agentcoord_core::limits;
 use agentcoord_core::time::Clock;
 
@@ -323,4 +323,20 @@ pub async fn agents_do_not_seal(scene: Scene) {
     assert_eq!(read_extent(&scene).await, Extent { entries: 1, sealed: 0 });
 
     assert_eq!(scene.human("grace").await.run(body).await.expect("accepted").sealed, 1);
+}
+
+/// Checks that a plain entry records no loss, and leaves an earlier one alone.
+pub async fn audit_entry_can_record_a_loss_of_data(scene: Scene) {
+    let system = scene.system().await;
+    let mut reasons = Vec::new();
+    for loss in [None, Some("everything"), None] {
+        let mut request = AppendAuditEntry::default();
+        "{}".clone_into(&mut request.entry);
+        request.loss = loss.map(str::to_owned);
+        system.run(request).await.expect("accepted");
+
+        let stored = scene.store().data_loss().await.expect("readable");
+        reasons.push(stored.map(|loss| loss.reason).unwrap_or_default());
+    }
+    assert_eq!(reasons, ["", "everything", "everything"]);
 }

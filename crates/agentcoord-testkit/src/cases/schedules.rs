@@ -176,6 +176,9 @@ pub async fn a_run_can_be_skipped_while_the_last_one_is_unfinished(scene: Scene)
     let claim = ada.claim().await;
     assert_eq!(run_after(1_000).await, 0);
 
+    let count_skips = async || scene.store().schedules().await.expect("readable")[0].skipped_runs;
+    assert_eq!(count_skips().await, 2);
+
     ada.fail(&claim, "no luck", false).await.expect("claimed");
     assert_eq!(run_after(1_000).await, 0, "its cleanup is unfinished");
 
@@ -183,4 +186,5 @@ pub async fn a_run_can_be_skipped_while_the_last_one_is_unfinished(scene: Scene)
     ada.complete(&cleanup).await.expect("claimed");
     assert_eq!(run_after(999).await, 0);
     assert_eq!(run_after(1).await, 1);
+    assert_eq!(count_skips().await, 0);
 }

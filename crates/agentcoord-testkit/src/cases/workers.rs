@@ -1,6 +1,9 @@
 //! Workers' tags, and what holds them back, and the tasks that they leave behind.
 
-use agentcoord_core::agent::{ANY_TAG, BackoffReport, HandlerReport, SendHeartbeat, WorkerReport};
+use agentcoord_core::agent::{
+    ANY_TAG, BackoffReport, Deregister, EndedRun, EvictAgent, HandlerReport, RunEnding, SendHeartbeat, TagRuns,
+    WorkerReport,
+};
 use agentcoord_core::limits;
 use agentcoord_core::task::{NewTask, StartTask};
 
@@ -230,4 +233,83 @@ pub async fn another_crash_only_counts_once_a_worker_has_restarted_the_task(scen
         let task = scene.task(&key).await;
         assert_eq!((task.crashes, task.failed_attempts), (crashes, Some(crashes)));
     }
+}
+
+async fn read_stored_runs(scene: &Scene) -> Option<TagRuns> {
+    scene.store().recent_runs(&[]).await.expect("readable").1.pop()
+}
+
+/// Checks that a report is stored however the session ends, that only the last runs are kept, and that they expire.
+pub async fn a_tags_runs_outlast_its_workers(scene: Scene) {
+    for (at, is_lost) in [(1_000, false), (2_000, true)] {
+        let mut report = TagRuns::default();
+        "mail".clone_into(&mut report.tag);
+        report.failing_since = Some(at);
+        report.runs = vec![EndedRun::from((at, RunEnding::TimedOut, "3fa85f64".to_owned(), 5)); 15];
+        let mut request = SendHeartbeat::default();
+        request.runs = vec![report.clone()];
+
+        let worker = start_worker(&scene, "mailer", "mail", &[]).await;
+        worker.run(request).await.expect("live");
+        worker.run(SendHeartbeat::default()).await.expect("live");
+        let workers = scene.store().workers().await.expect("readable");
+        let (live, _) = scene.store().recent_runs(&workers).await.expect("readable");
+        assert_eq!(live, [[report]]);
+
+        if is_lost {
+            scene.expire_sessions().await;
+            scene.settle().await;
+        } else {
+            worker.deregister().await;
+        }
+        let (live, _) = scene.store().recent_runs(&workers).await.expect("readable");
+        assert_eq!(live, [[]]);
+    }
+
+    let week = 7 * 24 * 3_600_000;
+    scene.advance(week).await;
+    let stored = read_stored_runs(&scene).await.expect("stored");
+    let times = Vec::from_iter(stored.runs.iter().map(|run| run.at));
+    assert_eq!(times, [[1_000; 5].as_slice(), &[2_000; 15]].concat());
+    assert_eq!((stored.failing_since, stored.crashes.len()), (Some(1_000), 1));
+
+    scene.advance(week).await;
+    assert_eq!(read_stored_runs(&scene).await, None);
+}
+
+/// Checks that only a worker that has started since the last crash counts, and that an eviction never does.
+pub async fn workers_that_are_lost_together_count_as_one_crash(scene: Scene) {
+    let count_crashes = async || read_stored_runs(&scene).await.map_or(0, |runs| runs.crashes.len());
+    let crash = async |worker: &TestClient| {
+        let reason = Some("it panicked".to_owned());
+        worker.run(Deregister { reason }).await.expect("live");
+    };
+
+    let mut fleet = Vec::new();
+    for name in ["first", "second", "third"] {
+        fleet.push(start_worker(&scene, name, "mail", &[]).await);
+    }
+    for worker in &fleet {
+        scene.advance(1_000).await;
+        crash(worker).await;
+    }
+    assert_eq!(count_crashes().await, 1);
+
+    start_worker(&scene, "leaves", "mail", &[]).await.deregister().await;
+    start_worker(&scene, "evicted", "mail", &[]).await;
+    let eviction = EvictAgent {
+        agent: Some("evicted".to_owned()),
+        session: None,
+        audit: "{}".to_owned(),
+        reason: "no longer needed".to_owned(),
+    };
+    scene.human("ada").await.run(eviction).await.expect("live");
+    assert_eq!(count_crashes().await, 1);
+
+    for name in ["fourth", "fifth"] {
+        start_worker(&scene, name, "mail", &[]).await;
+    }
+    scene.expire_sessions().await;
+    scene.settle().await;
+    assert_eq!(count_crashes().await, 2);
 }

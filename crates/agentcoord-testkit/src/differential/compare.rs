@@ -49,6 +49,7 @@ impl Comparison {
         self.blobs.extend(call.blobs.iter().map(|blob| blob.name.clone()));
         if let Actor::Session(id) = &call.actor {
             self.keys.insert((Table::Pulse, id.to_string()));
+            self.keys.insert((Table::Pulse, format!("{id}/runs")));
         }
         let slot = RingRecord::key(&call.client, call.request);
         self.keys.insert((Table::Ring, slot));

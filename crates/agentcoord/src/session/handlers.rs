@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::lease_clock::LeaseClock;
+use super::run_log::{RunLog, StartedRun};
 
 /// How long a change waits before it brings the next heartbeat forward. A handler that's done by then costs no request.
 const REPORT_DELAY: Duration = Duration::from_secs(1);
@@ -32,6 +33,7 @@ pub(crate) struct Handlers {
     changed: Notify,
     /// `None` unless the session has had a worker.
     workers: Mutex<Option<Workers>>,
+    pub(crate) run_log: Mutex<RunLog>,
 }
 
 /// A worker, as far as the heartbeats report on it.
@@ -54,6 +56,8 @@ struct Activity {
     unreported_since: Option<Instant>,
     /// Set if a worker is running the handler.
     lease_clock: Option<LeaseClock>,
+    /// Set if the run counts towards a tag's recent runs.
+    run: Option<StartedRun>,
 }
 
 /// Something that a handler is in the middle of.
@@ -106,6 +110,7 @@ impl Handlers {
             marks: Vec::new(),
             unreported_since: Some(now),
             lease_clock: None,
+            run: None,
         };
         self.running.lock().insert(token, activity);
         self.changed.notify_one();
@@ -171,6 +176,7 @@ impl Handlers {
         let now = Instant::now();
 
         let mut reports = Vec::new();
+        let mut runs = Vec::new();
         for (token, activity) in self.running.lock().iter_mut() {
             activity.unreported_since = None;
 
@@ -183,11 +189,13 @@ impl Handlers {
                 report.limited_for = millis(now - since);
             }
             reports.push(report);
+            runs.extend(activity.run.clone());
         }
 
         let worker = self.report_workers(&reports, now);
         let mut heartbeat = SendHeartbeat::for_all(reports);
         heartbeat.worker = worker;
+        heartbeat.runs = self.run_log.lock().take_report(&runs);
         heartbeat
     }
 
@@ -228,8 +236,13 @@ impl Handler {
         self.all.changed.notify_one();
     }
 
+    /// Records a saved step or a report of progress. Unlike other calls, those show that its tag's work is advancing.
     pub(crate) fn record_progress(&self) {
-        self.update(|_| {});
+        self.update(|activity| {
+            if let Some(run) = &activity.run {
+                self.all.run_log.lock().record_advance(&run.tag);
+            }
+        });
     }
 
     pub(super) fn announce_job(&self, duration: Duration) {
@@ -256,9 +269,12 @@ pub(crate) struct RunningHandler(Handler);
 
 impl RunningHandler {
     /// Says which task the handler is working on, so that its waits can stop the clock of that task's lease.
-    pub(crate) fn set_task(&self, task: &str) {
+    pub(crate) fn set_task(&self, task: &str, run: Option<StartedRun>) {
         let clock = LeaseClock::new(task.to_owned(), self.0.token);
-        self.0.update(|activity| activity.lease_clock = Some(clock));
+        self.0.update(|activity| {
+            activity.lease_clock = Some(clock);
+            activity.run = run;
+        });
     }
 
     /// Returns for how long its waits have stopped that clock.

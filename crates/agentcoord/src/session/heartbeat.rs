@@ -7,7 +7,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use agentcoord_core::agent::Deregister;
+use agentcoord_core::agent::{Deregister, SendHeartbeat};
 use agentcoord_core::engine::session_end_topic;
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::op::Actor;
@@ -258,7 +258,16 @@ impl HeartbeatTask {
         let body = Deregister {
             reason: self.crash.get().cloned(),
         };
-        match self.connection.run_upkeep(&self.actor, body).await {
+        let mut last_heartbeat = SendHeartbeat::default();
+        last_heartbeat.runs = self.handlers.run_log.lock().list();
+        let close = async {
+            // A short-lived worker may not have reported any of its runs yet.
+            if !last_heartbeat.runs.is_empty() {
+                self.connection.run_upkeep(&self.actor, last_heartbeat).await?;
+            }
+            self.connection.run_upkeep(&self.actor, body).await
+        };
+        match close.await {
             Ok(_) | Err(Error::Stale { .. }) => settled,
             Err(error) => Err(error),
         }

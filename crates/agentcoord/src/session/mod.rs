@@ -19,6 +19,7 @@ mod options;
 mod reads;
 mod reopen;
 mod reopening_client;
+pub(crate) mod run_log;
 mod running_schedules;
 mod standing;
 

@@ -327,6 +327,7 @@ impl Task {
             note: Some(note.into()),
             percent,
         };
+        self.record_progress();
         self.report_progress(request).await
     }
 

@@ -13,6 +13,7 @@ use tracing::Instrument;
 
 use super::phase::{Phase, Phases};
 use crate::session::handlers::RunningHandler;
+use crate::session::run_log::StartedRun;
 use crate::task::{Failure, Fate, Task};
 use crate::workflow::run::WorkerMode;
 
@@ -45,13 +46,15 @@ pub(super) struct Handler {
 pub(super) enum HandlerExit {
     /// It left this outcome for the worker to record.
     Returned(HandlerResult),
+    /// It took too long, and left this outcome.
+    TimedOut(HandlerResult),
     /// The claim ended before the handler returned.
     ClaimEnded(Fate),
 }
 
 impl Handler {
     /// Runs the handler until it returns, while watching for the end of its claim and for the worker's shutdown.
-    pub(super) async fn run(&self, task: &Arc<Task>, phases: &Phases) -> HandlerExit {
+    pub(super) async fn run(&self, task: &Arc<Task>, run: Option<StartedRun>, phases: &Phases) -> HandlerExit {
         let start = Arc::clone(&self.start);
         let handler_task = Arc::clone(task);
         let (notify_lost, claim_lost) = oneshot::channel();
@@ -72,7 +75,7 @@ impl Handler {
             handler_task.end_handler(returned).await
         };
         let tracked = task.client().handlers().start(task.token());
-        tracked.set_task(task.id());
+        tracked.set_task(task.id(), run);
         running.spawn(tracked.scope(handle).in_current_span());
 
         let mut overdue = std::pin::pin!(self.wait_for_timeout(task, &tracked));
@@ -118,6 +121,7 @@ impl Handler {
             }
         };
 
+        let has_timed_out = timeout.is_some();
         let result = match timeout {
             Some(failure) if fate.is_none() => Err(task.conclude_failure(failure).await),
             _ => result,
@@ -126,6 +130,7 @@ impl Handler {
             Some(fate) => HandlerExit::ClaimEnded(fate),
             None if task.is_completed() => HandlerExit::ClaimEnded(Fate::Completed),
             // A wait or a misuse counts even if the handler has been dropped since.
+            None if has_timed_out => HandlerExit::TimedOut(task.halt().map_or(result, Err)),
             None => HandlerExit::Returned(task.halt().map_or(result, Err)),
         }
     }

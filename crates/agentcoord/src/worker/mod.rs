@@ -13,6 +13,7 @@ mod pace;
 mod phase;
 mod recorder;
 mod routes;
+mod run_endings;
 mod slot;
 mod succession;
 mod summary;

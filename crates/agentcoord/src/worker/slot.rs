@@ -18,6 +18,7 @@ use super::isolation::{Admission, POSTPONEMENT};
 use super::pace::{ClaimPermit, Interruption, Pace};
 use super::phase::{Phase, Phases};
 use super::recorder::Recorder;
+use super::run_endings::{end_run, start_run};
 use super::summary::WorkerSummary;
 use super::trace;
 use super::waiting::WaitingTasks;
@@ -392,9 +393,12 @@ impl Slots {
             () = self.phases.wait_for(Phase::Releasing) => return Ok(None),
         }
 
-        let (fate, next) = match self.handler.run(task, &self.phases).await {
+        let run = start_run(task, &self.config.claim.tags);
+        let exit = self.handler.run(task, run.clone(), &self.phases).await;
+        let has_timed_out = matches!(exit, HandlerExit::TimedOut(_));
+        let (fate, next) = match exit {
             HandlerExit::ClaimEnded(fate) => (fate, None),
-            HandlerExit::Returned(outcome) => tokio::select! {
+            HandlerExit::Returned(outcome) | HandlerExit::TimedOut(outcome) => tokio::select! {
                 recorded = recorder.record(&guard, outcome, permit) => recorded?,
                 () = self.shutdown_timeout() => {
                     return Err(Error::unavailable("the worker stopped during an outage"));
@@ -402,6 +406,9 @@ impl Slots {
             },
         };
         guard.settle();
+        if let Some(run) = run {
+            end_run(task, run, &fate, has_timed_out);
+        }
 
         if fate == Fate::Delegated {
             delegated.spawn(self.follow(Arc::clone(task)).in_current_span());

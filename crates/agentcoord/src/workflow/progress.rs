@@ -18,7 +18,6 @@ impl Task {
     async fn report_unless_replaying(&self, request: ProgressTask) -> Result<()> {
         self.load(self.client().clone()).await?;
         if self.run().replay().is_replaying() {
-            self.record_progress();
             return require_claim(self.client(), self.id(), self.token()).await;
         }
         self.client().run(request).await.map(drop)

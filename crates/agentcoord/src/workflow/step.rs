@@ -239,6 +239,7 @@ impl Task {
             self.save_for_cleanup(call, result).await;
         }
         saved?;
+        self.record_progress();
 
         call.record(Event::Saved)?;
         call.wait_for_turn().await;

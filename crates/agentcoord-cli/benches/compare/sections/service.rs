@@ -53,7 +53,8 @@ pub(super) async fn measure(bench: &mut Bench) {
         let status = match backlog {
             Backlog::Approvals => row("for `status`").reason("`status` reads a page of tasks, and 100 don't fill it."),
             Backlog::Failures => row("for `status`")
-                .reason("To group failures by cause, `status` reads the last day's errors, up to 10,000 of them."),
+                .goal(10.0)
+                .reason("To group failures by cause, `status` reads the latest 500 errors."),
         };
         let rows = [("status", status), ("idle", row("per idle minute"))];
 

@@ -1,6 +1,6 @@
 //! `tasks list`.
 
-use agentcoord::core::task::TaskFilter;
+use agentcoord::core::task::{TaskFilter, TaskStatus};
 
 use super::listing::TaskList;
 use crate::clock::{Stamp, moment};
@@ -11,9 +11,10 @@ use crate::number;
 use crate::operations::tasks::bulk;
 use crate::operations::tasks::scope::select_tags;
 use crate::operations::tasks::search::{Criteria, StateFilter};
+use crate::output::Format;
 
 /// Which tasks to list.
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
     /// Only list tasks in this state, such as ready, active, landing or done (repeatable)
@@ -55,6 +56,22 @@ pub(crate) struct Args {
 /// # Errors
 /// `INVALID` for an invalid cursor.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<TaskList, CliError> {
+    let mut list = read_list(context, args.clone()).await?;
+
+    let wants = |status| args.statuses.iter().any(|state| state.statuses().contains(&status));
+    if wants(TaskStatus::Failed) && !wants(TaskStatus::Dead) && context.options().format == Format::Table {
+        let dead = Args {
+            statuses: vec![StateFilter::Status(TaskStatus::Dead)],
+            limit: 1,
+            cursor: None,
+            ..args
+        };
+        list.omits_dead = !read_list(context, dead).await?.is_empty();
+    }
+    Ok(list)
+}
+
+async fn read_list(context: &Context, args: Args) -> Result<TaskList, CliError> {
     // Scripts rely on the order of a plain listing, in which the latest tasks come last.
     if args.key.is_some() || args.since.is_some() || args.until.is_some() {
         let criteria = Criteria {

@@ -53,6 +53,9 @@ pub(crate) struct TaskList {
     /// Whether the search gave up before the page was full.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     stopped_early: bool,
+    /// Whether a search for failed tasks has left out dead ones, which the inbox calls failed too.
+    #[serde(skip)]
+    pub(super) omits_dead: bool,
 }
 
 impl Render for TaskList {
@@ -68,6 +71,12 @@ impl Render for TaskList {
             "agentcoord tasks",
             self.cursor.as_deref(),
         );
+        if self.omits_dead {
+            page.toned(
+                Tone::Warn,
+                "Tasks that have run out of attempts are dead. To list those too, add --status dead.",
+            );
+        }
         if self.stopped_early {
             page.toned(
                 Tone::Warn,
@@ -80,6 +89,10 @@ impl Render for TaskList {
 }
 
 impl TaskList {
+    pub(super) fn is_empty(&self) -> bool {
+        self.items.is_empty()
+    }
+
     /// Reads the tasks that an agent has claimed and not yet finished.
     #[boxed]
     pub(crate) async fn claimed_by(context: &Context, agent: &str) -> Result<TaskList, CliError> {
@@ -132,6 +145,7 @@ impl TaskList {
             cursor,
             total,
             stopped_early,
+            omits_dead: false,
         })
     }
 
@@ -158,6 +172,7 @@ impl TaskList {
             items,
             cursor: found.cursor,
             stopped_early: found.stopped_early,
+            omits_dead: false,
         })
     }
 }

@@ -2,12 +2,14 @@
 
 use std::collections::{HashMap, HashSet};
 
-use agentcoord::attention::{FailureGroup, Incident, NeedKind};
+use agentcoord::attention::{FailureGroup, Incident, NeedKind, TagHealth};
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
+use super::backend::{describe_data_loss, describe_full_redis, describe_refusal};
 use super::overdue::{describe_schedule, describe_tasks, describe_unserved};
 use super::row::{IncidentRow, Topic};
+use super::runs::{describe_crashes, describe_failing, describe_skipping};
 use crate::clock::Stamp;
 use crate::output::needs::NeedView;
 use crate::output::text::{brief_list, count};
@@ -19,7 +21,7 @@ const MAX_SEPARATE_AGENTS: usize = 3;
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct IncidentView {
     pub(crate) id: String,
-    kind: &'static str,
+    pub(crate) kind: &'static str,
     what: String,
     agent: Option<String>,
     /// If nothing has recorded when it began, this is when it was noticed.
@@ -65,7 +67,7 @@ fn advise(need: &NeedView) -> String {
     }
 }
 
-pub(super) fn describe(incident: &Incident) -> Option<(IncidentRow, IncidentView)> {
+pub(super) fn describe(incident: &Incident, tags: &[TagHealth]) -> Option<(IncidentRow, IncidentView)> {
     let (kind, agent, row) = match incident {
         Incident::RedisFull => ("redis_full", None, describe_full_redis()),
         Incident::NoWorker(tasks) => (
@@ -73,8 +75,31 @@ pub(super) fn describe(incident: &Incident) -> Option<(IncidentRow, IncidentView
             Some(tasks.vacancy.worker.clone()),
             describe_unserved(tasks),
         ),
-        Incident::OverdueTasks(tasks) => describe_tasks(tasks),
+        Incident::OverdueTasks(tasks) => describe_tasks(tasks, tags),
         Incident::OverdueSchedule(schedule) => ("overdue_schedule", None, describe_schedule(schedule)),
+        Incident::RedisRefusesWrites(code) => ("redis_refuses_writes", None, describe_refusal(code)),
+        Incident::DataLost { reason, since, .. } => ("data_lost", None, describe_data_loss(reason, *since)),
+        Incident::CrashLoop {
+            tag,
+            worker,
+            reason,
+            crashes,
+            ..
+        } => (
+            "crash_loop",
+            Some(worker.clone()),
+            describe_crashes(tag, worker, reason, crashes),
+        ),
+        Incident::FailingTag {
+            tag,
+            since,
+            task,
+            reason,
+            ..
+        } => ("failing_tag", None, describe_failing(tag, *since, task, reason)),
+        Incident::SkippingSchedule {
+            schedule, state, since, ..
+        } => ("skipping_schedule", None, describe_skipping(schedule, *state, *since)),
         _ => return None,
     };
     let view = IncidentView {
@@ -86,19 +111,6 @@ pub(super) fn describe(incident: &Incident) -> Option<(IncidentRow, IncidentView
         expires_at: None,
     };
     Some((row, view))
-}
-
-fn describe_full_redis() -> IncidentRow {
-    IncidentRow {
-        id: "redis-full".to_owned(),
-        label: "full",
-        subject: "Redis".to_owned(),
-        what: "it's out of memory".to_owned(),
-        since: None,
-        // Pruning would also delete the failed tasks that other rows say to retry.
-        advice: "raise its `maxmemory`; `agentcoord doctor` has other options".to_owned(),
-        topic: Topic::Workspace,
-    }
 }
 
 pub(super) fn list_hung_agents(needs: &[NeedView]) -> Vec<IncidentRow> {

@@ -1,15 +1,18 @@
 //! Everything that needs a person, arranged for reading. `inbox`, `status`, `top`, the dashboard and `notify` share it.
 
+mod backend;
 mod incidents;
 mod overdue;
 mod row;
+mod runs;
 mod table;
 
-use agentcoord::attention::{FailureGroup, Incident, NeedKind, Omitted};
+use agentcoord::attention::{FailureGroup, Health, NeedKind, Omitted};
 
 pub(crate) use self::incidents::IncidentView;
 pub(crate) use self::row::{IncidentRow, Topic};
 use super::needs::NeedView;
+use super::tags::TagView;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Inbox {
@@ -18,6 +21,9 @@ pub(crate) struct Inbox {
     pub(crate) omitted: Omitted,
     /// How many more approvals are pending. Only a table leaves any out.
     pub(crate) unread_approvals: usize,
+    /// How many of the omitted failures were too many to be grouped.
+    pub(crate) ungrouped_failures: usize,
+    pub(crate) tags: Vec<TagView>,
     /// What JSON has besides the needs.
     pub(crate) incidents: Vec<IncidentView>,
     /// Everything that's wrong, most serious first, and with similar things in one row.
@@ -25,19 +31,18 @@ pub(crate) struct Inbox {
 }
 
 impl Inbox {
-    pub(crate) fn new(
-        needs: Vec<NeedView>,
-        omitted: Omitted,
-        incidents: &[Incident],
-        failures: &[FailureGroup],
-    ) -> Self {
-        let (mut rows, incidents): (Vec<_>, Vec<_>) = incidents.iter().filter_map(incidents::describe).unzip();
+    pub(crate) fn new(needs: Vec<NeedView>, omitted: Omitted, health: &Health, failures: &[FailureGroup]) -> Self {
+        let tags = Vec::from_iter(health.tags.iter().map(TagView::from));
+        let describe = |incident| incidents::describe(incident, &health.tags);
+        let (mut rows, incidents): (Vec<_>, Vec<_>) = health.incidents.iter().filter_map(describe).unzip();
         rows.extend(incidents::list_hung_agents(&needs));
         rows.extend(incidents::list_failures(&needs, failures));
         Self {
             needs,
             omitted,
             unread_approvals: 0,
+            ungrouped_failures: 0,
+            tags,
             incidents,
             rows,
         }
@@ -51,6 +56,18 @@ impl Inbox {
                 NeedKind::Approval | NeedKind::Question | NeedKind::Prompt | NeedKind::TurnOver
             )
         })
+    }
+
+    /// Lists the tags that look unwell, apart from those whose own incident says as much.
+    pub(crate) fn unwell_tags(&self) -> impl Iterator<Item = &TagView> {
+        let has_row = |tag: &str| {
+            self.rows
+                .iter()
+                .any(|row| matches!(&row.topic, Topic::Tag { tag: own, .. } if own == tag))
+        };
+        self.tags
+            .iter()
+            .filter(move |tag| tag.concern.is_some() && !has_row(&tag.tag))
     }
 
     /// Counts the rows that people see.

@@ -1,12 +1,13 @@
 //! Describes the tasks and schedules that should have started by now.
 
 use agentcoord::Schedule;
-use agentcoord::attention::{Holdup, OverdueTasks, Stall};
+use agentcoord::attention::{Holdup, OverdueTasks, Stall, TagHealth};
 use agentcoord::core::agent::{ANY_TAG, UnservedTasks};
 use agentcoord::core::ids::SHORT_ID;
 use agentcoord_system::quote::shell_quote;
 
 use super::row::{IncidentRow, Topic};
+use super::runs::advise_on_failure;
 use crate::clock::Stamp;
 use crate::output::text::{brief_list, count};
 
@@ -26,19 +27,24 @@ pub(super) fn describe_unserved(tasks: &UnservedTasks) -> IncidentRow {
 }
 
 /// Returns the incident's kind, the worker that it's about, and its row.
-pub(super) fn describe_tasks(tasks: &OverdueTasks) -> (&'static str, Option<String>, IncidentRow) {
+pub(super) fn describe_tasks(tasks: &OverdueTasks, tags: &[TagHealth]) -> (&'static str, Option<String>, IncidentRow) {
     let (kind, label, worker) = match &tasks.cause {
         Holdup::Stalled { workers, .. } => ("stalled", "stalled", workers.first()),
         Holdup::Exited(last) => ("no_worker", "no worker", Some(&last.name)),
         _ => ("no_worker", "no worker", None),
     };
 
-    let (cause, advice) = explain(tasks);
+    let (cause, advice) = explain(tasks, tags);
+    // A narrow screen cuts off the end, and the group's name matters most.
+    let what = match &tasks.failing_group {
+        Some(group) => format!("group {group}: {}, but {cause}", ready_in(&tasks.tag)),
+        None => format!("{}, but {cause}", ready_in(&tasks.tag)),
+    };
     let row = IncidentRow {
         id: format!("{}:{}:{}", label.replace(' ', "-"), tasks.tag, tasks.requires.join(",")),
         label,
         subject: count_tasks(tasks.count, tasks.is_partial),
-        what: format!("{}, but {cause}", ready_in(&tasks.tag)),
+        what,
         since: Some(Stamp(tasks.since)),
         advice,
         topic: Topic::Workspace,
@@ -47,7 +53,7 @@ pub(super) fn describe_tasks(tasks: &OverdueTasks) -> (&'static str, Option<Stri
 }
 
 /// Returns the cause, in words that follow "but", and what to do about it.
-fn explain(tasks: &OverdueTasks) -> (String, String) {
+fn explain(tasks: &OverdueTasks, tags: &[TagHealth]) -> (String, String) {
     let example = &tasks.example[..SHORT_ID];
     let (start, cancel) = match tasks.tag.as_str() {
         ANY_TAG => (
@@ -62,7 +68,7 @@ fn explain(tasks: &OverdueTasks) -> (String, String) {
     let retag = |tag: &str| format!("`agentcoord tasks edit {example} --tag {tag}`");
 
     match &tasks.cause {
-        Holdup::Stalled { workers, stall } => explain_stall(workers, stall, tasks.failing_group.as_deref()),
+        Holdup::Stalled { workers, stall } => explain_stall(tasks, workers, stall, tags),
         Holdup::Exited(last) => (
             format!("{} has exited, and nothing has replaced it", last.name),
             format!(
@@ -95,18 +101,33 @@ fn explain(tasks: &OverdueTasks) -> (String, String) {
     }
 }
 
-fn explain_stall(workers: &[String], stall: &Stall, failing_group: Option<&str>) -> (String, String) {
+fn explain_stall(tasks: &OverdueTasks, workers: &[String], stall: &Stall, tags: &[TagHealth]) -> (String, String) {
     let first = &workers[0];
     let all = brief_list(workers, MAX_LISTED_NAMES);
+    let show_held = match &tasks.held_task {
+        Some(task) => format!("`agentcoord tasks show {task}`"),
+        None => format!("`agentcoord agents show {}`", shell_quote(first)),
+    };
+
     let (cause, advice) = match stall {
-        Stall::BackingOff => explain_backoff(failing_group),
+        Stall::BackingOff => explain_backoff(tasks, first, tags),
         Stall::Waiting(wait) => (
             format!("is waiting for {wait}"),
-            "see what's in the way with `agentcoord tasks limiters`, or for a lock, `agentcoord locks`".to_owned(),
+            format!(
+                "{show_held} is one of the tasks that wait. End a limiter's pause with `tasks resume --limiter NAME`, \
+                 or free a lock or a permit with `locks revoke`"
+            ),
+        ),
+        Stall::Hung if tasks.are_handlers_waiting => (
+            "has no free slot, because all its handlers are waiting".to_owned(),
+            format!(
+                "{show_held} is one of them. If they're waiting for these tasks, start another worker, or use \
+                 subtasks, which free the slot"
+            ),
         ),
         Stall::Hung => (
             "is making no progress on the tasks that it has".to_owned(),
-            format!("release the tasks that `agentcoord hung` lists, or restart {all}"),
+            format!("{show_held} is one of them; release them with `tasks release ID`, or restart {all}"),
         ),
         Stall::NotClaiming => (
             "is running without claiming any".to_owned(),
@@ -120,17 +141,22 @@ fn explain_stall(workers: &[String], stall: &Stall, failing_group: Option<&str>)
     }
 }
 
-fn explain_backoff(failing_group: Option<&str>) -> (String, String) {
-    let Some(name) = failing_group else {
-        return (
-            "is backing off, because its tasks keep failing".to_owned(),
-            "fix what they fail on; `agentcoord tasks --status scheduled --status dead` has the errors".to_owned(),
-        );
+fn explain_backoff(tasks: &OverdueTasks, worker: &str, tags: &[TagHealth]) -> (String, String) {
+    let Some(name) = &tasks.failing_group else {
+        let own = tags
+            .iter()
+            .filter(|tag| tag.recent.tag == ANY_TAG || tasks.tags.contains(&tag.recent.tag));
+        let setbacks = own.filter_map(|tag| tag.setback.as_ref());
+        let advice = match setbacks.max_by_key(|setback| setback.run.at) {
+            Some(setback) => advise_on_failure(&setback.run.task),
+            None => format!("fix what they fail on; {worker}'s log has the errors"),
+        };
+        return ("is backing off, because its tasks keep failing".to_owned(), advice);
     };
 
     let group = shell_quote(name);
     (
-        format!("is backing off from group {name}, whose tasks keep failing"),
+        "is backing off from that group, whose tasks keep failing".to_owned(),
         format!(
             "fix what they fail on, or `agentcoord tasks pause --group {group}`; \
              `agentcoord tasks --group {group} --error '*'` lists the ones that have failed"

@@ -24,6 +24,15 @@ pub(crate) enum Topic {
     One(Box<NeedView>),
     Failures(FailureGroup),
     Agents,
+    /// A tag's runs, and the task that shows what's wrong with them.
+    Tag {
+        tag: String,
+        task: Option<String>,
+    },
+    /// A schedule, and the task that's in its way.
+    Schedule {
+        task: String,
+    },
     Workspace,
 }
 

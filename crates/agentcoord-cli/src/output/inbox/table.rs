@@ -26,12 +26,14 @@ impl Inbox {
             page.grid(build_incident_grid(&incidents), usize::MAX, SHOW_ALL);
         }
         add_rest(page, self.rows.len() - incidents.len(), "more incident", SHOW_ALL);
-        add_rest(
-            page,
-            self.count_unlisted_failures(),
-            "older failure",
-            "agentcoord tasks --status failed --status dead",
-        );
+        let unlisted = self.count_unlisted_failures();
+        let list_failures = "agentcoord tasks --status failed --status dead";
+        if self.ungrouped_failures > 0 {
+            let fact = format!("Only the latest failures are grouped, and not {unlisted} older ones");
+            page.suggest_command(&fact, list_failures);
+        } else {
+            add_rest(page, unlisted, "older failure", list_failures);
+        }
 
         let requests = self.add_requests(page, max_rows.saturating_sub(2 * incidents.len()));
         add_rest(page, self.omitted.questions, "older question", "agentcoord board");

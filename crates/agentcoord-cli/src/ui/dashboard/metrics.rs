@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use agentcoord::attention::{Incident, list_incidents};
+use agentcoord::attention::{Health, Incident, read_health};
 use agentcoord::core::record::State;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::expired::list_expired;
@@ -20,6 +20,7 @@ use crate::error::CliError;
 use crate::operations::agents::is_merge_queue;
 use crate::operations::blocked::find_blocks;
 use crate::output::Meta;
+use crate::output::tags::TagView;
 use crate::ui::runner::CommandRunner;
 
 /// How long a scrape waits for the monitor to read the latest events. Prometheus gives up after twice as long.
@@ -34,14 +35,19 @@ pub(super) async fn read_metrics(
     let meta = runner.context().meta().await;
 
     let connection = runner.context().connection().await?;
-    let is_full = connection.opened().await?.serving.redis.is_some() && connection.is_redis_full().await;
+    let health = read_health(connection, runner.context().settings().duration(STUCK_AFTER)).await?;
+    let is_full = if connection.opened().await?.serving.degraded {
+        connection.is_redis_full().await
+    } else {
+        health.incidents.contains(&Incident::RedisFull)
+    };
     let redis_full = Metric::gauge(
         "redis_full",
         "1 while Redis refuses writes because it's out of memory, otherwise 0.",
         [Sample::unlabelled(is_full.into())],
     );
 
-    let overdue_metrics = read_overdue_metrics(runner.context(), &state).await?;
+    let overdue_metrics = read_overdue_metrics(runner.context(), &health.incidents, &state).await?;
     catch_up(observed, state.csn, CATCH_UP_TIMEOUT).await;
 
     let status_metrics = build_status_metrics(&status, state.csn.0, &meta);
@@ -51,6 +57,8 @@ pub(super) async fn read_metrics(
         .chain(&queue_metrics)
         .chain([&redis_full])
         .chain(&overdue_metrics)
+        .chain(&build_incident_metrics(&health))
+        .chain(&build_tag_metrics(&health, &state))
         .map(Metric::to_string)
         .collect())
 }
@@ -80,9 +88,11 @@ async fn read_status(context: &Context) -> Result<(Value, State), CliError> {
 }
 
 /// Reads whether work is starting on time.
-async fn read_overdue_metrics(context: &Context, state: &State) -> Result<[Metric; 3], CliError> {
-    let stuck_after = context.settings().duration(STUCK_AFTER);
-    let incidents = list_incidents(context.connection().await?, stuck_after).await?;
+async fn read_overdue_metrics(
+    context: &Context,
+    incidents: &[Incident],
+    state: &State,
+) -> Result<[Metric; 3], CliError> {
     let is_queue = |incident: &&Incident| matches!(incident, Incident::NoWorker(_) | Incident::OverdueTasks(_));
     let queues = incidents.iter().filter(is_queue).count();
 
@@ -110,6 +120,78 @@ async fn read_overdue_metrics(context: &Context, state: &State) -> Result<[Metri
             last_runs,
         ),
     ])
+}
+
+fn build_incident_metrics(health: &Health) -> [Metric; 5] {
+    let gauge = |name, help, is_match: fn(&&Incident) -> bool| {
+        let count = health.incidents.iter().filter(is_match).count();
+        Metric::gauge(name, help, [Sample::unlabelled(count as u64)])
+    };
+    [
+        gauge(
+            "redis_refusing_writes",
+            "1 while Redis refuses all writes, otherwise 0.",
+            |incident| matches!(incident, Incident::RedisRefusesWrites(_)),
+        ),
+        gauge(
+            "data_lost",
+            "1 for a day after the backend has lost data, otherwise 0.",
+            |incident| matches!(incident, Incident::DataLost { .. }),
+        ),
+        gauge(
+            "crash_loops",
+            "Number of tags whose workers keep crashing.",
+            |incident| matches!(incident, Incident::CrashLoop { .. }),
+        ),
+        gauge(
+            "failing_tags",
+            "Number of tags whose runs keep failing, and that aren't overdue.",
+            |incident| matches!(incident, Incident::FailingTag { .. }),
+        ),
+        gauge(
+            "skipping_schedules",
+            "Number of schedules that are held up by their last task.",
+            |incident| matches!(incident, Incident::SkippingSchedule { .. }),
+        ),
+    ]
+}
+
+fn build_tag_metrics(health: &Health, state: &State) -> [Metric; 4] {
+    let (mut unwell, mut completions, mut endings, mut longest) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    for view in health.tags.iter().map(TagView::from) {
+        let sample = |value| Sample::labelled("tag", &view.tag, value);
+        let running_for = view
+            .running_since
+            .map_or(0, |since| state.clock.wall.saturating_sub(since.0));
+
+        unwell.push(sample(view.concern.is_some().into()));
+        completions.extend(view.last_completed.map(|at| sample(at.0 / 1_000)));
+        endings.extend(
+            view.recent_runs
+                .iter()
+                .map(|(ending, count)| sample(*count).with_label("ending", ending)),
+        );
+        longest.push(sample(running_for / 1_000));
+    }
+
+    [
+        Metric::gauge("tag_unwell", "1 while a tag looks unwell, otherwise 0.", unwell),
+        Metric::gauge(
+            "tag_last_completed_timestamp_seconds",
+            "When a task with a tag last completed.",
+            completions,
+        ),
+        Metric::gauge(
+            "tag_recent_runs",
+            "Number of a tag's recent runs, by how they ended.",
+            endings,
+        ),
+        Metric::gauge(
+            "tag_longest_run_seconds",
+            "How long a tag's longest current run has taken.",
+            longest,
+        ),
+    ]
 }
 
 fn build_queue_metrics(observed: &Observed, state: &State) -> [Metric; 5] {
@@ -237,38 +319,43 @@ impl fmt::Display for Metric {
         writeln!(f, "# TYPE {name} {}", self.metric_type)?;
 
         for Sample { labels, value } in &self.samples {
-            writeln!(f, "{name}{labels} {value}")?;
+            if labels.is_empty() {
+                writeln!(f, "{name} {value}")?;
+            } else {
+                writeln!(f, "{name}{{{}}} {value}", labels.join(","))?;
+            }
         }
         Ok(())
     }
 }
 
 struct Sample {
-    /// The labels with their braces, or nothing.
-    labels: String,
+    labels: Vec<String>,
     value: f64,
 }
 
 impl Sample {
     fn unlabelled(value: u64) -> Self {
         Self {
-            labels: String::new(),
+            labels: Vec::new(),
             value: value as f64,
         }
     }
 
     fn seconds(duration: Duration) -> Self {
         Self {
-            labels: String::new(),
+            labels: Vec::new(),
             value: duration.as_millis() as f64 / 1000.0,
         }
     }
 
     fn labelled(label: &str, label_value: &str, value: u64) -> Self {
-        let label_value = label_value.replace('\\', "\\\\").replace('"', "\\\"");
-        Self {
-            labels: format!("{{{label}=\"{label_value}\"}}"),
-            value: value as f64,
-        }
+        Self::unlabelled(value).with_label(label, label_value)
+    }
+
+    fn with_label(mut self, label: &str, value: &str) -> Self {
+        let value = value.replace('\\', "\\\\").replace('"', "\\\"");
+        self.labels.push(format!("{label}=\"{value}\""));
+        self
     }
 }

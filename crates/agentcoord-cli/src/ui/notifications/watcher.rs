@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::iter;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use agentcoord::attention::{FailureGroup, Need, NeedKind, Reason};
 use agentcoord::core::agent::Tick;
@@ -41,8 +41,11 @@ pub(super) struct RepositoryWatcher<'a> {
     disclosure: Disclosure,
     /// The kind and ID of each current row that a message has been sent for.
     announced: HashSet<(&'static str, String)>,
+    /// When each incident about a tag or a schedule was last seen. Those can vanish for a moment while a task runs.
+    last_seen: HashMap<String, Instant>,
     /// When a task last failed with each cause that a message has been sent for.
     causes: HashMap<String, WallMs>,
+    checked_at: Instant,
     outage: Outage,
 }
 
@@ -65,7 +68,9 @@ impl<'a> RepositoryWatcher<'a> {
             buttons,
             disclosure,
             announced: HashSet::new(),
+            last_seen: HashMap::new(),
             causes: HashMap::new(),
+            checked_at: Instant::now(),
             outage: Outage::default(),
         })
     }
@@ -130,6 +135,10 @@ impl<'a> RepositoryWatcher<'a> {
             .chain(inbox.needs.iter().map(|view| (view.label(), view.id.clone())))
             .collect();
         self.announced.retain(|key| current.contains(key));
+        let stuck_after = context.settings().duration(STUCK_AFTER);
+        let previous_check = std::mem::replace(&mut self.checked_at, Instant::now());
+        self.last_seen
+            .retain(|_, at| previous_check.saturating_duration_since(*at) < stuck_after);
 
         self.causes
             .retain(|cause, _| failures.iter().any(|group| group.cause == *cause));
@@ -146,6 +155,9 @@ impl<'a> RepositoryWatcher<'a> {
                         .filter(|view| self.announced.insert((row.label, view.id.clone())))
                         .count()
                         > 0
+                }
+                (None, Topic::Tag { .. } | Topic::Schedule { .. }) => {
+                    self.last_seen.insert(row.id.clone(), self.checked_at).is_none()
                 }
                 (None, _) => self.announced.insert((row.label, row.id.clone())),
             };

@@ -66,6 +66,7 @@ impl Transaction<'_> {
                 progress: self.now,
                 handlers: None,
                 worker: None,
+                runs: None,
             });
 
         heartbeat.beat = self.now;

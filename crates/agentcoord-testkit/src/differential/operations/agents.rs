@@ -1,8 +1,8 @@
 //! Random registrations and evictions.
 
 use agentcoord_core::agent::{
-    BackoffReport, EvictAgent, HandlerReport, ProcessIdentity, Register, RegisterAgent, SendHeartbeat, SessionKind,
-    WorkerReport,
+    BackoffReport, EndedRun, EvictAgent, HandlerReport, ProcessIdentity, Register, RegisterAgent, RunEnding,
+    SendHeartbeat, SessionKind, TagRuns, WorkerReport,
 };
 use agentcoord_core::ids::Token;
 use agentcoord_core::op::Actor;
@@ -39,7 +39,35 @@ impl Generator {
         let backoff = BackoffReport::new("mail".to_owned(), worker.quiet_for);
         worker.backoffs.extend(self.random.one_in(2).then_some(backoff));
         body.worker = self.random.one_in(2).then_some(worker);
+        for tag in ["", "mail", "a/b"] {
+            if self.random.one_in(3) {
+                body.runs.push(self.report_runs(tag));
+            }
+        }
         self.encode(actor, body)
+    }
+
+    fn report_runs(&mut self, tag: &str) -> TagRuns {
+        let mut runs = TagRuns::default();
+        tag.clone_into(&mut runs.tag);
+        for time in [
+            &mut runs.completed_at,
+            &mut runs.advanced_at,
+            &mut runs.failing_since,
+            &mut runs.running_since,
+        ] {
+            *time = self
+                .random
+                .one_in(2)
+                .then(|| 1_800_000_000_000 + self.random.number() % 5);
+        }
+        for _ in 0..self.random.below(20) {
+            let ending = [RunEnding::Completed, RunEnding::TimedOut][self.random.below(2)];
+            let at = 1_800_000_000_000 + self.random.number() % 60_000;
+            runs.runs
+                .push(EndedRun::from((at, ending, "3fa85f64".to_owned(), at % 100)));
+        }
+        runs
     }
 
     pub(super) fn evict(&mut self) -> Request {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::op::Actor;
-use agentcoord_core::{Result, boxed};
+use agentcoord_core::{Error, Result, boxed};
 use agentcoord_redis::{ProbeResult, is_out_of_memory};
 
 use super::Connection;
@@ -14,7 +14,7 @@ use crate::backend::engine::{self, Condition, Switched};
 use crate::backend::failover::{condition, failback};
 use crate::backend::host::{clones, run_on_own_thread};
 
-const FULL_PROBE_TIMEOUT: Duration = Duration::from_millis(250);
+const WRITE_PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 
 impl Connection {
     /// Returns the workspace's status, even while neither backend is active. Returns `None` if no backend has been
@@ -39,14 +39,18 @@ impl Connection {
         matches!(self.host().probe().await, Ok(ProbeResult::Unresponsive(error)) if is_out_of_memory(&error))
     }
 
-    /// Like [`Connection::is_redis_full`], but cheap enough for every refresh of a view. It doesn't wait for a server
-    /// that's down, or ask one that a person has moved the workspace away from.
-    pub(crate) async fn is_held_up_by_full_redis(&self) -> Result<bool> {
+    /// Returns the error that Redis would answer a write with. This is cheap enough for every refresh of a view: it
+    /// doesn't wait for a server that's down, or ask one that a person has moved the workspace away from.
+    pub(crate) async fn find_redis_write_error(&self) -> Result<Option<Error>> {
         let opened = self.opened().await?;
-        if opened.serving.degraded && opened.serving.by_hand.is_none() {
-            return Ok(tokio::time::timeout(FULL_PROBE_TIMEOUT, self.is_redis_full()).await == Ok(true));
+        if !opened.serving.degraded || opened.serving.by_hand.is_some() {
+            return Ok(opened.find_write_error().await);
         }
-        Ok(opened.is_full().await)
+
+        match tokio::time::timeout(WRITE_PROBE_TIMEOUT, self.host().probe()).await {
+            Ok(Ok(ProbeResult::Unresponsive(error))) => Ok(Some(error)),
+            _ => Ok(None),
+        }
     }
 
     /// Moves the workspace and all its data to another backend while agents keep working, and records that in the audit

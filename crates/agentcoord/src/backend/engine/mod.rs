@@ -358,12 +358,12 @@ impl ActiveEngine {
 
         // A new epoch can also begin without data loss, such as when a person shares the workspace.
         let was_replaced = after.run_id != before.run_id || after.instance != before.instance;
-        let has_lost_data = was_replaced || detector.has_found_loss(before.epoch);
+        let has_found_loss = detector.has_found_loss(before.epoch);
         detector.clear(before.epoch);
 
         let opened = self.open_redis_exactly(after, notifications).await?;
-        if after.epoch != before.epoch && has_lost_data {
-            opened.log_restart(before, after).await;
+        if after.epoch != before.epoch && (was_replaced || has_found_loss) {
+            opened.log_restart(before, after, has_found_loss).await;
         }
         Ok(opened)
     }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use agentcoord_core::audit::AppendAudit;
+use agentcoord_core::audit::AppendAuditEntry;
 use agentcoord_core::ids::{Id, RequestNo};
 use agentcoord_core::mode::Goal;
 use agentcoord_core::{Error, Result, boxed, limits};
@@ -35,7 +35,7 @@ pub(crate) async fn recover(engine: &ActiveEngine, by: &str) -> Result<()> {
 
     let reason = "the database was lost, with all data that was only there";
     let entry = Entry::restart(by, row.epoch, reason);
-    log_epoch(&opened, Id::random(), entry).await
+    log_epoch(&opened, Id::random(), entry, None).await
 }
 
 /// Opens the Redis workspace to other hosts.
@@ -49,7 +49,7 @@ pub(crate) async fn share(engine: &ActiveEngine, by: &str) -> Result<()> {
 
     let reason = "opened for other hosts, without fallback";
     let entry = Entry::sharing(by, row.epoch, reason);
-    log_epoch(&opened, Id::random(), entry).await
+    log_epoch(&opened, Id::random(), entry, None).await
 }
 
 impl Opened {
@@ -57,7 +57,7 @@ impl Opened {
     ///
     /// Every host that enters the epoch does this as the same client, named after the instance. That way the log gets
     /// exactly one entry, even if the first host dies before writing it.
-    pub(super) async fn log_restart(&self, before: &ModeRow, after: &ModeRow) {
+    pub(super) async fn log_restart(&self, before: &ModeRow, after: &ModeRow, has_found_loss: bool) {
         // The backend forgets requests after a while, and a host may come back later than that.
         if mode::epoch_age(after.epoch) >= Duration::from_millis(limits::REPLAY_TTL) {
             return;
@@ -75,7 +75,9 @@ impl Opened {
         };
         let entry = Entry::restart("system", after.epoch, reason);
 
-        match log_epoch(self, instance, entry).await {
+        // A restart alone may well have lost nothing.
+        let is_certain = has_found_loss || before.instance != after.instance;
+        match log_epoch(self, instance, entry, is_certain.then_some(reason)).await {
             // `Refused` means that another host has already written the entry.
             Ok(()) | Err(Error::Refused { .. }) => {}
             Err(error) => tracing::warn!(%error, "could not record the Redis restart in the audit log"),
@@ -84,7 +86,9 @@ impl Opened {
 }
 
 /// Writes an audit entry about a new epoch. Each client can write one per epoch.
-async fn log_epoch(opened: &Opened, client: Id, entry: Entry) -> Result<()> {
-    let body = AppendAudit { entry: entry.encode()? };
+async fn log_epoch(opened: &Opened, client: Id, entry: Entry, loss: Option<&str>) -> Result<()> {
+    let mut body = AppendAuditEntry::default();
+    body.entry = entry.encode()?;
+    body.loss = loss.map(str::to_owned);
     opened.run_once(client, RequestNo(opened.epoch.0), body).await
 }

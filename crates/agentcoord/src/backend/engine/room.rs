@@ -9,7 +9,7 @@ use agentcoord_core::ids::Csn;
 use agentcoord_core::op::decode;
 use agentcoord_core::record::Event;
 use agentcoord_core::time::WallMs;
-use agentcoord_core::{Result, boxed};
+use agentcoord_core::{Error, Result, boxed};
 use agentcoord_redis::RedisEngine;
 
 use super::Opened;
@@ -32,10 +32,9 @@ pub(crate) enum Occasion {
 }
 
 impl Opened {
-    /// Returns whether this backend is a Redis server that refuses new content.
-    pub(crate) async fn is_full(&self) -> bool {
-        let Some(redis) = &self.redis else { return false };
-        redis.is_full().await
+    /// Returns the error that a write would get, if this backend is a Redis server that refuses new content.
+    pub(crate) async fn find_write_error(&self) -> Option<Error> {
+        self.redis.as_ref()?.check_writable().await.err()
     }
 
     /// Trims the event log and the streams if Redis is nearly full, and returns true if that wasn't enough.

@@ -15,6 +15,7 @@ use super::causes;
 const RECENT_FAILURE_MS: u64 = 24 * 3_600_000;
 /// How many failures are read. Older ones are only counted.
 const MAX_READ: usize = 10_000;
+const MAX_READ_BRIEFLY: usize = 500;
 
 /// One or more tasks that have failed within the last day, with the same cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +40,7 @@ pub(super) struct RecentFailures {
 }
 
 impl RecentFailures {
-    pub(super) async fn refresh(self, store: &Store) -> Result<Self> {
+    pub(super) async fn refresh(self, store: &Store, is_brief: bool) -> Result<Self> {
         let attempt = |task: &TaskRecord| (task.id.clone(), task.failed_attempts);
         let (known, mut sites): (Vec<_>, HashMap<_, _>) = self
             .tasks
@@ -51,7 +52,8 @@ impl RecentFailures {
             .unzip();
 
         let since = duration::now_millis().saturating_sub(RECENT_FAILURE_MS);
-        let (tasks, unread) = store.refresh_failures(since, MAX_READ, known).await?;
+        let limit = if is_brief { MAX_READ_BRIEFLY } else { MAX_READ };
+        let (tasks, unread) = store.refresh_failures(since, limit, known).await?;
 
         let mut new: Vec<&TaskRecord> = tasks.iter().map(|task| &task.record).collect();
         new.retain(|task| !sites.contains_key(&attempt(task)));

@@ -2,14 +2,24 @@
 
 use std::time::Duration;
 
-use agentcoord_core::agent::{ANY_TAG, UnservedTasks};
+use agentcoord_core::agent::{ANY_TAG, LiveWorker, UnservedTasks};
 use agentcoord_core::schedule::Schedule;
+use agentcoord_core::task::ReadyQueue;
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Result, Store, boxed};
+use agentcoord_redis::{find_write_refusal, is_out_of_memory};
 use agentcoord_util::duration;
 
-use super::overdue::{OverdueTasks, find_overdue};
+use super::overdue::{Holdup, OverdueTasks, find_overdue};
+use super::schedules::find_obstacle;
+use super::tags::{SEVERAL, Setback, TagHealth, read_tags};
 use crate::backend::connection::Connection;
+use crate::monitoring::task_state::TaskState;
+
+/// How long lost data, or a tag's last failure, remains an incident.
+const DAY_MS: u64 = 24 * 3_600_000;
+/// Crashes are an incident if there are several within this many times `stuck_after`.
+const CRASH_WINDOWS: u64 = 5;
 
 /// A problem that isn't about one approval, task or agent, as a [`Need`](super::Need) is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,55 +33,204 @@ pub enum Incident {
     OverdueTasks(OverdueTasks),
     /// A schedule hasn't created the task that's due.
     OverdueSchedule(Schedule),
+    /// The Redis server refuses all writes, with this error code.
+    RedisRefusesWrites(String),
+    /// The backend has lost data.
+    #[non_exhaustive]
+    DataLost {
+        /// What has happened.
+        reason: String,
+        /// When that was noticed, unless nothing has been written since.
+        since: Option<WallMs>,
+    },
+    /// A tag's workers keep crashing after they're restarted.
+    #[non_exhaustive]
+    CrashLoop {
+        /// The tag, or [`ANY_TAG`].
+        tag: String,
+        /// The name of the last one to crash.
+        worker: String,
+        /// Why its session ended.
+        reason: String,
+        /// When they crashed, oldest first.
+        crashes: Vec<WallMs>,
+    },
+    /// A tag's runs keep failing or timing out, and none is getting anywhere.
+    #[non_exhaustive]
+    FailingTag {
+        /// The tag, or [`ANY_TAG`].
+        tag: String,
+        /// When the first one failed.
+        since: WallMs,
+        /// The short ID of the latest one's task.
+        task: String,
+        /// Its error.
+        reason: String,
+    },
+    /// A schedule keeps skipping its runs, because its last task is making no progress.
+    #[non_exhaustive]
+    SkippingSchedule {
+        /// The schedule.
+        schedule: Schedule,
+        /// The state of its last task.
+        state: TaskState,
+        /// When that last made progress.
+        since: WallMs,
+    },
+}
+
+/// What's wrong with a workspace, and how each of its tags is doing.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Health {
+    /// The backend's own come first.
+    pub incidents: Vec<Incident>,
+    pub tags: Vec<TagHealth>,
+    /// Whether nothing can be written, so that every worker seems to be stuck, and every schedule to be late.
+    pub is_frozen: bool,
 }
 
 /// Lists the incidents. Tasks and schedules only count once they've been held up for `stuck_after`.
 pub async fn list_incidents(connection: &Connection, stuck_after: Duration) -> Result<Vec<Incident>> {
+    Ok(read_health(connection, stuck_after).await?.incidents)
+}
+
+/// Like [`list_incidents`], but also says how each tag is doing.
+#[doc(hidden)]
+#[boxed]
+pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Result<Health> {
     let store = connection.store().await?;
     let now = duration::now_millis();
     let threshold = duration::millis(stuck_after);
+    let is_old = |since: WallMs| now.saturating_sub(since) >= threshold;
 
-    let (is_full, mut unserved, mut overdue, mut schedules) = tokio::try_join!(
+    let (mut health, workforce, workers, mut unserved, schedules) = tokio::try_join!(
         biased;
-        connection.is_held_up_by_full_redis(),
+        check_backend(connection, &store, now),
+        store.workforce(),
+        store.workers(),
         store.unserved_tasks(),
-        list_overdue_tasks(connection, &store, now, threshold),
         store.schedules(),
+    )?;
+    if health.is_frozen {
+        health.tags = read_tags(&store, &workers, &[], now, threshold).await?;
+        health.tags.iter_mut().for_each(|tag| tag.concern = None);
+        return Ok(health);
+    }
+
+    // Until there has been a service, nobody expects a task to start by itself.
+    let mut queues = Vec::new();
+    if workforce.has_had_service {
+        queues = read_queues(connection, &store, &workers).await?;
+    }
+    let (tags, mut overdue) = tokio::try_join!(
+        biased;
+        read_tags(&store, &workers, &queues, now, threshold),
+        find_overdue(&store, workforce, &workers, queues.clone(), now, threshold),
     )?;
 
     overdue.retain(|tasks| !unserved.iter().any(|lost| has_lost_worker(tasks, lost)));
-    unserved.retain(|tasks| now.saturating_sub(tasks.since) >= threshold);
-    // Skipping a run moves the next one too.
-    schedules.retain(|schedule| now.saturating_sub(schedule.next_run) >= threshold);
+    unserved.retain(|tasks| is_old(tasks.since));
+    let failing = Vec::from_iter(tags.iter().filter_map(|tag| find_failing(tag, &overdue, now)));
 
-    let mut incidents = Vec::from_iter(is_full.then_some(Incident::RedisFull));
+    let incidents = &mut health.incidents;
+    incidents.extend(find_crash_loops(&tags, now, threshold));
     incidents.extend(unserved.into_iter().map(Incident::NoWorker));
     incidents.extend(overdue.into_iter().map(Incident::OverdueTasks));
-    incidents.extend(schedules.into_iter().map(Incident::OverdueSchedule));
-    Ok(incidents)
+    incidents.extend(failing);
+    for schedule in schedules {
+        // Skipping a run moves the next one too.
+        if is_old(schedule.next_run) {
+            incidents.push(Incident::OverdueSchedule(schedule));
+        } else if let Some((state, since)) = find_obstacle(&store, &schedule, &workers, &tags).await?
+            && is_old(since)
+        {
+            incidents.push(Incident::SkippingSchedule { schedule, state, since });
+        }
+    }
+    Ok(Health { tags, ..health })
+}
+
+/// Finds the backend's own trouble.
+#[boxed]
+async fn check_backend(connection: &Connection, store: &Store, now: WallMs) -> Result<Health> {
+    let (write_error, loss) = tokio::try_join!(biased; connection.find_redis_write_error(), store.data_loss())?;
+    let opened = connection.opened().await?;
+    let mut health = Health::default();
+
+    if write_error.as_ref().is_some_and(is_out_of_memory) {
+        health.incidents.push(Incident::RedisFull);
+    } else if let Some(code) = write_error.as_ref().and_then(find_write_refusal) {
+        health.incidents.push(Incident::RedisRefusesWrites(code.to_owned()));
+        health.is_frozen = !opened.serving.degraded;
+    }
+
+    if let Some(loss) = loss.filter(|loss| now < loss.at + DAY_MS) {
+        let (reason, since) = (loss.reason, Some(loss.at));
+        health.incidents.push(Incident::DataLost { reason, since });
+    } else if opened.is_absent() && connection.loss_advisory().is_some() {
+        let reason = "Redis no longer has this workspace; all earlier data is lost".to_owned();
+        health.incidents.push(Incident::DataLost { reason, since: None });
+    }
+    Ok(health)
 }
 
 #[boxed]
-async fn list_overdue_tasks(
-    connection: &Connection,
-    store: &Store,
-    now: WallMs,
-    threshold: u64,
-) -> Result<Vec<OverdueTasks>> {
-    // Until then, nobody expects a task to start by itself.
-    let workforce = store.workforce().await?;
-    if !workforce.has_had_service {
-        return Ok(Vec::new());
-    }
-
-    let workers = store.workers().await?;
+async fn read_queues(connection: &Connection, store: &Store, workers: &[LiveWorker]) -> Result<Vec<ReadyQueue>> {
     // No other process may be left to notice that a sleep or a retry's delay has ended.
     if workers.is_empty()
         && let Err(error) = connection.process_overdue_work().await
     {
         tracing::debug!(%error, "could not wake the tasks that are due");
     }
-    find_overdue(store, workforce, &workers, now, threshold).await
+    store.ready_queues().await
+}
+
+fn find_crash_loops(tags: &[TagHealth], now: WallMs, threshold: u64) -> Vec<Incident> {
+    let since = now.saturating_sub(threshold.saturating_mul(CRASH_WINDOWS));
+    let mut reported = Vec::new();
+    let mut incidents = Vec::new();
+
+    for TagHealth { recent, .. } in tags {
+        let mut crashes = recent.crashes.clone();
+        crashes.retain(|at| *at >= since);
+        // A worker with several tags is reported once.
+        if crashes.len() >= SEVERAL && !reported.contains(&crashes) {
+            reported.push(crashes.clone());
+            incidents.push(Incident::CrashLoop {
+                tag: recent.tag.clone(),
+                worker: recent.crashed_worker.clone(),
+                reason: recent.crash_reason.clone(),
+                crashes,
+            });
+        }
+    }
+    incidents
+}
+
+/// Reports a tag that keeps failing, unless that has stalled its queue, which is an incident already.
+fn find_failing(health: &TagHealth, overdue: &[OverdueTasks], now: WallMs) -> Option<Incident> {
+    let since = health.failing_since?;
+    let Setback {
+        run,
+        reason,
+        is_dealt_with,
+    } = health.setback.clone()?;
+
+    let tag = health.recent.tag.clone();
+    let is_stalled = |tasks: &OverdueTasks| {
+        matches!(tasks.cause, Holdup::Stalled { .. }) && (tag == ANY_TAG || tasks.tags.contains(&tag))
+    };
+    if is_dealt_with || run.at + DAY_MS <= now || overdue.iter().any(is_stalled) {
+        return None;
+    }
+    Some(Incident::FailingTag {
+        tag,
+        since,
+        task: run.task,
+        reason,
+    })
 }
 
 /// Returns whether a lost worker explains why these tasks are overdue.

@@ -10,6 +10,8 @@ mod incident;
 mod landings;
 mod need;
 mod overdue;
+mod schedules;
+mod tags;
 mod tasks;
 
 use std::collections::BTreeSet;
@@ -25,10 +27,14 @@ pub use self::agents::detect_hang;
 pub use self::causes::{error_matches, identify_cause};
 pub use self::failures::FailureGroup;
 use self::failures::RecentFailures;
+#[doc(hidden)]
+pub use self::incident::{Health, read_health};
 pub use self::incident::{Incident, list_incidents};
 pub use self::landings::{FAILED_LANDING_TAG, report_failed_landing};
 pub use self::need::{BlockedTask, HungAgent, Need, NeedKind, Reason, UnfinishedTask};
 pub use self::overdue::{Holdup, OverdueTasks, Stall};
+#[doc(hidden)]
+pub use self::tags::{Concern, Setback, TagHealth};
 use crate::session::expired::{ExpiredProcess, list_expired};
 
 /// The tag of a thread in which a team's agent asks a question.
@@ -69,15 +75,27 @@ pub struct Backlog {
     expired: Vec<ExpiredProcess>,
     omitted: Omitted,
     unread_approvals: usize,
+    ungrouped_failures: usize,
 }
 
 /// Reads the [`Backlog`] again and again, without rereading the requests and failures that it has already seen.
 #[derive(Debug, Default)]
 pub struct BacklogReader {
     known: Mutex<(Vec<Need>, RecentFailures)>,
+    is_brief: bool,
 }
 
 impl BacklogReader {
+    /// Creates a reader that only groups the latest few hundred failures.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn brief() -> Self {
+        Self {
+            is_brief: true,
+            ..Self::default()
+        }
+    }
+
     /// Reads the backlog from the backend.
     pub async fn read(&self, store: &Store) -> Result<Backlog> {
         self.read_up_to(store, None).await
@@ -94,12 +112,14 @@ impl BacklogReader {
             biased;
             approvals::find_needs(store, known_requests, max_approvals),
             store.questions(),
-            known_failures.refresh(store), store.blockers(),
+            known_failures.refresh(store, self.is_brief),
+            store.blockers(),
             list_expired(store),
         )?;
 
         let (tasks, omitted_failures) = tasks::find_needs(&failures, blockers);
         let failure_groups = failures.group();
+        let ungrouped_failures = failures.unread;
         *self.known.lock() = (requests.clone(), failures);
 
         let (failed_landings, questions) = landings::split_off_landings(questions);
@@ -117,6 +137,7 @@ impl BacklogReader {
             expired,
             omitted,
             unread_approvals,
+            ungrouped_failures,
         })
     }
 }
@@ -150,6 +171,13 @@ impl Backlog {
     #[must_use]
     pub fn count_unread_approvals(&self) -> usize {
         self.unread_approvals
+    }
+
+    /// Counts the recent failures that were too many to read, and so aren't in any group.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn count_ungrouped_failures(&self) -> usize {
+        self.ungrouped_failures
     }
 
     /// Adds the agents that are waiting or hung, and returns the whole list in the order of [`NeedKind`].

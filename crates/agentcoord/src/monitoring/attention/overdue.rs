@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use agentcoord_core::agent::{ANY_TAG, AgentState, LastWorker, LiveWorker, WorkerActivity, Workforce};
 use agentcoord_core::record::TaskRecord;
-use agentcoord_core::task::{ReadyQueue, ReadyTask, TaskScope};
+use agentcoord_core::task::{ReadyQueue, ReadyTask, TaskFilter, TaskScope, TaskStatus};
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Error, Result, Store, boxed};
 use agentcoord_util::suggest;
@@ -37,6 +37,10 @@ pub struct OverdueTasks {
     pub cause: Holdup,
     /// The example's group, if a worker is backing off from that group in particular.
     pub failing_group: Option<String>,
+    /// The short ID of a task that's taking up one of the first stalled worker's slots.
+    pub held_task: Option<String>,
+    /// Whether all that worker's handlers are waiting, as opposed to being hung.
+    pub are_handlers_waiting: bool,
 }
 
 /// Why a ready task isn't being taken.
@@ -88,10 +92,10 @@ pub(super) async fn find_overdue(
     store: &Store,
     workforce: Workforce,
     workers: &[LiveWorker],
+    mut queues: Vec<ReadyQueue>,
     now: WallMs,
     threshold: u64,
 ) -> Result<Vec<OverdueTasks>> {
-    let mut queues = store.ready_queues().await?;
     queues.retain(|queue| queue.first.iter().any(|task| earliest_holdup(task) + threshold <= now));
     if queues.is_empty() {
         return Ok(Vec::new());
@@ -113,9 +117,37 @@ pub(super) async fn find_overdue(
             held_up.extend(staff.explain(task).await?.map(|(since, cause)| (since, cause, task)));
         }
         let tasks = summarize(queue, held_up, &staff);
-        overdue.extend(tasks.filter(|tasks| tasks.since + threshold <= now));
+        if let Some(mut tasks) = tasks.filter(|tasks| tasks.since + threshold <= now) {
+            add_held_task(store, &mut tasks).await?;
+            overdue.push(tasks);
+        }
     }
     Ok(overdue)
+}
+
+/// Finds out what a stalled worker's slots are taken by.
+async fn add_held_task(store: &Store, tasks: &mut OverdueTasks) -> Result<()> {
+    let Holdup::Stalled {
+        workers,
+        stall: Stall::Hung | Stall::Waiting(_),
+    } = &tasks.cause
+    else {
+        return Ok(());
+    };
+    let agent = match store.agents().find(&workers[0]).await {
+        Err(Error::NotFound { .. }) => return Ok(()),
+        agent => agent?,
+    };
+
+    let filter = TaskFilter {
+        statuses: vec![TaskStatus::Claimed, TaskStatus::InProgress],
+        claimed_by: Some(agent.name),
+        limit: 1,
+        ..TaskFilter::default()
+    };
+    tasks.held_task = store.tasks().list(&filter).await?.items.pop().map(|task| task.key);
+    tasks.are_handlers_waiting = agent.state == AgentState::Waiting;
+    Ok(())
 }
 
 /// Returns since when a task may have been held up. A failing group's tasks take turns, so none stays ready for long.
@@ -170,6 +202,8 @@ fn summarize(
         } else {
             None
         },
+        held_task: None,
+        are_handlers_waiting: false,
     })
 }
 

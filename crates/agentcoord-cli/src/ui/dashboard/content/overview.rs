@@ -28,6 +28,7 @@ use crate::ui::dashboard::html::merge_queue::render_queue_summary;
 use crate::ui::dashboard::html::output::{self};
 use crate::ui::dashboard::html::run::render_runs;
 use crate::ui::dashboard::html::service::{render_tags, render_throughput, render_vitals};
+use crate::ui::dashboard::html::tag_health::{render_recent_runs, render_unwell_tags};
 use crate::ui::dashboard::html::tasks::{TaskSection, render_state_links, render_task_table};
 use crate::ui::dashboard::html::{lists, needs};
 use crate::ui::dashboard::merge_queue::MergeQueue;
@@ -60,12 +61,15 @@ impl ContentLoader<'_> {
         let agents = self.load_overview_agents(params).await?;
         let expired = summarize_expired(&list_expired(&context.store().await?).await?);
         let pauses = Vec::from_iter(context.store().await?.pauses().await?.into_iter().map(PauseView::from));
+        let unwell = self.inbox.iter().flat_map(Inbox::unwell_tags);
+        let unwell = Vec::from_iter(unwell.take(MAX_OVERVIEW_NEEDS));
         let queue = MergeQueue::read(context, None, params).await?;
 
         Ok(Content {
             heading: inbox.heading,
             body: html! {
                 (inbox.body)
+                div { (render_unwell_tags(&unwell)) }
                 @if let Some(expired) = expired { p.bad { (escape_line(&expired)) } }
                 div { @if !pauses.is_empty() { (render_pause_list(&pauses, MAX_LISTED_PAUSES, self.access)) } }
                 (runs)
@@ -102,6 +106,7 @@ impl ContentLoader<'_> {
             (queue.by_tag(), queue.last_hour(state.clock.wall))
         };
         let waiting = self.load_waiting_tasks(&counts).await?;
+        let recent_runs = render_recent_runs(&self.inbox.as_ref().map_err(Clone::clone)?.tags);
 
         // A plan comes to an end, so it has a share that's done. A service doesn't.
         let is_in_git = Checkout::open(&context.settings().root).is_some();
@@ -119,6 +124,7 @@ impl ContentLoader<'_> {
                 (render_state_links(&counts))
                 (render_tags(loads, &workers))
                 (waiting)
+                (recent_runs)
             }));
         }
 
@@ -130,6 +136,7 @@ impl ContentLoader<'_> {
                 (render_tags(loads, &workers))
                 (render_throughput(&minutes))
                 (waiting)
+                (recent_runs)
             }
         }))
     }

@@ -26,6 +26,7 @@ pub(super) mod story;
 pub(super) mod stream;
 mod style;
 pub(super) mod table;
+pub(super) mod tag_health;
 pub(super) mod tasks;
 pub(super) mod timeline;
 pub(super) mod transcript;

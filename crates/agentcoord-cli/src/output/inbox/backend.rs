@@ -1,0 +1,42 @@
+//! Describes the backend's own trouble.
+
+use agentcoord::core::time::WallMs;
+
+use super::row::{IncidentRow, Topic};
+use crate::clock::Stamp;
+
+fn build_row(id: &str, label: &'static str, what: &str, advice: &str) -> IncidentRow {
+    IncidentRow {
+        id: id.to_owned(),
+        label,
+        subject: "Redis".to_owned(),
+        what: what.to_owned(),
+        since: None,
+        advice: advice.to_owned(),
+        topic: Topic::Workspace,
+    }
+}
+
+pub(super) fn describe_full_redis() -> IncidentRow {
+    // Pruning would also delete the failed tasks that other rows say to retry.
+    let advice = "raise its `maxmemory`; `agentcoord doctor` has other options";
+    build_row("redis-full", "full", "it's out of memory", advice)
+}
+
+pub(super) fn describe_refusal(code: &str) -> IncidentRow {
+    let (cause, remedy) = match code {
+        "NOREPLICAS" => ("too few replicas are connected", "bring its replicas back"),
+        _ => ("it can't save to disk", "free up or repair its disk"),
+    };
+    let what = format!("it refuses writes, because {cause} ({code})");
+    let advice = format!("{remedy}, and leave the workers running; they'll continue by themselves");
+    build_row("redis-refuses-writes", "read-only", &what, &advice)
+}
+
+pub(super) fn describe_data_loss(reason: &str, since: Option<WallMs>) -> IncidentRow {
+    let advice = "add the lost tasks again, and make sure that Redis has `appendonly yes` and a persistent disk";
+    IncidentRow {
+        since: since.map(Stamp),
+        ..build_row("data-lost", "data lost", reason, advice)
+    }
+}

@@ -1,0 +1,64 @@
+//! Describes work that keeps running without finishing.
+
+use agentcoord::Schedule;
+use agentcoord::core::time::WallMs;
+use agentcoord::task_state::TaskState;
+
+use super::row::{IncidentRow, Topic};
+use crate::clock::Stamp;
+use crate::output::tags::name_tag;
+
+pub(super) fn describe_crashes(tag: &str, worker: &str, reason: &str, crashes: &[WallMs]) -> IncidentRow {
+    IncidentRow {
+        id: format!("crashing:{tag}"),
+        label: "crashing",
+        subject: name_tag(tag).to_owned(),
+        what: format!(
+            "its workers have crashed {} times; {worker} was last: {reason}",
+            crashes.len()
+        ),
+        since: crashes.first().copied().map(Stamp),
+        advice: format!("check {worker}'s log, and whether it's being killed for using too much memory"),
+        topic: Topic::Tag {
+            tag: tag.to_owned(),
+            task: None,
+        },
+    }
+}
+
+pub(super) fn describe_failing(tag: &str, since: WallMs, task: &str, reason: &str) -> IncidentRow {
+    IncidentRow {
+        id: format!("failing:{tag}"),
+        label: "failing",
+        subject: name_tag(tag).to_owned(),
+        what: format!("no run succeeds: {reason}"),
+        since: Some(Stamp(since)),
+        advice: advise_on_failure(task),
+        topic: Topic::Tag {
+            tag: tag.to_owned(),
+            task: Some(task.to_owned()),
+        },
+    }
+}
+
+pub(super) fn advise_on_failure(task: &str) -> String {
+    format!("fix what they fail on; `agentcoord tasks show {task}` has the latest error")
+}
+
+pub(super) fn describe_skipping(schedule: &Schedule, state: TaskState, since: WallMs) -> IncidentRow {
+    let task = schedule.last_task.clone().unwrap_or_default();
+    let cause = match state {
+        TaskState::Waiting => "is waiting for a message",
+        TaskState::Active => "is making no progress",
+        _ => "is still waiting to run, or to run again",
+    };
+    IncidentRow {
+        id: format!("skipping:{}", schedule.name),
+        label: "skipping",
+        subject: schedule.name.clone(),
+        what: format!("{} runs skipped, because {task} {cause}", schedule.skipped_runs),
+        since: Some(Stamp(since)),
+        advice: format!("see why with `agentcoord tasks show {task}`, or `agentcoord tasks cancel {task}`"),
+        topic: Topic::Schedule { task },
+    }
+}

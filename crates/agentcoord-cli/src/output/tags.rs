@@ -1,0 +1,107 @@
+//! How each tag is doing, as `status`, the dashboard and the metrics show it.
+
+use agentcoord::attention::{Concern, TagHealth};
+use agentcoord::core::agent::{ANY_TAG, RunEnding};
+use agentcoord_util::duration::format_short;
+use indexmap::IndexMap;
+use serde::Serialize;
+
+use super::{Stamp, ago};
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct TagView {
+    pub(crate) tag: String,
+    /// Why it looks unwell, if it does.
+    pub(crate) concern: Option<String>,
+    pub(crate) last_completed: Option<Stamp>,
+    /// How many of its recent runs have ended in each way, and how often its workers have crashed.
+    pub(crate) recent_runs: IndexMap<&'static str, u64>,
+    /// Why the latest run that didn't complete has ended, and its task.
+    pub(crate) latest_reason: Option<String>,
+    pub(crate) latest_task: Option<String>,
+    /// Its longest current run.
+    pub(crate) running_task: Option<String>,
+    pub(crate) running_since: Option<Stamp>,
+}
+
+impl From<&TagHealth> for TagView {
+    fn from(health: &TagHealth) -> Self {
+        let recent = &health.recent;
+        let count = |endings: &[RunEnding]| recent.runs.iter().filter(|run| endings.contains(&run.ending)).count();
+        let counts = [
+            ("completed", count(&[RunEnding::Completed])),
+            ("failed", count(&[RunEnding::Retried, RunEnding::Failed])),
+            ("snoozed", count(&[RunEnding::Snoozed])),
+            ("timed_out", count(&[RunEnding::TimedOut])),
+            ("cancelled", count(&[RunEnding::Cancelled])),
+            ("crashed", recent.crashes.len()),
+        ];
+
+        let setback = health.setback.as_ref();
+        let has_crashed_last = recent.crashes.last() > setback.map(|setback| &setback.run.at);
+        let (latest_reason, latest_task) = match &health.concern {
+            // An earlier failure has nothing to do with these.
+            Some(Concern::Starving(_) | Concern::LongRun) => (None, None),
+            _ if has_crashed_last => (
+                Some(format!("{} was lost: {}", recent.crashed_worker, recent.crash_reason)),
+                None,
+            ),
+            _ => setback
+                .map(|setback| (setback.reason.clone(), setback.run.task.clone()))
+                .unzip(),
+        };
+
+        let mut view = Self {
+            tag: recent.tag.clone(),
+            concern: None,
+            last_completed: recent.completed_at.map(Stamp),
+            recent_runs: counts.map(|(ending, number)| (ending, number as u64)).into(),
+            latest_reason,
+            latest_task,
+            running_task: recent.running_task.clone(),
+            running_since: recent.running_since.map(Stamp),
+        };
+        view.concern = health.concern.as_ref().and_then(|concern| view.describe(concern));
+        view
+    }
+}
+
+impl TagView {
+    fn describe(&self, concern: &Concern) -> Option<String> {
+        let symptom = match concern {
+            Concern::Crashing => format!("its workers have crashed {} times", self.recent_runs["crashed"]),
+            Concern::Unsuccessful => format!("of its last runs, {}", self.describe_runs()),
+            Concern::FailingWorker(name) => format!("the last runs on {name} have all failed"),
+            Concern::Snoozing => "its runs only snooze".to_owned(),
+            Concern::Starving(since) => {
+                format!("tasks have been ready for {}, but none is run", elapsed(Stamp(*since)))
+            }
+            Concern::LongRun => format!(
+                "{} has been running for {}",
+                self.running_task.as_ref()?,
+                elapsed(self.running_since?)
+            ),
+            _ => return None,
+        };
+        Some(match self.last_completed {
+            Some(at) => format!("{symptom}; last completed {}", ago(at)),
+            None => format!("{symptom}; none has completed"),
+        })
+    }
+
+    /// Sums up its recent runs, as in `17 completed, 3 timed out`.
+    pub(crate) fn describe_runs(&self) -> String {
+        let present = self.recent_runs.iter().filter(|(_, number)| **number > 0);
+        let parts = present.map(|(ending, number)| format!("{number} {}", ending.replace('_', " ")));
+        Vec::from_iter(parts).join(", ")
+    }
+}
+
+/// Returns what to call the tag of a worker, which may name none.
+pub(crate) fn name_tag(tag: &str) -> &str {
+    if tag == ANY_TAG { "(any tag)" } else { tag }
+}
+
+pub(crate) fn elapsed(since: Stamp) -> String {
+    format_short(Stamp::now().0.saturating_sub(since.0))
+}
