@@ -44,12 +44,12 @@ def find_concerns():
 
 def test_each_kind_of_trouble_has_its_own_line(service, web):
     expected = {
-        "poll": "only snooze; none has completed: the export isn't ready",
+        "poll": "only snooze; no recent success: the export isn't ready",
         "endless": r"\w{8} has been running for",
-        "slow": r"\d timed out; none has completed: timed out after 1s",
-        "replaced": r"\d cancelled; none has completed: cancelled by",
+        "slow": r"\d timed out; no recent success: timed out after 1s",
+        "replaced": r"\d cancelled; no recent success: cancelled by",
         "shared": "the last runs on bad have all failed; last completed .*: PermissionError",
-        "later": "but none is run",
+        "later": "starved",
     }
     service.start_dashboard()
     for tag in ["poll", "endless", "slow", "replaced", "shared"]:

@@ -19,9 +19,9 @@ pub(crate) struct TagView {
     /// Why the latest run that didn't complete has ended, and its task.
     pub(crate) latest_reason: Option<String>,
     pub(crate) latest_task: Option<String>,
-    /// Its longest current run.
+    /// Its longest current run, as of the last heartbeat.
     pub(crate) running_task: Option<String>,
-    pub(crate) running_since: Option<Stamp>,
+    pub(crate) running_for_ms: Option<u64>,
 }
 
 impl From<&TagHealth> for TagView {
@@ -59,7 +59,7 @@ impl From<&TagHealth> for TagView {
             latest_reason,
             latest_task,
             running_task: recent.running_task.clone(),
-            running_since: recent.running_since.map(Stamp),
+            running_for_ms: recent.running_for,
         };
         view.concern = health.concern.as_ref().and_then(|concern| view.describe(concern));
         view
@@ -73,19 +73,17 @@ impl TagView {
             Concern::Unsuccessful => format!("of its last runs, {}", self.describe_runs()),
             Concern::FailingWorker(name) => format!("the last runs on {name} have all failed"),
             Concern::Snoozing => "its runs only snooze".to_owned(),
-            Concern::Starving(since) => {
-                format!("tasks have been ready for {}, but none is run", elapsed(Stamp(*since)))
-            }
+            Concern::Starving(since) => format!("starved: ready since {}, but none has run", ago(Stamp(*since))),
             Concern::LongRun => format!(
                 "{} has been running for {}",
                 self.running_task.as_ref()?,
-                elapsed(self.running_since?)
+                format_short(self.running_for_ms?)
             ),
             _ => return None,
         };
         Some(match self.last_completed {
             Some(at) => format!("{symptom}; last completed {}", ago(at)),
-            None => format!("{symptom}; none has completed"),
+            None => format!("{symptom}; no recent success"),
         })
     }
 
@@ -100,8 +98,4 @@ impl TagView {
 /// Returns what to call the tag of a worker, which may name none.
 pub(crate) fn name_tag(tag: &str) -> &str {
     if tag == ANY_TAG { "(any tag)" } else { tag }
-}
-
-pub(crate) fn elapsed(since: Stamp) -> String {
-    format_short(Stamp::now().0.saturating_sub(since.0))
 }

@@ -80,9 +80,12 @@ pub struct TagRuns {
     pub advanced_at: Option<WallMs>,
     /// When the first run failed after that.
     pub failing_since: Option<WallMs>,
-    /// The short ID of the task that has been running for longest. This isn't stored.
+
+    /// When the worker made this report. Only a live worker's report has this and the next two.
+    pub reported_at: Option<WallMs>,
+    /// The short ID of the task that had been running for longest, and for how many milliseconds.
     pub running_task: Option<String>,
-    pub running_since: Option<WallMs>,
+    pub running_for: Option<u64>,
 
     /// When its workers' last few crashes were noticed. Only the stored record has these.
     pub crashes: Vec<WallMs>,

@@ -62,11 +62,14 @@ impl RunLog {
         for run in running {
             entry(&mut self.by_tag, &run.tag);
         }
+        let now = now_millis();
         let mut report = self.list();
         for runs in &mut report {
             let own = running.iter().filter(|run| run.tag == runs.tag);
             let longest = own.min_by_key(|run| run.since);
-            (runs.running_task, runs.running_since) = longest.map(|run| (run.task.clone(), run.since)).unzip();
+            runs.running_task = longest.map(|run| run.task.clone());
+            runs.running_for = longest.map(|run| now.saturating_sub(run.since));
+            runs.reported_at = Some(now);
         }
 
         self.reported_at = (!report.is_empty()).then(Instant::now);

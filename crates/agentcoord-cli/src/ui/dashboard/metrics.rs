@@ -58,7 +58,7 @@ pub(super) async fn read_metrics(
         .chain([&redis_full])
         .chain(&overdue_metrics)
         .chain(&build_incident_metrics(&health))
-        .chain(&build_tag_metrics(&health, &state))
+        .chain(&build_tag_metrics(&health))
         .map(Metric::to_string)
         .collect())
 }
@@ -156,14 +156,10 @@ fn build_incident_metrics(health: &Health) -> [Metric; 5] {
     ]
 }
 
-fn build_tag_metrics(health: &Health, state: &State) -> [Metric; 4] {
+fn build_tag_metrics(health: &Health) -> [Metric; 4] {
     let (mut unwell, mut completions, mut endings, mut longest) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for view in health.tags.iter().map(TagView::from) {
         let sample = |value| Sample::labelled("tag", &view.tag, value);
-        let running_for = view
-            .running_since
-            .map_or(0, |since| state.clock.wall.saturating_sub(since.0));
-
         unwell.push(sample(view.concern.is_some().into()));
         completions.extend(view.last_completed.map(|at| sample(at.0 / 1_000)));
         endings.extend(
@@ -171,7 +167,7 @@ fn build_tag_metrics(health: &Health, state: &State) -> [Metric; 4] {
                 .iter()
                 .map(|(ending, count)| sample(*count).with_label("ending", ending)),
         );
-        longest.push(sample(running_for / 1_000));
+        longest.push(sample(view.running_for_ms.unwrap_or(0) / 1_000));
     }
 
     [

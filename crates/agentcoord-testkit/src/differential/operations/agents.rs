@@ -54,7 +54,7 @@ impl Generator {
             &mut runs.completed_at,
             &mut runs.advanced_at,
             &mut runs.failing_since,
-            &mut runs.running_since,
+            &mut runs.reported_at,
         ] {
             *time = self
                 .random

@@ -143,7 +143,7 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
         // Skipping a run moves the next one too.
         if is_old(schedule.next_run) {
             incidents.push(Incident::OverdueSchedule(schedule));
-        } else if let Some((state, since)) = find_obstacle(&store, &schedule, &workers, &tags).await?
+        } else if let Some((state, since)) = find_obstacle(&store, &schedule, &workers, &tags, threshold).await?
             && is_old(since)
         {
             incidents.push(Incident::SkippingSchedule { schedule, state, since });

@@ -1,6 +1,6 @@
 //! Finds the schedules that keep skipping their runs, because the last one isn't getting anywhere.
 
-use agentcoord_core::agent::LiveWorker;
+use agentcoord_core::agent::{ANY_TAG, LiveWorker};
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::schedule::Schedule;
 use agentcoord_core::time::WallMs;
@@ -18,6 +18,7 @@ pub(super) async fn find_obstacle(
     schedule: &Schedule,
     workers: &[LiveWorker],
     tags: &[TagHealth],
+    threshold: u64,
 ) -> Result<Option<(TaskState, WallMs)>> {
     let task = match &schedule.last_task {
         Some(key) if schedule.skipped_runs >= SEVERAL as u64 => read_task(store, key).await?,
@@ -31,16 +32,20 @@ pub(super) async fn find_obstacle(
         (TaskState::Active, _) => store.handler_progress(&task).await?,
         (_, Some(WaitCause::Message)) => store.wait_start(&task).await?,
         // A missing worker is either an incident of its own, or a batch that will be back.
-        (TaskState::Ready | TaskState::Scheduled, _) if has_worker => Some(find_last_advance(&task, tags)),
+        (TaskState::Ready | TaskState::Scheduled, _) if has_worker => find_standstill(&task, tags, threshold),
         // It has finished, or it's paused, sleeping or waiting for a person or for other tasks.
         _ => None,
     };
     Ok(since.map(|since| (state, since)))
 }
 
-/// Between two runs, a task only has the progress of its tag to go by.
-fn find_last_advance(task: &TaskRecord, tags: &[TagHealth]) -> WallMs {
+/// Between two runs, a task only has the progress of its tag to go by. Returns when that stopped, if its workers have
+/// since reported none for `threshold`.
+fn find_standstill(task: &TaskRecord, tags: &[TagHealth], threshold: u64) -> Option<WallMs> {
     let all = tags.iter().map(|tag| &tag.recent);
-    let own = all.filter(|runs| runs.tag.is_empty() || task.tags.contains(&runs.tag));
-    own.filter_map(|runs| runs.advanced_at).fold(task.created_at, u64::max)
+    let own = all.filter(|runs| runs.tag == ANY_TAG || task.tags.contains(&runs.tag));
+
+    let known_until = own.clone().filter_map(|runs| runs.reported_at).min()?;
+    let since = own.filter_map(|runs| runs.advanced_at).fold(task.created_at, u64::max);
+    (known_until.saturating_sub(since) >= threshold).then_some(since)
 }

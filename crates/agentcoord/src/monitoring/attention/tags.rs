@@ -84,7 +84,6 @@ pub(super) async fn read_tags(
         workers,
         reports: &reports,
         queues,
-        now,
         threshold,
         recent_since: now.saturating_sub(threshold.saturating_mul(RECENT_WINDOWS)),
     };
@@ -97,7 +96,6 @@ struct Judge<'a> {
     /// In the same order as the workers.
     reports: &'a [Vec<TagRuns>],
     queues: &'a [ReadyQueue],
-    now: WallMs,
     threshold: u64,
     recent_since: WallMs,
 }
@@ -108,16 +106,23 @@ impl Judge<'_> {
         all.filter_map(move |(worker, report)| Some((worker, report.iter().find(|runs| runs.tag == tag)?)))
     }
 
+    /// Returns the time up to which the runs of a tag's live workers are known. They may have done a lot since then.
+    fn find_oldest_report(&self, tag: &String) -> Option<WallMs> {
+        let all = self.workers.iter().zip(self.reports);
+        let own = all.filter(|(worker, _)| worker.tags.contains(tag));
+        own.filter_map(|(_, report)| report.first()?.reported_at).min()
+    }
+
     async fn assess(&self, store: &Store, mut recent: TagRuns) -> Result<TagHealth> {
         let tag = recent.tag.clone();
         for (_, report) in self.list_reports(&tag) {
             recent.merge(report);
-            let is_longer = |since| recent.running_since.is_none_or(|other| since < other);
-            if report.running_since.is_some_and(is_longer) {
-                recent.running_since = report.running_since;
+            if report.running_for > recent.running_for {
+                recent.running_for = report.running_for;
                 recent.running_task.clone_from(&report.running_task);
             }
         }
+        recent.reported_at = self.find_oldest_report(&tag);
         recent.runs.sort_by_key(|run| run.at);
         recent.crashes.retain(|at| *at >= self.recent_since);
 
@@ -142,6 +147,13 @@ impl Judge<'_> {
             return Some(Concern::Crashing);
         }
 
+        let is_broken = |own| self.ends_with(own, STREAK, RunEnding::is_failure);
+        let mut reports = self.list_reports(&recent.tag);
+        // It's only to blame if another worker has done better meanwhile.
+        if let Some((worker, _)) = reports.find(|(_, own)| is_broken(own) && recent.completed_at > own.failing_since) {
+            return Some(Concern::FailingWorker(worker.name.clone()));
+        }
+
         let is_bad = |run: &&EndedRun| run.ending.is_failure() || run.ending == RunEnding::Cancelled;
         let bad = recent.runs.iter().filter(is_bad).count();
         let mut latest = recent.runs.iter().rev().take(STREAK);
@@ -150,31 +162,23 @@ impl Judge<'_> {
             return Some(Concern::Unsuccessful);
         }
 
-        let mut reports = self.list_reports(&recent.tag);
-        if let Some((worker, _)) = reports.find(|(_, own)| self.ends_with(own, STREAK, RunEnding::is_failure)) {
-            return Some(Concern::FailingWorker(worker.name.clone()));
-        }
-
-        let has_advanced = recent.advanced_at.is_some_and(|at| !self.is_old(at));
+        // The rest go by what hasn't happened, which only a live worker can vouch for.
+        let known_until = recent.reported_at?;
+        let is_old = |at: WallMs| known_until.saturating_sub(at) >= self.threshold;
+        let has_advanced = recent.advanced_at.is_some_and(|at| !is_old(at));
         if !has_advanced && self.ends_with(recent, SEVERAL, |ending| ending == RunEnding::Snoozed) {
             return Some(Concern::Snoozing);
         }
 
-        if let Some(since) = recent.running_since {
+        if let Some(running_for) = recent.running_for {
             let completed = recent.runs.iter().filter(|run| run.ending == RunEnding::Completed);
             let usual = completed.map(|run| run.took).max().unwrap_or(0);
-            let is_long = self.is_old(since) && self.now - since >= usual * LONG_RUN_FACTOR;
-            return is_long.then_some(Concern::LongRun);
+            return (running_for >= self.threshold.max(usual * LONG_RUN_FACTOR)).then_some(Concern::LongRun);
         }
 
-        let has_run = has_advanced || recent.runs.last().is_some_and(|run| !self.is_old(run.at));
-        self.find_long_wait(&recent.tag)
-            .filter(|_| !has_run)
-            .map(Concern::Starving)
-    }
-
-    fn is_old(&self, at: WallMs) -> bool {
-        at.saturating_add(self.threshold) <= self.now
+        let ready_since = self.find_longest_wait(&recent.tag)?;
+        let has_run = has_advanced || recent.runs.last().is_some_and(|run| !is_old(run.at));
+        (is_old(ready_since) && !has_run).then_some(Concern::Starving(ready_since))
     }
 
     /// Returns whether the last `count` runs are recent, and have all ended in the same way.
@@ -183,8 +187,8 @@ impl Judge<'_> {
         matches.count() >= count && recent.runs.last().is_some_and(|run| run.at >= self.recent_since)
     }
 
-    /// Returns since when a task that a live service takes has been ready, if that's too long.
-    fn find_long_wait(&self, tag: &str) -> Option<WallMs> {
+    /// Returns since when a task that a live service takes has been ready.
+    fn find_longest_wait(&self, tag: &str) -> Option<WallMs> {
         let has_worker = |task: &TaskRecord| {
             let mut services = self.workers.iter().filter(|worker| worker.is_service);
             services.any(|worker| worker.tags.iter().any(|own| own == tag) && worker.takes(&task.tags, &task.requires))
@@ -192,7 +196,7 @@ impl Judge<'_> {
         let queues = self.queues.iter().filter(|queue| queue.tag == tag);
         let tasks = queues.flat_map(|queue| &queue.first);
         let since = tasks.filter(|task| has_worker(&task.record)).map(|task| task.since);
-        since.min().filter(|since| self.is_old(*since))
+        since.min()
     }
 }
 
@@ -213,7 +217,9 @@ fn find_failing_since(recent: &TagRuns, threshold: u64) -> Option<WallMs> {
 
     let times = Vec::from_iter(list_failures(advanced_at).map(|run| run.at));
     let since = recent.failing_since.into_iter().chain(times.first().copied()).min()?;
-    (times.len() >= SEVERAL && times.last()?.saturating_sub(since) >= threshold).then_some(since)
+    // Another worker may have succeeded since its last report.
+    let until = (*times.last()?).min(recent.reported_at.unwrap_or(WallMs::MAX));
+    (times.len() >= SEVERAL && until.saturating_sub(since) >= threshold).then_some(since)
 }
 
 /// Returns `None` if the run's task has been deleted.

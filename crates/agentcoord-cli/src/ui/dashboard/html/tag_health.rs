@@ -1,10 +1,11 @@
 //! Renders how each tag's recent runs have ended.
 
+use agentcoord_util::duration::format_short;
 use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};
 
 use crate::output::ago;
-use crate::output::tags::{TagView, elapsed, name_tag};
+use crate::output::tags::{TagView, name_tag};
 use crate::ui::dashboard::view::{ViewParams, details_url};
 
 pub(in crate::ui::dashboard) fn render_unwell_tags(tags: &[&TagView]) -> Markup {
@@ -46,11 +47,11 @@ fn render_row(tag: &TagView) -> Markup {
     html! {
         tr {
             td { (escape_line(name_tag(&tag.tag))) }
-            td data-label="last completed" { (tag.last_completed.map_or_else(|| "never".to_owned(), ago)) }
+            td data-label="last completed" { (tag.last_completed.map_or_else(|| "none seen".to_owned(), ago)) }
             td { span.warn[tag.concern.is_some()] { (tag.describe_runs()) } }
             td data-label="running for" {
-                @if let Some((task, since)) = tag.running_task.as_ref().zip(tag.running_since) {
-                    span { a.link href=(details_url("tasks show", task)) { (elapsed(since)) } }
+                @if let Some((task, millis)) = tag.running_task.as_ref().zip(tag.running_for_ms) {
+                    span { a.link href=(details_url("tasks show", task)) { (format_short(millis)) } }
                 }
             }
             td.error { (render_reason(tag)) }
