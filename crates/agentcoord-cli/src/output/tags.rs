@@ -73,7 +73,10 @@ impl TagView {
             Concern::Unsuccessful => format!("of its last runs, {}", self.describe_runs()),
             Concern::FailingWorker(name) => format!("the last runs on {name} have all failed"),
             Concern::Snoozing => "its runs only snooze".to_owned(),
-            Concern::Starving(since) => format!("starved: ready since {}, but none has run", ago(Stamp(*since))),
+            Concern::Starving(since) => format!(
+                "tasks have been ready for {} without a turn",
+                format_short(Stamp::now().0.saturating_sub(*since))
+            ),
             Concern::LongRun => format!(
                 "{} has been running for {}",
                 self.running_task.as_ref()?,

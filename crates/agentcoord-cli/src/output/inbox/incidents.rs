@@ -21,7 +21,7 @@ const MAX_SEPARATE_AGENTS: usize = 3;
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct IncidentView {
     pub(crate) id: String,
-    pub(crate) kind: &'static str,
+    kind: &'static str,
     what: String,
     agent: Option<String>,
     /// If nothing has recorded when it began, this is when it was noticed.
@@ -80,7 +80,7 @@ pub(super) fn describe(incident: &Incident, tags: &[TagHealth]) -> Option<(Incid
         Incident::RedisRefusesWrites(code) => ("redis_refuses_writes", None, describe_refusal(code)),
         Incident::DataLost { reason, since, .. } => ("data_lost", None, describe_data_loss(reason, *since)),
         Incident::CrashLoop {
-            tag,
+            tags,
             worker,
             reason,
             crashes,
@@ -88,7 +88,7 @@ pub(super) fn describe(incident: &Incident, tags: &[TagHealth]) -> Option<(Incid
         } => (
             "crash_loop",
             Some(worker.clone()),
-            describe_crashes(tag, worker, reason, crashes),
+            describe_crashes(tags, worker, reason, crashes),
         ),
         Incident::FailingTag {
             tag,

@@ -60,10 +60,10 @@ impl Inbox {
 
     /// Lists the tags that look unwell, apart from those whose own incident says as much.
     pub(crate) fn unwell_tags(&self) -> impl Iterator<Item = &TagView> {
-        let has_row = |tag: &str| {
+        let has_row = |tag: &String| {
             self.rows
                 .iter()
-                .any(|row| matches!(&row.topic, Topic::Tag { tag: own, .. } if own == tag))
+                .any(|row| matches!(&row.topic, Topic::Tags { tags, .. } if tags.contains(tag)))
         };
         self.tags
             .iter()

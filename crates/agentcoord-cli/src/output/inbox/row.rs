@@ -24,9 +24,9 @@ pub(crate) enum Topic {
     One(Box<NeedView>),
     Failures(FailureGroup),
     Agents,
-    /// A tag's runs, and the task that shows what's wrong with them.
-    Tag {
-        tag: String,
+    /// The runs of these tags, and the task that shows what's wrong with them.
+    Tags {
+        tags: Vec<String>,
         task: Option<String>,
     },
     /// A schedule, and the task that's in its way.

@@ -7,20 +7,21 @@ use agentcoord::task_state::TaskState;
 use super::row::{IncidentRow, Topic};
 use crate::clock::Stamp;
 use crate::output::tags::name_tag;
+use crate::output::text::brief;
 
-pub(super) fn describe_crashes(tag: &str, worker: &str, reason: &str, crashes: &[WallMs]) -> IncidentRow {
+pub(super) fn describe_crashes(tags: &[String], worker: &str, reason: &str, crashes: &[WallMs]) -> IncidentRow {
     IncidentRow {
-        id: format!("crashing:{tag}"),
+        id: format!("crashing:{}", tags[0]),
         label: "crashing",
-        subject: name_tag(tag).to_owned(),
+        subject: brief(&Vec::from_iter(tags.iter().map(|tag| name_tag(tag)))),
         what: format!(
-            "its workers have crashed {} times; {worker} was last: {reason}",
+            "workers have crashed {} times, most recently {worker}: {reason}",
             crashes.len()
         ),
         since: crashes.first().copied().map(Stamp),
-        advice: format!("check {worker}'s log, and whether it's being killed for using too much memory"),
-        topic: Topic::Tag {
-            tag: tag.to_owned(),
+        advice: format!("check {worker}'s log, and whether it runs out of memory"),
+        topic: Topic::Tags {
+            tags: tags.to_vec(),
             task: None,
         },
     }
@@ -34,8 +35,8 @@ pub(super) fn describe_failing(tag: &str, since: WallMs, task: &str, reason: &st
         what: format!("no run succeeds: {reason}"),
         since: Some(Stamp(since)),
         advice: advise_on_failure(task),
-        topic: Topic::Tag {
-            tag: tag.to_owned(),
+        topic: Topic::Tags {
+            tags: vec![tag.to_owned()],
             task: Some(task.to_owned()),
         },
     }
@@ -50,7 +51,7 @@ pub(super) fn describe_skipping(schedule: &Schedule, state: TaskState, since: Wa
     let cause = match state {
         TaskState::Waiting => "is waiting for a message",
         TaskState::Active => "is making no progress",
-        _ => "is still waiting to run, or to run again",
+        _ => "is still unfinished, and has made no progress",
     };
     IncidentRow {
         id: format!("skipping:{}", schedule.name),

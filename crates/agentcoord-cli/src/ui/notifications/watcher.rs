@@ -156,7 +156,7 @@ impl<'a> RepositoryWatcher<'a> {
                         .count()
                         > 0
                 }
-                (None, Topic::Tag { .. } | Topic::Schedule { .. }) => {
+                (None, Topic::Tags { .. } | Topic::Schedule { .. }) => {
                     self.last_seen.insert(row.id.clone(), self.checked_at).is_none()
                 }
                 (None, _) => self.announced.insert((row.label, row.id.clone())),

@@ -1,8 +1,9 @@
 //! Finds the problems that affect a whole queue or workspace.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use agentcoord_core::agent::{ANY_TAG, LiveWorker, UnservedTasks};
+use agentcoord_core::agent::{ANY_TAG, LiveWorker, TagRuns, UnservedTasks};
 use agentcoord_core::schedule::Schedule;
 use agentcoord_core::task::ReadyQueue;
 use agentcoord_core::time::WallMs;
@@ -43,11 +44,11 @@ pub enum Incident {
         /// When that was noticed, unless nothing has been written since.
         since: Option<WallMs>,
     },
-    /// A tag's workers keep crashing after they're restarted.
+    /// Workers keep crashing after they're restarted.
     #[non_exhaustive]
     CrashLoop {
-        /// The tag, or [`ANY_TAG`].
-        tag: String,
+        /// Their tags, which may include [`ANY_TAG`].
+        tags: Vec<String>,
         /// The name of the last one to crash.
         worker: String,
         /// Why its session ended.
@@ -189,24 +190,22 @@ async fn read_queues(connection: &Connection, store: &Store, workers: &[LiveWork
 
 fn find_crash_loops(tags: &[TagHealth], now: WallMs, threshold: u64) -> Vec<Incident> {
     let since = now.saturating_sub(threshold.saturating_mul(CRASH_WINDOWS));
-    let mut reported = Vec::new();
-    let mut incidents = Vec::new();
 
+    // A worker with several tags is reported once.
+    let mut by_crashes: BTreeMap<Vec<WallMs>, Vec<&TagRuns>> = BTreeMap::new();
     for TagHealth { recent, .. } in tags {
-        let mut crashes = recent.crashes.clone();
-        crashes.retain(|at| *at >= since);
-        // A worker with several tags is reported once.
-        if crashes.len() >= SEVERAL && !reported.contains(&crashes) {
-            reported.push(crashes.clone());
-            incidents.push(Incident::CrashLoop {
-                tag: recent.tag.clone(),
-                worker: recent.crashed_worker.clone(),
-                reason: recent.crash_reason.clone(),
-                crashes,
-            });
-        }
+        let crashes = Vec::from_iter(recent.crashes.iter().copied().filter(|at| *at >= since));
+        by_crashes.entry(crashes).or_default().push(recent);
     }
-    incidents
+    by_crashes.retain(|crashes, _| crashes.len() >= SEVERAL);
+
+    let describe = |(crashes, all): (_, Vec<&TagRuns>)| Incident::CrashLoop {
+        tags: all.iter().map(|runs| runs.tag.clone()).collect(),
+        worker: all[0].crashed_worker.clone(),
+        reason: all[0].crash_reason.clone(),
+        crashes,
+    };
+    by_crashes.into_iter().map(describe).collect()
 }
 
 /// Reports a tag that keeps failing, unless that has stalled its queue, which is an incident already.

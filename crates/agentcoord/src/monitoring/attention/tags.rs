@@ -127,15 +127,28 @@ impl Judge<'_> {
         recent.crashes.retain(|at| *at >= self.recent_since);
 
         // A failing worker runs far fewer tasks than the others, so look for its setback before trimming.
-        let setback = match recent.runs.iter().rfind(|run| run.ending != RunEnding::Completed) {
-            Some(run) => read_setback(store, run).await?,
-            None => None,
-        };
+        let latest = recent
+            .runs
+            .iter()
+            .rfind(|run| run.ending != RunEnding::Completed)
+            .cloned();
         let failing_since = find_failing_since(&recent, self.threshold);
         recent.trim();
 
+        let setback = match latest {
+            Some(run) if run.at >= self.recent_since || recent.runs.contains(&run) => read_setback(store, run).await?,
+            _ => None,
+        };
+        let concern = match self.find_concern(&recent) {
+            Some(Concern::Unsuccessful | Concern::Snoozing)
+                if setback.as_ref().is_none_or(|last| last.is_dealt_with) =>
+            {
+                None
+            }
+            concern => concern,
+        };
         Ok(TagHealth {
-            concern: self.find_concern(&recent),
+            concern,
             recent,
             setback,
             failing_since,
@@ -223,7 +236,7 @@ fn find_failing_since(recent: &TagRuns, threshold: u64) -> Option<WallMs> {
 }
 
 /// Returns `None` if the run's task has been deleted.
-async fn read_setback(store: &Store, run: &EndedRun) -> Result<Option<Setback>> {
+async fn read_setback(store: &Store, run: EndedRun) -> Result<Option<Setback>> {
     let Some(task) = read_task(store, &run.task).await? else {
         return Ok(None);
     };
@@ -236,12 +249,12 @@ async fn read_setback(store: &Store, run: &EndedRun) -> Result<Option<Setback>> 
     };
     let is_dealt_with = match state {
         TaskState::Paused => true,
-        TaskState::Cancelled => !has_been_rerun(store, &task).await?,
+        TaskState::Cancelled if run.ending != RunEnding::Cancelled => !has_been_rerun(store, &task).await?,
         TaskState::Failed => store.failure_sites(&[&task]).await?[0].is_rejected,
         _ => false,
     };
     Ok(Some(Setback {
-        run: run.clone(),
+        run,
         reason: reason.unwrap_or_default(),
         is_dealt_with,
     }))

@@ -54,10 +54,10 @@ fn render_remedy(row: &IncidentRow, details: &Markup, access: Access) -> Markup 
                 @if access == Access::ReadWrite { (render_group_forms(group)) }
             }
             Topic::Agents => p { a.link href=(View::Pane(Pane::Agents).url()) { "See the agents" } },
-            Topic::Tag { task: Some(task), .. } | Topic::Schedule { task } => {
-                p { a.link href=(details_url("tasks show", task)) { "See task " (task) } }
+            Topic::Tags { task: Some(task), .. } | Topic::Schedule { task } => {
+                p.culprit { a.link href=(details_url("tasks show", task)) { "See task " (task) } }
             }
-            Topic::Tag { .. } | Topic::Workspace => {},
+            Topic::Tags { .. } | Topic::Workspace => {},
         }
         @if access == Access::ReadOnly || !matches!(row.topic, Topic::One(_) | Topic::Failures(_) | Topic::Agents) {
             p { "What to do: " (render_code_spans(&escape_line(&row.advice))) }

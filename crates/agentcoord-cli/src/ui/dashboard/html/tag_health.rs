@@ -47,10 +47,10 @@ fn render_row(tag: &TagView) -> Markup {
     html! {
         tr {
             td { (escape_line(name_tag(&tag.tag))) }
-            td data-label="last completed" { (tag.last_completed.map_or_else(|| "none seen".to_owned(), ago)) }
-            td { span.warn[tag.concern.is_some()] { (tag.describe_runs()) } }
+            td data-label="last completed" { (tag.last_completed.map(ago).unwrap_or_default()) }
+            td.warn[tag.concern.is_some()] { (tag.describe_runs()) }
             td data-label="running for" {
-                @if let Some((task, millis)) = tag.running_task.as_ref().zip(tag.running_for_ms) {
+                @if let Some((task, millis)) = tag.running_task.as_ref().zip(tag.running_for_ms).filter(|(_, millis)| *millis >= 1_000) {
                     span { a.link href=(details_url("tasks show", task)) { (format_short(millis)) } }
                 }
             }
