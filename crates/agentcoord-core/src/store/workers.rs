@@ -1,7 +1,7 @@
 //! Reads the live workers, and the tasks that lost ones have left behind.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 use std::slice;
 
 use futures_util::future::{try_join, try_join3};
@@ -18,9 +18,6 @@ use crate::table::{Keyed, Range};
 use crate::task::{Task, TaskFilter, TaskStatus};
 use crate::time::LeaseClock;
 use crate::{Result, boxed, limits};
-
-/// How many tags without a live worker are read for each period. A program may give each task a tag of its own.
-const MAX_FORMER_TAGS: usize = 32;
 
 impl Store {
     /// Lists the processes that claim tasks, apart from any that run a release which doesn't record its tags.
@@ -51,31 +48,29 @@ impl Store {
         Ok(pulses.into_iter().map(describe).collect())
     }
 
-    /// Reads the recent runs that each of these workers has reported, in the same order, and the stored ones.
+    /// Reads the recent runs that each of these workers has reported, in the same order.
     #[doc(hidden)]
     #[boxed]
-    pub async fn recent_runs(&self, workers: &[LiveWorker]) -> Result<(Vec<Vec<TagRuns>>, Vec<TagRuns>)> {
+    pub async fn reported_runs(&self, workers: &[LiveWorker]) -> Result<Vec<Vec<TagRuns>>> {
         let keys = Vec::from_iter(workers.iter().map(|worker| TagRuns::pulse_key(worker.session.as_str())));
-        let (pulses, state) = try_join(self.get_all::<FullPulseRecord>(&keys), self.state()).await?;
+        let pulses = self.get_all::<FullPulseRecord>(&keys).await?;
         let reports = pulses.into_iter().map(|pulse| pulse.and_then(|pulse| pulse.runs));
+        Ok(reports.map(Option::unwrap_or_default).collect())
+    }
 
-        let latest = TagRuns::expiry(state.clock.now);
+    /// Reads the last runs and the crashes of each tag's former workers.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn stored_runs(&self) -> Result<Vec<TagRuns>> {
+        let latest = TagRuns::expiry(self.state().await?.clock.now);
         let scan = async |expires| {
             let range = KeyKind::Runs.entries_expiring_at(expires, TagRuns::FOLDER);
-            self.engine.scan(&range, MAX_FORMER_TAGS).await
+            self.engine.scan(&range, FETCH_PAGE_SIZE).await
         };
         let (newer, older) = try_join(scan(latest), scan(latest - limits::RUNS_PERIOD)).await?;
-        let mut keys = BTreeSet::from_iter(record_keys(newer.iter().chain(&older)));
-        if newer.len().max(older.len()) == MAX_FORMER_TAGS {
-            let tags = workers.iter().flat_map(|worker| &worker.tags);
-            keys.extend(tags.map(|tag| KeyKind::Runs.key(TagRuns::record_name(tag))));
-        }
 
-        let stored = self.get_typed(Vec::from_iter(keys)).await?;
-        Ok((
-            reports.map(Option::unwrap_or_default).collect(),
-            stored.into_iter().flatten().collect(),
-        ))
+        let stored = self.get_typed(record_keys(newer.iter().chain(&older))).await?;
+        Ok(stored.into_iter().flatten().collect())
     }
 
     /// Reads which worker with each of these tags was the last to exit cleanly, in the same order.

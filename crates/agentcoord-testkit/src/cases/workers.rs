@@ -236,7 +236,7 @@ pub async fn another_crash_only_counts_once_a_worker_has_restarted_the_task(scen
 }
 
 async fn read_stored_runs(scene: &Scene) -> Option<TagRuns> {
-    scene.store().recent_runs(&[]).await.expect("readable").1.pop()
+    scene.store().stored_runs().await.expect("readable").pop()
 }
 
 /// Checks that a report is stored however the session ends, that only the last runs are kept, and that they expire.
@@ -253,7 +253,7 @@ pub async fn a_tags_runs_outlast_its_workers(scene: Scene) {
         worker.run(request).await.expect("live");
         worker.run(SendHeartbeat::default()).await.expect("live");
         let workers = scene.store().workers().await.expect("readable");
-        let (live, _) = scene.store().recent_runs(&workers).await.expect("readable");
+        let live = scene.store().reported_runs(&workers).await.expect("readable");
         assert_eq!(live, [[report]]);
 
         if is_lost {
@@ -262,7 +262,7 @@ pub async fn a_tags_runs_outlast_its_workers(scene: Scene) {
         } else {
             worker.deregister().await;
         }
-        let (live, _) = scene.store().recent_runs(&workers).await.expect("readable");
+        let live = scene.store().reported_runs(&workers).await.expect("readable");
         assert_eq!(live, [[]]);
     }
 

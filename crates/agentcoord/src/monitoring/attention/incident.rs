@@ -106,16 +106,17 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
     let threshold = duration::millis(stuck_after);
     let is_old = |since: WallMs| now.saturating_sub(since) >= threshold;
 
-    let (mut health, workforce, workers, mut unserved, schedules) = tokio::try_join!(
+    let (mut health, workforce, workers, stored_runs, mut unserved, schedules) = tokio::try_join!(
         biased;
         check_backend(connection, &store, now),
         store.workforce(),
         store.workers(),
+        store.stored_runs(),
         store.unserved_tasks(),
         store.schedules(),
     )?;
     if health.is_frozen {
-        health.tags = read_tags(&store, &workers, &[], now, threshold).await?;
+        health.tags = read_tags(&store, stored_runs, &workers, &[], now, threshold).await?;
         health.tags.iter_mut().for_each(|tag| tag.concern = None);
         return Ok(health);
     }
@@ -127,7 +128,7 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
     }
     let (tags, mut overdue) = tokio::try_join!(
         biased;
-        read_tags(&store, &workers, &queues, now, threshold),
+        read_tags(&store, stored_runs, &workers, &queues, now, threshold),
         find_overdue(&store, workforce, &workers, queues.clone(), now, threshold),
     )?;
 

@@ -68,12 +68,13 @@ pub enum Concern {
 #[boxed]
 pub(super) async fn read_tags(
     store: &Store,
+    stored: Vec<TagRuns>,
     workers: &[LiveWorker],
     queues: &[ReadyQueue],
     now: WallMs,
     threshold: u64,
 ) -> Result<Vec<TagHealth>> {
-    let (reports, stored) = store.recent_runs(workers).await?;
+    let reports = store.reported_runs(workers).await?;
     let mut by_tag = BTreeMap::from_iter(stored.into_iter().map(|runs| (runs.tag.clone(), runs)));
     for tag in workers.iter().flat_map(|worker| &worker.tags) {
         by_tag.entry(tag.clone()).or_default().tag.clone_from(tag);
