@@ -298,7 +298,7 @@ pub async fn workers_that_are_lost_together_count_as_one_crash(scene: Scene) {
     start_worker(&scene, "leaves", "mail", &[]).await.deregister().await;
     start_worker(&scene, "evicted", "mail", &[]).await;
     let eviction = EvictAgent {
-        agent: Some("evicted".to_owned()),
+        agent: Some(scene.store().agents().find("evicted").await.expect("live").key),
         session: None,
         audit: "{}".to_owned(),
         reason: "no longer needed".to_owned(),
