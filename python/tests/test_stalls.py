@@ -207,6 +207,14 @@ def test_work_that_nobody_expects_to_start_raises_nothing(service, web, agentcoo
     agentcoord("tasks", "add", "Update the README")
     assert list_all_incidents() == []
 
+    # Coding agents give up on tasks and leave without warning, which is neither a failing tag nor a crash.
+    for number in range(3):
+        agentcoord("--as", f"claude-{number}", "tasks", "claim", "--tag", "frontend")
+        agentcoord("--as", f"claude-{number}", "agents", "deregister", "-m", "its terminal was closed")
+        agentcoord("tasks", "add", "Fix the signup form", "--tag", "frontend")
+    assert list_incidents() == []
+    assert "unwell" not in agentcoord("status")
+
 
 def test_advice_names_a_task_that_is_in_the_way(service, web, agentcoord):
     Path("broken").touch()
