@@ -8,8 +8,8 @@ use futures_util::future::{try_join, try_join3};
 
 use super::{FETCH_PAGE_SIZE, Store, record_keys};
 use crate::agent::{
-    ANY_TAG, FullPulseRecord, LastWorker, LiveWorker, SessionKind, UnservedTasks, Vacancy, WorkerActivity, WorkerPulse,
-    WorkerRecord, Workforce,
+    ANY_TAG, FullPulseRecord, LastWorker, LiveWorker, SessionKind, TagRuns, UnservedTasks, Vacancy, WorkerActivity,
+    WorkerPulse, WorkerRecord, Workforce,
 };
 use crate::ids::Id;
 use crate::key_table::KeyKind;
@@ -17,7 +17,7 @@ use crate::record::SessionRecord;
 use crate::table::{Keyed, Range};
 use crate::task::{Task, TaskFilter, TaskStatus};
 use crate::time::LeaseClock;
-use crate::{Result, boxed};
+use crate::{Result, boxed, limits};
 
 impl Store {
     /// Lists the processes that claim tasks, apart from any that run a release which doesn't record its tags.
@@ -46,6 +46,31 @@ impl Store {
         let (pulses, state) = try_join(self.get_all::<FullPulseRecord>(&keys), self.state()).await?;
         let describe = |pulse: Option<_>| Some(describe_activity(pulse?, &state.clock));
         Ok(pulses.into_iter().map(describe).collect())
+    }
+
+    /// Reads the recent runs that each of these workers has reported, in the same order.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn reported_runs(&self, workers: &[LiveWorker]) -> Result<Vec<Vec<TagRuns>>> {
+        let keys = Vec::from_iter(workers.iter().map(|worker| TagRuns::pulse_key(worker.session.as_str())));
+        let pulses = self.get_all::<FullPulseRecord>(&keys).await?;
+        let reports = pulses.into_iter().map(|pulse| pulse.and_then(|pulse| pulse.runs));
+        Ok(reports.map(Option::unwrap_or_default).collect())
+    }
+
+    /// Reads the last runs and the crashes of each tag's former workers.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn stored_runs(&self) -> Result<Vec<TagRuns>> {
+        let latest = TagRuns::expiry(self.state().await?.clock.now);
+        let scan = async |expires| {
+            let range = KeyKind::Runs.entries_expiring_at(expires, TagRuns::FOLDER);
+            self.engine.scan(&range, FETCH_PAGE_SIZE).await
+        };
+        let (newer, older) = try_join(scan(latest), scan(latest - limits::RUNS_PERIOD)).await?;
+
+        let stored = self.get_typed(record_keys(newer.iter().chain(&older))).await?;
+        Ok(stored.into_iter().flatten().collect())
     }
 
     /// Reads which worker with each of these tags was the last to exit cleanly, in the same order.

@@ -24,6 +24,15 @@ pub(crate) enum Topic {
     One(Box<NeedView>),
     Failures(FailureGroup),
     Agents,
+    /// The runs of these tags, and the task that shows what's wrong with them.
+    Tags {
+        tags: Vec<String>,
+        task: Option<String>,
+    },
+    /// A schedule, and the task that's in its way.
+    Schedule {
+        task: String,
+    },
     Workspace,
 }
 
