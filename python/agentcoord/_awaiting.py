@@ -18,7 +18,8 @@ from ._bridge.dispatcher import start
 from ._locks.decorator import lock_around_async
 from ._native import Call, Step
 from ._native import Task as NativeTask
-from ._workflow.unawaited import record_discarded
+from ._workflow.steps import keep_handling
+from ._workflow.unawaited import record_unawaited, record_used
 
 if TYPE_CHECKING:
     from ._async.events import EventStream
@@ -142,31 +143,61 @@ class _CoroutineWrapper(Coroutine[Any, Any, T]):
 
 
 class _WatchedApproval(_CoroutineWrapper[T]):
-    """A coroutine that's recorded if it's discarded without having been awaited, cancelled or closed."""
+    """A coroutine that's recorded if it's discarded, or used as a condition, before it has started."""
 
-    def __init__(self, work: Coroutine[Any, Any, T], task: NativeTask, name: object) -> None:
+    def __init__(self, work: Coroutine[Any, Any, T], task: NativeTask, name: str) -> None:
         super().__init__(work)
         self._task = task
         self._name = name
 
+    def __bool__(self) -> bool:
+        self._record_if_unstarted()
+        return True
+
     def __del__(self) -> None:
+        self._record_if_unstarted()
+
+    def close(self) -> None:
+        record_used(self._task, self._name)
+        super().close()
+
+    def _record_if_unstarted(self) -> None:
+        # Cancelling or closing it changes its state too.
         if inspect.getcoroutinestate(self._work) == inspect.CORO_CREATED:
-            record_discarded(self._task, self._name)
+            record_unawaited(self._task, self._name)
 
 
 def must_be_awaited(method: F) -> F:
-    """Makes a task fail before its next call if its handler discards the method's coroutine."""
+    """Makes a task fail before its next call if its handler forgets to await the method."""
 
-    @functools.wraps(method)
     def begin(self: Any, /, name: object, *args: object, **kwargs: object) -> Coroutine[Any, Any, Any]:
-        return _WatchedApproval(method(self, name, *args, **kwargs), self._task, name)
+        return _WatchedApproval(method(self, name, *args, **kwargs), self._task, str(name))
 
+    return _wrap_async(method, begin)
+
+
+def knows_handled_error(method: F) -> F:
+    """Tells a step which exception was being handled when it was called, even if another asyncio task runs it."""
+
+    async def call(error: BaseException, /, *args: object, **kwargs: object) -> object:
+        with keep_handling(error):
+            return await method(*args, **kwargs)
+
+    def begin(*args: object, **kwargs: object) -> Coroutine[Any, Any, Any]:
+        error = sys.exc_info()[1]
+        return method(*args, **kwargs) if error is None else call(error, *args, **kwargs)
+
+    return _wrap_async(method, begin)
+
+
+def _wrap_async(method: F, wrapper: Callable[..., Coroutine[Any, Any, Any]]) -> F:
+    functools.update_wrapper(wrapper, method)
     # Mocks and frameworks ask whether a method is asynchronous.
     if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(begin)
+        inspect.markcoroutinefunction(wrapper)
     else:
-        vars(begin)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
-    return cast(F, begin)
+        vars(wrapper)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    return cast(F, wrapper)
 
 
 class Pending(_CoroutineWrapper[M]):

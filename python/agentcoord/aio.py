@@ -93,6 +93,8 @@ class CoordinationClient:
     """
 
     def __init__(self, session: _native.Session) -> None:
+        if isinstance(session, str):
+            raise TypeError(f"to open a session, call CoordinationClient.session({session!r})")
         self._session = session
         self._has_worked = False
         self._assigned_name: str | None = None
@@ -469,7 +471,7 @@ class CoordinationClient:
         with report_sending("send message") as trace_context:
             return await run(self._session.send_to_task(parse.text("task_id", task_id), text, key, trace_context))
 
-    async def redrive_task(self, task_id: str, *, from_start: bool = False, from_step: str | None = None) -> None:
+    async def retry_task(self, task_id: str, *, from_start: bool = False, from_step: str | None = None) -> None:
         """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset.
 
         The task keeps its saved steps. If it stopped at a denied request or at failed subtasks, it asks again or
@@ -479,7 +481,7 @@ class CoordinationClient:
         task_id, step = parse.text("task_id", task_id), parse.optional(parse.text, "from_step", from_step)
         await run(self._session.redrive_task(task_id, parse.flag("from_start", from_start), step))
 
-    async def redrive_tasks(
+    async def retry_tasks(
         self, *, tag: str | None = None, group: str | None = None, error: str | None = None
     ) -> list[str]:
         """Retries the failed and dead tasks that match, in the order in which they were created. Returns their IDs.
@@ -488,6 +490,16 @@ class CoordinationClient:
         """
         tag, group = parse.optional(parse.text, "tag", tag), parse.optional(parse.text, "group", group)
         return await run(_native.redrive_tasks(self._session, tag, group, parse.optional(parse.text, "error", error)))
+
+    async def redrive_task(self, task_id: str, *, from_start: bool = False, from_step: str | None = None) -> None:
+        """The earlier name of `retry_task`."""
+        await self.retry_task(task_id, from_start=from_start, from_step=from_step)
+
+    async def redrive_tasks(
+        self, *, tag: str | None = None, group: str | None = None, error: str | None = None
+    ) -> list[str]:
+        """The earlier name of `retry_tasks`."""
+        return await self.retry_tasks(tag=tag, group=group, error=error)
 
     async def watch_task(self, task_id: str) -> AsyncIterator[TaskInfo]:
         """Yields a task's current state, and then each progress note and change until it finishes."""

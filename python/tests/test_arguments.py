@@ -260,3 +260,9 @@ def test_relative_paths_follow_the_current_directory_inside_the_worktree(home):
         for elsewhere in [home.parent, home / "nested"]:
             os.chdir(elsewhere)
             assert locked(coord, "app.py") == ["app.py"]
+
+
+@pytest.mark.parametrize("client", [CoordinationClient, aio.CoordinationClient])
+def test_constructing_a_client_with_a_name_says_how_to_open_a_session(client):
+    with pytest.raises(TypeError, match=re.escape("call CoordinationClient.session('me')")):
+        client("me")

@@ -76,7 +76,8 @@ def test_a_key_ignores_the_order_of_a_dict(coord):
         coord.create_task("Order", payload={"mug": 1, "tea": 3}, key="order-7")
 
 
-def test_a_cancelled_task_can_be_redriven(coord):
+@pytest.mark.parametrize("method", ["retry_task", "redrive_task"])
+def test_a_cancelled_task_can_be_redriven(coord, method):
     task_id = coord.create_task("undecided")
 
     coord.cancel_task(task_id, "out of scope")
@@ -84,7 +85,7 @@ def test_a_cancelled_task_can_be_redriven(coord):
     with pytest.raises(Refused):
         coord.cancel_task(task_id)
 
-    coord.redrive_task(task_id)
+    getattr(coord, method)(task_id)
     assert coord.claim_task().id == task_id
 
 

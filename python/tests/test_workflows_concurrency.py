@@ -56,7 +56,14 @@ async def undo_in_an_inner_except(task):
         raise
 
 
-@pytest.mark.parametrize("handler", [undo_in_except, undo_in_a_branch, undo_in_an_inner_except])
+async def undo_behind_a_shield(task):
+    try:
+        await task.step("flight", fail_at_first, task)
+    finally:
+        await asyncio.shield(task.step("undo", int))
+
+
+@pytest.mark.parametrize("handler", [undo_in_except, undo_in_a_branch, undo_in_an_inner_except, undo_behind_a_shield])
 def test_a_step_that_handles_an_escaping_error_is_a_suspected_undo(coord, handler):
     task = run(coord, handler)
     assert task.status == "failed"
@@ -192,13 +199,35 @@ def test_a_blocked_event_loop_does_not_overrule_a_replayed_timeout(coord):
     assert (task.status, task.warnings) == ("completed", [])
 
 
+def test_a_blocked_event_loop_does_not_make_a_saved_step_time_out(coord):
+    runs = []
+
+    async def handle(task):
+        runs.append(task.token)
+        await task.step("plan", int)
+        step = asyncio.ensure_future(task.step("model", str, "the model's answer"))
+        if len(runs) == 2:
+            # This is what a timeout does if the loop has been blocked since the step was called.
+            asyncio.get_running_loop().call_soon(step.cancel)
+        try:
+            answer = await step
+        except asyncio.CancelledError:
+            answer = await task.step("fallback", str, "a canned answer")
+        await task.sleep("pause", 0.2)
+        return answer
+
+    task = run(coord, handle)
+    assert (task.result, task.attempt, task.warnings) == ("the model's answer", 1, [])
+
+
 async def forget_before_a_step(task, refund):
     task.approval("review", "Refund $240")
     await task.step("refund", refund)
 
 
 async def forget_in_a_condition(task, refund):
-    if task.approval(name="review", description="Refund $240"):
+    is_approved = task.approval(name="review", description="Refund $240")
+    if is_approved:
         await task.step("refund", refund)
 
 
@@ -250,7 +279,7 @@ def test_an_approval_can_be_kept_closed_or_cancelled(coord):
         request = task.approval("review", "Refund $240")
         await task.step("flaky", fail_at_first, task)
         await task.sleep("pause", 0.05)
-        return (await request).by
+        return (await request).by if request else None
 
     async def work_and_approve():
         worker = asyncio.ensure_future(work_until_done(handle))

@@ -70,6 +70,12 @@ const TIPS: &[(&[&str], &str, &str)] = &[
         "agentcoord tasks cancel ID",
     ),
     (&["retry", "redrive"], "to retry a task", "agentcoord tasks retry ID"),
+    (&["pause"], "to keep tasks from starting", "agentcoord tasks pause"),
+    (
+        &["resume", "unpause"],
+        "to resume paused tasks",
+        "agentcoord tasks resume",
+    ),
     (
         &["undo", "recover", "undelete"],
         "to bring back erased work",
@@ -231,6 +237,13 @@ pub(crate) fn find_usage_tip(error: &Error, words: &[String]) -> Option<Next> {
     if let Some(word) = value(ContextKind::InvalidSubcommand) {
         let is_typo = error.get(ContextKind::SuggestedSubcommand).is_some();
         return suggest_subcommand(word, words, is_typo);
+    }
+
+    if value(ContextKind::InvalidArg) == Some("--delay") && words.iter().any(|word| word == "add") {
+        return Some(Next::new(
+            "to delay a task",
+            "agentcoord tasks add TITLE --not-before 10m",
+        ));
     }
 
     // If text is unquoted, or in curly quotes, its second word is reported as an unexpected argument.

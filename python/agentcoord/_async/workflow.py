@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast, overload
 
 from .. import _json, _native
-from .._awaiting import hand_over, must_be_awaited, resolve, run_in_turn
+from .._awaiting import hand_over, knows_handled_error, must_be_awaited, resolve, run_in_turn
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
@@ -49,6 +49,7 @@ class WorkflowMethods:
     @overload
     async def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
 
+    @knows_handled_error
     async def step(self, name: str, function: Callable[P, Awaitable[T] | T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls `function` and saves its result, unless the task has already saved a step with this name.
 
@@ -72,6 +73,7 @@ class WorkflowMethods:
         """
         return cast(T, await self._run_step(None, name, function, args, kwargs))
 
+    @knows_handled_error
     async def step_as(
         self, cls: TypeForm[T], name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs
     ) -> T:

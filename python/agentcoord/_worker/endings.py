@@ -13,7 +13,7 @@ from .._workflow.failures.causes import find_causes
 from .._workflow.failures.credentials import find_credentials, redact
 from .._workflow.failures.location import locate
 from .._workflow.failures.severity import is_fatal, is_interruption, unwrap
-from .._workflow.unawaited import ignore_discarded, require_awaited
+from .._workflow.unawaited import ignore_unawaited, require_awaited
 from ..errors import Fatal, InvalidInput, Snooze
 
 
@@ -49,7 +49,7 @@ def after_snooze(delay: float, reason: str) -> Ending:
 
 def after_raise(task: Task, error: BaseException) -> Ending:
     """Logs a handler's exception, and fails or snoozes the task."""
-    ignore_discarded(task)
+    ignore_unawaited(task)
     if task.is_suspended:
         # The worker knows about the wait, whatever has become of its exception, and ignores this ending.
         return Ending.release()

@@ -18,7 +18,7 @@ from .failures.rebuilding import CannotRebuild, rebuild
 from .failures.saving import save
 from .failures.severity import is_interruption
 from .telemetry import report_wait
-from .unawaited import require_awaited
+from .unawaited import record_used, require_awaited
 
 
 class _Enclosing:
@@ -45,15 +45,33 @@ class _Enclosing:
 
 _step = _Enclosing("step")
 _section = _Enclosing("section")
+# A new asyncio task doesn't know which exception its creator is handling.
+_handled: ContextVar[BaseException | None] = ContextVar("agentcoord handled error", default=None)
+
+
+@contextmanager
+def keep_handling(error: BaseException) -> Generator[None, None, None]:
+    outer = _handled.get()
+    _handled.set(error)
+    try:
+        yield
+    finally:
+        _handled.set(outer)
 
 
 def open_call(task: _native.Task, kind: str, name: str) -> closing[_native.Step]:
+    name = parse.text("name", name)
+    if kind == "approval":
+        record_used(task, name)
     require_awaited(task)
-    step = _native.Step(task, kind, parse.text("name", name), _step.get(task), _section.get(task))
-    if (handled := sys.exc_info()[1]) is not None:
-        if cancelled := step.after_cancelled:
-            mark_timeout(handled, cancelled)
-        step.record_handling(find_handled(handled))
+
+    step = _native.Step(task, kind, name, _step.get(task), _section.get(task))
+    for handled in (sys.exc_info()[1], _handled.get()):
+        if handled is not None:
+            if cancelled := step.after_cancelled:
+                mark_timeout(handled, cancelled)
+            step.record_handling(find_handled(handled))
+            break
     return closing(step)
 
 

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use agentcoord::attention::BacklogReader;
 use agentcoord::core::boxed;
-use agentcoord::settings::Settings;
 use agentcoord::settings::keys::{RETAINED, RETENTION};
+use agentcoord::settings::{REPOSITORY_FILE, Settings};
 use agentcoord::{Connection, Store};
 use agentcoord_caller::{Invocation, describe_fallback};
 use agentcoord_util::duration;
@@ -118,6 +118,14 @@ impl Context {
 
         for key in self.settings().unknown_keys() {
             output::say(&format!("warning: {key}\n"));
+        }
+
+        // Once the real file exists, the other one is presumably the project's own.
+        let root = &self.settings().root;
+        if root.join("agentcoord.toml").is_file() && !root.join(REPOSITORY_FILE).exists() {
+            output::say(&format!(
+                "warning: agentcoord.toml is ignored; put settings in {REPOSITORY_FILE}\n"
+            ));
         }
     }
 

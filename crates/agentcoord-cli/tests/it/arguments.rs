@@ -74,7 +74,15 @@ fn synonyms_run_or_suggest_the_right_command() {
     assert_eq!(ann.run(&["ls"]).exit, 0);
     assert_eq!(ann.run(&["message", "ann", "Remember this"]).exit, 0);
 
-    let cases: [(&[&str], &str); 7] = [
+    let tagged = ann.run(&["tasks", "add", "y", "--tag", "a,b"]);
+    assert!(tagged.exit == 0 && tagged.stderr.contains("`a,b` is one tag"));
+
+    let cases: [(&[&str], &str); 9] = [
+        (&["pause"], "agentcoord tasks pause"),
+        (
+            &["tasks", "add", "x", "--delay", "5s"],
+            "agentcoord tasks add TITLE --not-before 10m",
+        ),
         (&["kill", "ben"], "agentcoord agents evict NAME --kill -m REASON"),
         (
             &["agents", "rm", "ben"],

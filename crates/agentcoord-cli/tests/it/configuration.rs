@@ -72,6 +72,17 @@ fn personal_setting_in_a_repository_is_refused_with_advice() {
 }
 
 #[test]
+fn settings_in_the_wrong_file_get_a_warning_until_the_right_one_exists() {
+    let repository = Repository::new();
+    std::fs::write(repository.root().join("agentcoord.toml"), "stuck_after = '1m'\n").unwrap();
+    let warning = "warning: agentcoord.toml is ignored; put settings in .agentcoord/config.toml\n";
+    assert!(repository.bare().run(&["tasks"]).stderr.contains(warning));
+
+    configure(&repository.root(), "");
+    assert!(!repository.bare().run(&["tasks"]).stderr.contains(warning));
+}
+
+#[test]
 fn unknown_keys_are_ignored_with_a_warning_that_names_them() {
     let repository = Repository::new();
     let config_home = repository.neighbour("own");

@@ -73,6 +73,9 @@ impl TaskFields {
             .transpose()?;
         task.payload = input::json(context, "payload", self.payload, self.payload_text)?;
         task.priority = self.priority;
+        if let Some(tag) = self.tags.iter().find(|tag| tag.contains(',')) {
+            context.note(&format!("`{tag}` is one tag; to add several, repeat --tag"));
+        }
         task.tags = self.tags;
         task.requires = self.requires;
         task.touches = context

@@ -89,7 +89,11 @@ impl Replay {
         if is_own_outcome {
             self.history.record_failure(tried, causes);
         } else if self.stage > Stage::Loading {
-            self.cancel_unstarted(tried);
+            // A saved result that had no race to lose can only have been too slow for the handler's timer.
+            let could_lose = self.open.get(name).is_concurrent;
+            if !self.cancel_unstarted(tried) && !could_lose && self.context.is_in_worker && self.keeps_order() {
+                self.restart_after_timeout(name);
+            }
         } else {
             self.early_cancellations.push(tried);
         }

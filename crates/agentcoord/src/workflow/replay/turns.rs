@@ -180,20 +180,18 @@ impl Replay {
     }
 
     /// Restarts the run, because the handler is about to continue without an outcome that it has had before.
-    fn restart_after_timeout(&mut self, name: &str) {
+    pub(super) fn restart_after_timeout(&mut self, name: &str) {
         self.history.edit_log().timed_out_replays += 1;
-        self.restart(format!(
-            "step `{name}` was cancelled while its saved outcome was waiting for its turn"
-        ));
+        self.restart(format!("step `{name}` was cancelled while it was being replayed"));
         if self.history.log.timed_out_replays == MAX_TIMED_OUT_REPLAYS {
             self.warn(&format!(
-                "concurrent results may now be replayed in another order, because the handler keeps cancelling `{name}` \
-                 before its turn; put the timeout inside the step"
+                "replays may now take another course, because the handler keeps cancelling `{name}` before it gets its \
+                 saved outcome; put the timeout inside the step"
             ));
         }
     }
 
-    fn keeps_order(&self) -> bool {
+    pub(super) fn keeps_order(&self) -> bool {
         !self.is_over() && self.history.log.timed_out_replays < MAX_TIMED_OUT_REPLAYS
     }
 

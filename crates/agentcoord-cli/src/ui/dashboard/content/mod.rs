@@ -106,7 +106,7 @@ impl ContentLoader<'_> {
                 id,
             } => self.load_task_page(id).await,
             View::Details { show_command, id } => {
-                let mut content = self.load_details(show_command, id, &Markup::default()).await?;
+                let mut content = self.load_details(show_command, id).await?;
                 if *show_command == "agents show" {
                     content.body.0 += &self.load_agent_story(id).await?.0;
                 }
@@ -260,8 +260,8 @@ impl ContentLoader<'_> {
         Ok(render_merge_queue(&queue, params))
     }
 
-    /// Loads one row in full, with a form for each action on it. `more` goes above those forms.
-    async fn load_details(&self, show_command: &str, id: &str, more: &Markup) -> Result<Content, CliError> {
+    /// Loads one row in full, with a form for each action on it.
+    async fn load_details(&self, show_command: &str, id: &str) -> Result<Content, CliError> {
         let details = self.runner.run(&details_command(show_command, id)).await?;
         let page = output::to_full_page(details.as_ref());
         let DetailsPage { title, body } = output::render_details(&page, show_command, id);
@@ -289,7 +289,6 @@ impl ContentLoader<'_> {
             body: html! {
                 article class=(command_noun(show_command)) {
                     div { (body) }
-                    (more)
                     @if let Some(branch) = review { p { a.link href=(View::Run(branch.to_owned()).url()) { "Review the run" } } }
                     (forms.render(&actions))
                 }

@@ -14,6 +14,7 @@ use maud::{Markup, html};
 use super::{ContentLoader, render_more_link};
 use crate::commands::agents::view::summarize_expired;
 use crate::commands::tasks::view::TaskView;
+use crate::commands::tasks::view::row::load_payloads;
 use crate::error::CliError;
 use crate::output::backlog::BacklogView;
 use crate::output::inbox::Inbox;
@@ -157,9 +158,11 @@ impl ContentLoader<'_> {
         let page = store
             .list_tasks_where(&filter, &|task| task.facts().wait().is_some())
             .await?;
+        let mut tasks = Vec::from_iter(page.items.into_iter().map(TaskView::from));
+        load_payloads(&store, &mut tasks).await?;
         let section = TaskSection {
             name: UNFINISHED,
-            tasks: page.items.into_iter().map(TaskView::from).collect(),
+            tasks,
             cursor: None,
             stopped_early: false,
         };
@@ -216,7 +219,7 @@ impl ContentLoader<'_> {
             (None, None) => return Markup::default(),
         };
 
-        match self.load_details(command, id, &Markup::default()).await {
+        match self.load_details(command, id).await {
             Ok(details) => details.body,
             // It may have disappeared since the inbox was read.
             Err(error) => html! { p.bad { (escape_line(&error.message)) } },
