@@ -90,7 +90,7 @@ impl Presence {
                 }
             });
             Self::update(state_dir, conversation, |own| {
-                own.ancestor = ancestor.or(own.ancestor.take())
+                own.ancestor = ancestor.or(own.ancestor.take());
             });
         }
     }
