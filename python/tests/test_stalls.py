@@ -207,11 +207,12 @@ def test_work_that_nobody_expects_to_start_raises_nothing(service, web, agentcoo
     agentcoord("tasks", "add", "Update the README")
     assert list_all_incidents() == []
 
-    # Coding agents give up on tasks and leave without warning, which is neither a failing tag nor a crash.
+    # Coding agents leave in the middle of their tasks, which isn't a crash loop.
     for number in range(3):
-        agentcoord("--as", f"claude-{number}", "tasks", "claim", "--tag", "frontend")
+        task = agentcoord("-o", "id", "tasks", "add", "Fix the signup form", "--tag", "forms").strip()
+        agentcoord("--as", f"claude-{number}", "tasks", "claim", "--tag", "forms")
         agentcoord("--as", f"claude-{number}", "agents", "deregister", "-m", "its terminal was closed")
-        agentcoord("tasks", "add", "Fix the signup form", "--tag", "frontend")
+        agentcoord("tasks", "cancel", task)
     assert list_incidents() == []
     assert "unwell" not in agentcoord("status")
 

@@ -176,8 +176,8 @@ impl Judge<'_> {
             return Some(Concern::Unsuccessful);
         }
 
-        // The rest go by what hasn't happened, which only a live worker can vouch for.
-        let known_until = recent.reported_at?;
+        // The rest go by what hasn't happened, which is only known up to the last report.
+        let known_until = recent.reported_at.or(recent.runs.last().map(|run| run.at))?;
         let is_old = |at: WallMs| known_until.saturating_sub(at) >= self.threshold;
         let has_advanced = recent.advanced_at.is_some_and(|at| !is_old(at));
         if !has_advanced && self.ends_with(recent, SEVERAL, |ending| ending == RunEnding::Snoozed) {
