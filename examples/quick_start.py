@@ -13,5 +13,7 @@ def plan(task: Task, goal: str) -> None:
 
 
 with CoordinationClient.session("heron", use_settings=True) as coord:
-    coord.create_task(plan.new("Add a /health endpoint", key="health"))
+    goal = "Add a /health endpoint"
+    coord.create_task(plan.new(goal, key=goal, rerun=True))  # Reuses this goal's task if it's unfinished.
+    print("To approve the plan, run `agentcoord approve` in another terminal.")
     coord.work([plan], until_done=True, strict=True)

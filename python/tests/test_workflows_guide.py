@@ -70,7 +70,8 @@ def test_the_first_program_survives_a_kill(coord, agentcoord, code, prefix):
     [request] = coord.approvals.list()
     with running("-c", code) as program:
         agentcoord("approve", request.id, "--by", "ada")
-        assert program.communicate(timeout=PATIENCE)[0] == f"{prefix} {coord.approvals.get(request.id).payload}\n"
+        last_line = program.communicate(timeout=PATIENCE)[0].splitlines()[-1]
+        assert last_line == f"{prefix} {coord.approvals.get(request.id).payload}"
     assert len(coord.approvals.list()) == 1
 
 

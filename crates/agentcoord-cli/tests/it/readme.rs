@@ -20,8 +20,6 @@ fn repo_root() -> PathBuf {
 
 const README: &str = "README.md";
 const TUTORIAL: &str = "docs/getting-started/tutorial.md";
-/// The address of the server that `docker compose` starts. The tests put their own server in its place.
-const COMPOSE_URL: &str = "redis://127.0.0.1:6379";
 
 /// The guide to using multiple machines. Its console blocks need a server.
 const MULTIPLE_MACHINES_GUIDE: &str = "docs/guides/multiple-machines.md";
@@ -138,7 +136,7 @@ fn run_steps(page: &str, steps: &[Step], variables: &[(&str, &str)]) -> Vec<Stri
     let shell_command = |step: &Step| match step.command.as_str() {
         // This command asks for confirmation, so it needs a terminal.
         "agentcoord trust" => "echo y | script -qec 'agentcoord trust' /dev/null | tr -d '\\r'".to_owned(),
-        command => command.replace(COMPOSE_URL, "$TEST_SERVER"),
+        command => command.to_owned(),
     };
     let script: String = steps
         .iter()
@@ -346,8 +344,7 @@ fn team_guide_works_in_a_project() {
 
 #[test]
 fn readme_works_for_a_new_user() {
-    let server = RedisServer::start();
-    check_page(README, &[("TEST_SERVER", &server.url())]);
+    check_page(README, &[]);
 }
 
 #[test]
@@ -406,7 +403,11 @@ fn shell_blocks_are_known() {
             "agentcoord hung",
             "agentcoord approve ID",
             "agentcoord audit",
-            "docker compose up -d --wait",
+            "REDIS_ADDRESS=0.0.0.0 REDIS_PASSWORD=PASSWORD docker compose up -d --wait",
+            // The Python package's tests run these three, in two clones.
+            "export AGENTCOORD_REDIS_URL=redis://:PASSWORD@HOST:6379 AGENTCOORD_BACKEND=redis",
+            "agentcoord store use redis",
+            "agentcoord store join --yes",
         ]
     );
     assert_eq!(code_blocks(TUTORIAL, "sh"), [install]);

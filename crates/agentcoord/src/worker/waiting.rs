@@ -33,8 +33,8 @@ impl WaitingTasks {
             let notice = async {
                 tokio::time::sleep(NOTICE_DELAY).await;
                 match self.0.lock().len() {
-                    ..=1 => tracing::warn!("the worker is staying for task {task}, which is waiting"),
-                    count => tracing::warn!("the worker is staying for {count} waiting tasks, such as {task}"),
+                    ..=1 => tracing::warn!("task {task} is waiting, so the worker won't exit yet"),
+                    count => tracing::warn!("the worker won't exit yet: {count} tasks are waiting, such as {task}"),
                 }
                 std::future::pending().await
             };
