@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Records what a release stores in and around a git repository: an approved check, hook state and the merge queue.
 #
-# Usage: write-repository.sh PROGRAM DIRECTORY, where PROGRAM is that release's binary (a40972fd or later). It needs git,
+# Usage: write-repository.sh PROGRAM DIRECTORY, where PROGRAM is the binary of release 4 or later. It needs git,
 # sqlite3 and util-linux's `script`, and writes DIRECTORY/repository:
 #
 #   history   all branches and the merge queue's refs, as a `git fast-import` stream
@@ -113,7 +113,7 @@ resume_queue() {
 # Prints a field of a branch's latest entry in the queue: entry_field BRANCH FIELD.
 entry_field() {
     local file=.git/agentcoord/land/submissions.json list=submissions
-    # a40972fd had other names for these.
+    # Release 4 had other names for these.
     [ -e $file ] || file=.git/agentcoord/land/queue.json list=entries
 
     sqlite3 :memory: "SELECT value ->> '$2'

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Records the copies of uncommitted files that a release's hooks have saved, and what its `restore` does with each.
 #
-# Usage: write-snapshots.sh PROGRAM DIRECTORY, where PROGRAM is that release's binary (0e3c8a75 or later). It needs git
+# Usage: write-snapshots.sh PROGRAM DIRECTORY, where PROGRAM is the binary of release 10 or later. It needs git
 # and sqlite3, and writes DIRECTORY/snapshots:
 #
 #   history      main, as a `git fast-import` stream

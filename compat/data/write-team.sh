@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Records an `agentcoord team` run as a release leaves it: half-finished, finished but not yet merged, and reviewed.
 #
-# Usage: write-team.sh PROGRAM DIRECTORY, where PROGRAM is that release's binary (5c292506 or later). It needs git and
+# Usage: write-team.sh PROGRAM DIRECTORY, where PROGRAM is the binary of release 7 or later. It needs git and
 # sqlite3, and writes DIRECTORY/team, DIRECTORY/team-finished and DIRECTORY/team-reviewed, each with:
 #
 #   history   main, team/plan, the tasks' branches and the merge queue's refs, as a `git fast-import` stream

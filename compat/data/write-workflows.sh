@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Records what Python programs leave unfinished with a release, on each backend.
 #
-# Usage: write-workflows.sh PYTHON DIRECTORY, where PYTHON has that release's package (0e3c8a75 or later), anthropic and
+# Usage: write-workflows.sh PYTHON DIRECTORY, where PYTHON has the package of release 10 or later, anthropic and
 # both agent frameworks. It needs Redis and sqlite3. For each program that's listed at the end, it writes agentcoord.db
 # and dump.rdb in a folder of DIRECTORY. It also writes DIRECTORY/call-logs.json.
 set -euo pipefail

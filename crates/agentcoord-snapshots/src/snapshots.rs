@@ -337,7 +337,7 @@ impl Snapshots {
     fn list_changes(&self) -> Result<Vec<Change>> {
         let mut changes = self.store.read_changes()?;
 
-        // Release 0e3c8a75 recorded a submodule's changes apart from its checkout's.
+        // Release 10 recorded a submodule's changes apart from its checkout's.
         for change in changes.iter_mut().filter(|change| change.root() != self.places.home) {
             change.place.parent = self.places.locate(&change.place).and_then(|place| place.parent);
             change.move_to_checkout();

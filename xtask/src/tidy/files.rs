@@ -36,7 +36,7 @@ const HOSTS: [&str; 6] = [
     concat!("archive.ubuntu", ".com"),
 ];
 
-/// The only page of the manual that may name a release.
+/// The only page of the manual that may name a release's commit.
 const UPGRADING: &str = "docs/getting-started/upgrading.md";
 
 /// Finds files and directories that don't belong in the root.

@@ -87,7 +87,7 @@ impl Store {
         Ok(stored.pop().flatten().unwrap_or_default())
     }
 
-    /// Lists the sessions of the live processes that run release 6c188831 or an earlier one.
+    /// Lists the sessions of the live processes that run release 8 or an earlier one.
     #[boxed]
     pub async fn outdated_sessions(&self) -> Result<Vec<Keyed<SessionRecord>>> {
         let mut outdated = Vec::new();

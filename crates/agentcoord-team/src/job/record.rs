@@ -111,7 +111,7 @@ pub(crate) struct Session {
     pub(crate) cost: f64,
 }
 
-/// A job's file, as any release has written it. Release 27a4bb2c stored no `progress`.
+/// A job's file, as any release has written it. Release 5 stored no `progress`.
 #[derive(Default, Serialize, Deserialize)]
 struct StoredJob {
     progress: Option<Progress>,

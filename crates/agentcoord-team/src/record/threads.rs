@@ -103,7 +103,7 @@ impl Threads {
     }
 
     fn about(&self, mark: &Mark) -> impl Iterator<Item = &Thread> {
-        // Release 27a4bb2c didn't tag a question, but only linked it to its task. Such a task's ID is also its mark.
+        // Release 5 didn't tag a question, but only linked it to its task. Such a task's ID is also its mark.
         self.0.iter().filter(
             move |thread| match thread.record.tags.iter().find(|tag| is_mark_tag(tag)) {
                 Some(tag) => *tag == mark.to_tag(),

@@ -1,4 +1,4 @@
-//! Tasks stored by 45eb191e keep the paths they touch and their links to GitHub issues, on every backend.
+//! Tasks stored by release 3 keep the paths they touch and their links to GitHub issues, on every backend.
 //!
 //! The listings in [`super::stored`] show that these fields can still be read. These tests show that they still take effect.
 

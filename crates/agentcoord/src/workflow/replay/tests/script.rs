@@ -40,7 +40,7 @@ use crate::workflow::replay::{Caller, Context, Event, Fault, History, Method, Po
 pub(super) struct Player {
     is_strict: bool,
     is_in_worker: bool,
-    /// Whether to store things as 16cd14c2 did, until the word `upgrade`.
+    /// Whether to store things as release 9 did, until the word `upgrade`.
     is_older: bool,
     poller: Poller,
     /// The IDs of the calls whose exceptions are being handled.
