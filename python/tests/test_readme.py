@@ -20,9 +20,8 @@ def run_and_approve(code: str, agentcoord: Command) -> list[str]:
         subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE, text=True) as program,
     ):
         try:
-            while (event := events.next(PATIENCE)) and event.verb != "workflow/ask":
-                pass
-            assert event, "the program didn't ask for approval"
+            while (event := events.next(1)) is None or event.verb != "workflow/ask":
+                assert program.poll() is None, "the program exited without asking for approval"
 
             [request] = coord.approvals.list(status="pending")
             agentcoord("approve", request.id, "--by", "ada")
