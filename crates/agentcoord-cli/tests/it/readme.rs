@@ -23,16 +23,17 @@ const TUTORIAL: &str = "docs/getting-started/tutorial.md";
 /// The address of the server that `docker compose` starts. The tests put their own server in its place.
 const COMPOSE_URL: &str = "redis://127.0.0.1:6379";
 
-/// The guide to using multiple machines. Its console blocks need a server.
-const MULTIPLE_MACHINES_GUIDE: &str = "docs/guides/multiple-machines.md";
+/// The guide to Redis. Its console blocks need a server.
 const REDIS_GUIDE: &str = "docs/guides/redis.md";
 
+/// The guide to sharing a checkout. It needs a project with commits, but it's quick enough to run on both backends.
+const LOCKS_GUIDE: &str = "docs/guides/locks.md";
+
 const CHECKS_GUIDE: &str = "docs/guides/checks.md";
-const COMMITS_GUIDE: &str = "docs/guides/commits.md";
 const LANDING_GUIDE: &str = "docs/guides/landing.md";
 const TEAM_GUIDE: &str = "docs/guides/team.md";
-/// The guides that need a project with commits. They're slower, so each has its own test, which only uses SQLite.
-const PROJECT_GUIDES: [&str; 4] = [CHECKS_GUIDE, COMMITS_GUIDE, LANDING_GUIDE, TEAM_GUIDE];
+/// The guides that run a project's check. They're slower, so each has its own test, which only uses SQLite.
+const PROJECT_GUIDES: [&str; 3] = [CHECKS_GUIDE, LANDING_GUIDE, TEAM_GUIDE];
 
 /// Sets up what those guides assume that the reader has: a git identity, a commit on main and a check.
 const PROJECT_SETUP: &str = r#"
@@ -66,7 +67,7 @@ fn list_guides() -> Vec<String> {
     guides
 }
 
-/// Lists the guides whose console blocks run in an empty repository.
+/// Lists the guides whose console blocks are quick enough to run on both backends.
 fn list_quick_guides() -> Vec<String> {
     list_guides()
         .into_iter()
@@ -149,7 +150,7 @@ fn run_steps(page: &str, steps: &[Step], variables: &[(&str, &str)]) -> Vec<Stri
             )
         })
         .collect();
-    let setup = if PROJECT_GUIDES.contains(&page) {
+    let setup = if page == LOCKS_GUIDE || PROJECT_GUIDES.contains(&page) {
         PROJECT_SETUP
     } else {
         ""
@@ -310,7 +311,7 @@ fn check_page(page: &str, variables: &[(&str, &str)]) {
 #[test]
 fn console_blocks_match_the_output_on_sqlite() {
     for page in list_quick_guides() {
-        if page != MULTIPLE_MACHINES_GUIDE {
+        if page != REDIS_GUIDE {
             check_page(&page, ON_SQLITE);
         }
     }
@@ -327,11 +328,6 @@ fn console_blocks_match_the_output_on_redis() {
 #[test]
 fn checks_guide_works_in_a_project() {
     check_page(CHECKS_GUIDE, ON_SQLITE);
-}
-
-#[test]
-fn commits_guide_works_in_a_project() {
-    check_page(COMMITS_GUIDE, ON_SQLITE);
 }
 
 #[test]
