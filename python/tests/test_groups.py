@@ -6,7 +6,7 @@ import threading
 from pathlib import Path
 
 import pytest
-from agentcoord import CoordinationClient, Fatal, InvalidInput, LockHeld, NewTask, Snooze, aio
+from agentcoord import CoordinationClient, Fatal, InvalidInput, LockHeld, NewTask, Snooze, aio, define
 from clients import PATIENCE, async_test
 from conftest import start_redis
 
@@ -22,19 +22,20 @@ def run_guide(coord, text, **names):
 def test_a_conversation_stays_in_order_through_retries_and_waits(coord):
     replies = []
 
-    def reply(task):
-        if task.payload == "Hello" and task.attempt == 1:
+    @define()
+    def reply(task, message):
+        if message == "Hello" and task.attempt == 1:
             task.sleep("think", 0.02)
             raise TimeoutError
-        replies.append((task.payload, task.group, task.tags))
+        replies.append((message, task.group))
 
-    run_guide(coord, "chat/42")
-    assert coord.work(reply, concurrency=4, until_done=True).retried == 1
-    assert replies == [("Hello", "chat/42", ["llm"]), ("Are you there?", "chat/42", ["llm"])]
+    run_guide(coord, "chat/42", reply=reply)
+    assert coord.work([reply], concurrency=4, until_done=True).retried == 1
+    assert replies == [("Hello", "chat/42"), ("Are you there?", "chat/42")]
 
 
 def test_a_small_tenant_only_waits_for_a_large_ones_limit(coord):
-    run_guide(coord, "group_limit")
+    run_guide(coord, "group_limit", index_page=define(name="index")(lambda task, page: None))
     coord.create_tasks([NewTask("Index", group="acme", group_limit=8)] * 120)
     small = coord.create_task("Index", group="initech", group_limit=8)
 
@@ -90,7 +91,7 @@ async def test_a_group_is_cancelled_with_one_call(workspace):
 
 
 def test_the_guides_schedule_starts(coord):
-    run_guide(coord, "skip_if_unfinished=True", NewTask=NewTask)
+    run_guide(coord, "skip_if_unfinished=True", write_digest=define(name="digest")(lambda task: None))
     assert [schedule.name for schedule in coord.schedules()] == ["digest"]
 
 

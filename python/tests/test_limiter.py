@@ -12,7 +12,7 @@ from pathlib import Path
 
 import anthropic
 import pytest
-from agentcoord import CoordinationClient, InvalidInput, NewTask, RateLimited, SessionEnded, aio
+from agentcoord import CoordinationClient, InvalidInput, NewTask, RateLimited, SessionEnded, aio, define
 from clients import async_test
 from operations import eventually
 
@@ -142,16 +142,18 @@ def test_the_tool_loop_raises_a_billing_error_instead_of_snoozing(provider):
 def test_the_guides_second_worker_keeps_other_tasks_moving(coord):
     limiter = coord.limiter("model", **QUOTA)
     debt = limiter.take(5_000)
-    summaries = coord.create_tasks([NewTask("Summarize", tags="llm")] * 33)
-    coord.create_task("Mail", tags="mail")
+    summaries = coord.create_tasks([NewTask("Summarize", tags="summarize")] * 33)
+    coord.create_task("Mail", tags="send_mail")
     stop = threading.Event()
 
+    @define()
     def send_mail(_):
-        eventually(lambda: len(coord.tasks.list(tags="llm", status=["claimed", "in_progress"])) == 32)
+        eventually(lambda: len(coord.tasks.list(tags="summarize", status=["claimed", "in_progress"])) == 32)
         debt.used(0)
         coord.wait_tasks(summaries)
         stop.set()
 
+    @define()
     def summarize(_):
         limiter.take()
 

@@ -17,7 +17,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
-from agentcoord import CoordinationClient, NewTask, NoMessage, Task
+from agentcoord import CoordinationClient, NewTask, NoMessage, Task, define
 from agentcoord.testing import WorkflowTest
 from clients import PATIENCE
 from journeys import finish, work_until_done
@@ -32,14 +32,15 @@ BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/workflows.md").
 def load(function, **variables):
     """Returns one of the guide's functions."""
     [block] = [block for block in BLOCKS if f"def {function}(" in block]
-    variables |= {"CoordinationClient": CoordinationClient, "Task": Task}
+    variables |= {"CoordinationClient": CoordinationClient, "Task": Task, "define": define}
     exec(block, variables)
     return variables[function]
 
 
 def test_a_reply_is_relayed_from_a_cursor(coord):
-    task_id = coord.create_task("Hello")
-    coord.work(load("write_reply", stream_model=lambda prompt: ["Good ", "day"]), until_empty=True)
+    write_reply = load("write_reply", stream_model=lambda prompt: ["Good ", "day"])
+    task_id = coord.create_task(write_reply.new("Hello"))
+    coord.work([write_reply], until_empty=True)
 
     sent = []
     relay = load("relay", send_to_browser=lambda *event: sent.append(event))
@@ -77,10 +78,11 @@ def test_the_first_program_survives_a_kill(coord, agentcoord, code, prefix):
 def test_a_chat_skips_its_finished_turns():
     prompts = []
     chat = load("chat", ask_model=lambda history: prompts.append(history) or "Hello")
-    with WorkflowTest(chat) as test:
-        test.start()
+    with WorkflowTest([chat]) as test:
+        test.start(chat.new())
         test.send("Hi")
-        chat.__globals__["take_turn"] = lambda task, number, _: [task.receive(f"question-{number}"), "Changed"]
+        guide = chat.function.__globals__
+        guide["take_turn"] = lambda task, number, _: [task.receive(f"question-{number}"), "Changed"]
         test.send("Goodbye")
         assert test.result() == ["Hi", "Hello", "Goodbye", "Changed"]
     assert prompts == [["Hi"]]
@@ -146,12 +148,13 @@ def test_the_tool_loop_pays_for_each_turn_once(coord, provider):
 def test_a_quote_keeps_its_integer_keys(coord):
     Order = make_dataclass("Order", [("item", int)])
     quote = load("quote", Order=Order, get_prices=lambda order: {order.item: 1.5})
-    assert finish(coord, quote, coord.create_task("quote", payload=Order(7))).result == 1.5
+    assert finish(coord, [quote], coord.create_task(quote.new(Order(7)))).result == 1.5
 
 
 def test_notes_are_returned_after_three_quiet_days(home):
-    with WorkflowTest(load("collect_notes", timedelta=timedelta)) as test:
-        test.start()
+    collect_notes = load("collect_notes", timedelta=timedelta)
+    with WorkflowTest([collect_notes]) as test:
+        test.start(collect_notes.new())
         test.send("Call back")
         test.skip_time(timedelta(days=3))
         assert test.result() == ["Call back"]
@@ -170,14 +173,14 @@ def test_a_semaphore_can_still_serve_as_a_quota(coord):
 
 @pytest.mark.parametrize("is_stopped", [True, False])
 def test_a_message_stops_an_agent_between_turns(coord, is_stopped):
-    task_id = coord.create_task("Help")
-
     def ask_model(turns):
         if is_stopped and len(turns) == 1:
             coord.send_to_task(task_id, "stop")
         return "Thinking"
 
-    coord.work(load("run_agent", NoMessage=NoMessage, ask_model=ask_model), limit=1, strict=True)
+    run_agent = load("run_agent", NoMessage=NoMessage, ask_model=ask_model)
+    task_id = coord.create_task(run_agent.new())
+    coord.work([run_agent], limit=1, strict=True)
     task = coord.tasks.get(task_id)
     assert (task.result, task.warnings) == (["Thinking"] * (2 if is_stopped else 6), [])
 

@@ -6,6 +6,7 @@ import re
 import signal
 import subprocess
 import sys
+from functools import partial
 from itertools import groupby
 from pathlib import Path
 
@@ -262,9 +263,10 @@ async def test_the_guide(framework, llm, ticket):
     exec(block, guide := {})
 
     llm.scripts["help"] = [call("refund")]
-    await work_once(guide["support"])
+    support = partial(guide["support"].function, question="help")
+    await work_once(support)
     ticket.vote()
-    assert await ticket.finish(guide["support"]) == "done"
+    assert await ticket.finish(support) == "done"
     assert llm.results["help"] == ["Refunded A"]
 
 
