@@ -94,7 +94,9 @@ class Definition(Generic[P, R]):
     def new(self, payload: P | None = None, **options: Unpack[Options]) -> NewTask:
         """Builds an ordinary `NewTask`, for `create_task`, `subtasks` or `schedule`. Its title is the name.
 
-        `options` are the fields of `NewTask`, and override the defaults. With a `key`, only the name and the payload
+        `options` are the fields of `NewTask`, apart from `lease` and `cleanup`, and override the defaults.
+
+        With a `key`, only the name and the payload
         have to match for the task to count as a repeat. Raises `InvalidInput` if the handler couldn't read the payload.
         """
         if unknown := options.keys() - Options.__annotations__.keys():

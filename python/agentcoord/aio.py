@@ -570,6 +570,9 @@ class CoordinationClient:
         result. If the handler raises `Fatal`, the task fails without a retry. If it raises `Snooze`, the task is
         postponed. Any other exception counts as a failed attempt, and so does `sys.exit`.
 
+        `lease` is how long each claim lasts unless the handler calls `task.extend`. A lease that expires counts as a
+        crash, so to limit a handler's time, give its definition a `timeout` instead.
+
         With `strict=True`, a likely mistake in a workflow fails its task, instead of only causing a warning.
 
         `around` takes a task and returns a context manager, which surrounds each run and each cleanup in the handler's

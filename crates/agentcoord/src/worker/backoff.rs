@@ -12,7 +12,7 @@ use agentcoord_core::time::millis;
 use agentcoord_util::duration::format_short;
 use tokio::time::Instant;
 
-use crate::workflow::replay::Headway;
+use crate::workflow::replay::RunSummary;
 
 /// How many different suspects have to fail in a row before the worker backs off.
 const MIN_SUSPECTS: usize = 5;
@@ -162,17 +162,17 @@ impl Backoff {
 
     /// Counts a newly saved step as a success, unless the run then failed at the same step as others. During an outage,
     /// every task still gets through the steps before the one that needs the provider.
-    pub(super) fn record_headway(&mut self, headway: &Headway) {
+    pub(super) fn record_steps(&mut self, summary: &RunSummary) {
         let mut failed_steps = std::mem::take(&mut self.failed_steps);
-        let is_repeated = headway
+        let is_repeated = summary
             .failed_step
             .as_ref()
             .is_some_and(|step| failed_steps.contains(step));
-        if headway.has_saved_step && !is_repeated {
+        if summary.has_saved_step && !is_repeated {
             self.reset();
         }
 
-        if let Some(step) = &headway.failed_step {
+        if let Some(step) = &summary.failed_step {
             failed_steps.push_front(step.clone());
             failed_steps.truncate(MIN_SUSPECTS);
         }
@@ -249,10 +249,10 @@ mod tests {
         for (steps, backs_off) in [(20, false), (2, true)] {
             let mut backoff = Backoff::new(PauseLimits::BATCH, None);
             for task in 0..8 {
-                backoff.record_headway(&Headway {
+                backoff.record_steps(&RunSummary {
                     has_saved_step: true,
                     failed_step: Some((task % steps).to_string()),
-                    ..Headway::default()
+                    ..RunSummary::default()
                 });
                 collect_pauses(&mut backoff, [task]);
             }

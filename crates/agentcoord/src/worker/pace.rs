@@ -227,7 +227,7 @@ impl Pace {
     /// Updates the state for a claim that's over. `claimed_at` is when the slot began to claim the task.
     fn record_fate(&self, state: &mut State, task: &Task, fate: &Fate, claimed_at: Option<Instant>) {
         let record = &task.detail().task;
-        let headway = task.headway();
+        let summary = task.run_summary();
         let now = Instant::now();
         let was_throttled = state.is_throttled(now);
 
@@ -238,17 +238,17 @@ impl Pace {
         }
         match fate {
             Fate::Retried(..) | Fate::Dead(_) => {
-                let starts_pause = state.backoffs.record_failure(record, &headway, claimed_at, now);
+                let starts_pause = state.backoffs.record_failure(record, &summary, claimed_at, now);
                 if starts_pause {
                     self.interruptions.send_replace(());
                 }
             }
             // In an outage, tasks fail because their subtasks have.
-            Fate::Failed(_) if headway.has_failed_subtask => {}
+            Fate::Failed(_) if summary.has_failed_subtask => {}
             // A fatal failure is the task's own fault, and a snooze doesn't use up an attempt.
             Fate::Completed | Fate::Failed(_) | Fate::Released(_) => state.backoffs.record_success(record),
             // These don't say whether the cause of the failures has gone, but the run's steps may.
-            Fate::Lost { .. } | Fate::Waiting(_) | Fate::Delegated => state.backoffs.record_headway(record, &headway),
+            Fate::Lost { .. } | Fate::Waiting(_) | Fate::Delegated => state.backoffs.record_steps(record, &summary),
         }
         if let Fate::Lost { .. } = fate {
             state.lost_claims.add(task);

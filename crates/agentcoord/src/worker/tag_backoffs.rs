@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::backoff::{Backoff, PauseLimits, Suspect};
 use super::group_backoffs::GroupBackoffs;
-use crate::workflow::replay::Headway;
+use crate::workflow::replay::RunSummary;
 
 pub(super) struct TagBackoffs {
     /// The worker's tags. Without any, `kinds` has a single item for all tasks.
@@ -219,8 +219,8 @@ impl TagBackoffs {
         }
     }
 
-    pub(super) fn record_headway(&mut self, task: &TaskRecord, headway: &Headway) {
-        self.update(task, |backoff| backoff.record_headway(headway));
+    pub(super) fn record_steps(&mut self, task: &TaskRecord, summary: &RunSummary) {
+        self.update(task, |backoff| backoff.record_steps(summary));
     }
 
     /// Records any outcome that's no sign of an outage.
@@ -235,7 +235,7 @@ impl TagBackoffs {
     pub(super) fn record_failure(
         &mut self,
         task: &TaskRecord,
-        headway: &Headway,
+        summary: &RunSummary,
         claimed_at: Option<Instant>,
         now: Instant,
     ) -> bool {
@@ -246,7 +246,7 @@ impl TagBackoffs {
         if let Some(group) = group {
             self.of_task(task).for_each(|kind| kind.groups.track(group));
         }
-        self.record_headway(task, headway);
+        self.record_steps(task, summary);
 
         let mut starts_pause = false;
         let mut is_explained = false;

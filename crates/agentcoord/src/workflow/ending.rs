@@ -7,7 +7,7 @@ use agentcoord_core::{Error, Result, boxed, limits};
 use crate::task::Task;
 use crate::task::failure::{Failure, Outcome, RetryPolicy};
 use crate::workflow::WorkflowError;
-use crate::workflow::replay::{Headway, Stage};
+use crate::workflow::replay::{RunSummary, Stage};
 
 impl Task {
     /// Returns the failure that a wait or a fatal misuse has ended this run with.
@@ -49,10 +49,10 @@ impl Task {
         self.run().advance(Stage::Interrupted);
     }
 
-    pub(crate) fn headway(&self) -> Headway {
+    pub(crate) fn run_summary(&self) -> RunSummary {
         self.run
             .get()
-            .map(|run| run.replay().headway.clone())
+            .map(|run| run.replay().summary.clone())
             .unwrap_or_default()
     }
 

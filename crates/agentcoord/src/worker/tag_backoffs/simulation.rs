@@ -83,7 +83,7 @@ async fn simulate(groups: impl Iterator<Item = Option<String>>, has_healthy_tena
         for run in std::mem::take(&mut running) {
             if run.task.facts().group() != Some(HEALTHY) {
                 worker.fail(&run.claim, "401", true).await.expect("claimed");
-                backoffs.record_failure(&run.task, &Headway::default(), Some(run.started), now);
+                backoffs.record_failure(&run.task, &RunSummary::default(), Some(run.started), now);
                 totals.failed_calls += 1;
             } else if now >= run.started + 5 * TICK {
                 worker.complete(&run.claim).await.expect("claimed");

@@ -18,7 +18,7 @@ fn new_task(tag: &str) -> TaskRecord {
 fn after_failures(tags: &str, failures: &str, now: Instant) -> TagBackoffs {
     let mut backoffs = TagBackoffs::new(words(tags), PauseLimits::BATCH);
     for tag in words(failures) {
-        backoffs.record_failure(&new_task(&tag), &Headway::default(), Some(now), now);
+        backoffs.record_failure(&new_task(&tag), &RunSummary::default(), Some(now), now);
     }
     backoffs
 }
@@ -71,7 +71,7 @@ fn a_queue_of_bad_tasks_drains_whatever_their_tags() {
 /// Fails one task for each of the `TAG:GROUP` pairs in `failures`.
 fn fail_groups(backoffs: &mut TagBackoffs, failures: &str, now: Instant) {
     for failure in words(failures) {
-        backoffs.record_failure(&grouped_task(&failure), &Headway::default(), Some(now), now);
+        backoffs.record_failure(&grouped_task(&failure), &RunSummary::default(), Some(now), now);
     }
 }
 

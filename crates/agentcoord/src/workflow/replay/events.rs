@@ -31,7 +31,7 @@ impl Replay {
         match event {
             Event::Saved => {
                 self.history.record_saved(name);
-                self.headway.has_saved_step |= self.open.get(name).method == Method::Step;
+                self.summary.has_saved_step |= self.open.get(name).method == Method::Step;
             }
             Event::Failed { fault, causes } => self.record_fault(name, fault, causes),
             Event::Decided { id, status } => {

@@ -30,7 +30,7 @@ pub(in crate::workflow) enum Stage {
 
 /// What a run has achieved, for the worker's backoff.
 #[derive(Clone, Default)]
-pub(crate) struct Headway {
+pub(crate) struct RunSummary {
     pub(crate) has_saved_step: bool,
     /// The step that the attempt was spent on.
     pub(crate) failed_step: Option<String>,
