@@ -14,12 +14,11 @@ pub const HUNG_THRESHOLD: u64 = 300_000; // ms
 /// How long `hung` lists a process after its session has expired.
 pub const EXPIRED_LISTING: u64 = 3_600_000; // ms
 /// How many of a tag's runs, and how many crashes of its workers, are remembered.
-#[doc(hidden)]
 pub const RECENT_RUNS: usize = 20;
 /// A tag's runs are remembered for one or two of these periods after a worker's session has ended.
-pub(crate) const RUNS_PERIOD: u64 = 7 * 24 * 3_600_000; // ms
+pub const RUNS_PERIOD: u64 = 7 * 24 * 3_600_000; // ms
 /// Crashes that are noticed within this time count as one.
-pub(crate) const CRASH_GAP: u64 = 250; // ms
+pub const CRASH_GAP: u64 = 250; // ms
 /// How long a tag's last worker is remembered after it has exited.
 pub const LAST_WORKER_TTL: u64 = 400 * 24 * 3_600_000; // ms
 /// Minimum time between the two counts that show whether a backlog is growing.
