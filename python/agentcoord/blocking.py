@@ -94,6 +94,8 @@ class CoordinationClient:
     """
 
     def __init__(self, session: _native.Session) -> None:
+        if isinstance(session, str):
+            raise TypeError(f"to open a session, call CoordinationClient.session({session!r})")
         self._session = session
         self._has_worked = False
         self._assigned_name: str | None = None
@@ -468,7 +470,7 @@ class CoordinationClient:
         with report_sending("send message") as trace_context:
             return run(self._session.send_to_task(parse.text("task_id", task_id), text, key, trace_context))
 
-    def redrive_task(self, task_id: str, *, from_start: bool = False, from_step: str | None = None) -> None:
+    def retry_task(self, task_id: str, *, from_start: bool = False, from_step: str | None = None) -> None:
         """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset.
 
         The task keeps its saved steps. If it stopped at a denied request or at failed subtasks, it asks again or
@@ -478,7 +480,7 @@ class CoordinationClient:
         task_id, step = parse.text("task_id", task_id), parse.optional(parse.text, "from_step", from_step)
         run(self._session.redrive_task(task_id, parse.flag("from_start", from_start), step))
 
-    def redrive_tasks(
+    def retry_tasks(
         self, *, tag: str | None = None, group: str | None = None, error: str | None = None
     ) -> list[str]:
         """Retries the failed and dead tasks that match, in the order in which they were created. Returns their IDs.
@@ -487,6 +489,16 @@ class CoordinationClient:
         """
         tag, group = parse.optional(parse.text, "tag", tag), parse.optional(parse.text, "group", group)
         return run(_native.redrive_tasks(self._session, tag, group, parse.optional(parse.text, "error", error)))
+
+    def redrive_task(self, task_id: str, *, from_start: bool = False, from_step: str | None = None) -> None:
+        """The earlier name of `retry_task`."""
+        self.retry_task(task_id, from_start=from_start, from_step=from_step)
+
+    def redrive_tasks(
+        self, *, tag: str | None = None, group: str | None = None, error: str | None = None
+    ) -> list[str]:
+        """The earlier name of `retry_tasks`."""
+        return self.retry_tasks(tag=tag, group=group, error=error)
 
     def watch_task(self, task_id: str) -> Iterator[TaskInfo]:
         """Yields a task's current state, and then each progress note and change until it finishes."""
@@ -556,6 +568,9 @@ class CoordinationClient:
         `concurrency` is how many handlers can run at once (1 to 1,000). The handler's return value is the task's
         result. If the handler raises `Fatal`, the task fails without a retry. If it raises `Snooze`, the task is
         postponed. Any other exception counts as a failed attempt, and so does `sys.exit`.
+
+        `lease` is how long each claim lasts unless the handler calls `task.extend`. A lease that expires counts as a
+        crash, so to limit a handler's time, give its definition a `timeout` instead.
 
         With `strict=True`, a likely mistake in a workflow fails its task, instead of only causing a warning.
 
