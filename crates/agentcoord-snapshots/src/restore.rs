@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use agentcoord_git::{CommitId, Git, GitError, RepoPath, TreeEntry, find_root, read_head};
+use agentcoord_system::files::has_dot_git;
 use agentcoord_util::duration::now_millis;
 use similar::TextDiff;
 
@@ -39,6 +40,8 @@ pub struct Restoration {
     pub root: PathBuf,
     /// What has happened to each file.
     pub files: Vec<RestoredFile>,
+    /// The submodules that some of them are in, but that aren't checked out. Checking one out overwrites its files.
+    pub missing_submodules: Vec<RepoPath>,
     /// The change that undoes it, if it has changed anything.
     pub undo_id: Option<String>,
 }
@@ -52,6 +55,8 @@ pub struct RestoredFile {
     pub outcome: Outcome,
     /// How many lines have gone that were neither in the saved version nor in its commit.
     pub removed_lines: usize,
+    /// Whether it's missing because a later commit has renamed or deleted it.
+    pub was_removed_by_commit: bool,
     /// In a dry run, what would change.
     pub diff: Option<String>,
 }
@@ -67,8 +72,10 @@ pub enum Outcome {
     Merged,
     /// It didn't exist before, so it's been removed.
     Removed,
-    /// It already had the saved work.
+    /// It was already as it should be.
     Unchanged,
+    /// It already had the saved work, as well as later edits.
+    Included,
     /// It conflicts with what's there now, so the saved version is at this path instead.
     Beside(RepoPath),
     /// It didn't exist before, but it's been edited since, so it stays.
@@ -122,6 +129,7 @@ impl Restore<'_> {
                 path: file.path.clone(),
                 outcome: plan.outcome.clone(),
                 removed_lines: self.count_removed_lines(file, &plan).unwrap_or_default(),
+                was_removed_by_commit: self.was_removed_by_commit(file),
                 diff: None,
             };
 
@@ -137,9 +145,16 @@ impl Restore<'_> {
         if let Err(error) = self.store.write_inventory(inventory) {
             tracing::debug!(%error, "could not record a restore");
         }
+
+        let mut missing_submodules = Git::at(self.root()).list_declared_submodules().unwrap_or_default();
+        missing_submodules.retain(|dir| {
+            let is_inside = |file: &RestoredFile| file.path.starts_with(dir);
+            files.iter().any(is_inside) && !has_dot_git(&dir.under(self.root()))
+        });
         Ok(Restoration {
             root: self.place.root.clone(),
             files,
+            missing_submodules,
             undo_id,
         })
     }
@@ -178,6 +193,15 @@ impl Restore<'_> {
                 file.base = Some(base);
             }
         }
+    }
+
+    fn was_removed_by_commit(&self, file: &FileChange) -> bool {
+        let (Some(before), Some(now)) = (&file.head_before, read_head(self.root())) else {
+            return false;
+        };
+        let find = |commit| Git::at(self.root()).find_file(commit, &file.path);
+        let is_missing = *before != now && !file.path.under(self.root()).exists();
+        is_missing && matches!((find(before), find(&now)), (Ok(Some(_)), Ok(None)))
     }
 
     fn plan(&self, change: &Change, file: &FileChange) -> Result<Plan> {
@@ -246,10 +270,10 @@ impl Restore<'_> {
             return self.plan_beside(file, saved);
         };
 
-        Ok(if wanted == current {
-            leave(Outcome::Unchanged)
-        } else {
-            replace(outcome, wanted)
+        Ok(match outcome {
+            _ if wanted != current => replace(outcome, wanted),
+            Outcome::Merged => leave(Outcome::Included),
+            _ => leave(Outcome::Unchanged),
         })
     }
 

@@ -24,7 +24,7 @@ use crate::restore::{Restoration, Restore, RestoreRequest, RestoredFile};
 use crate::scan::Scan;
 use crate::slowness::{is_resting, record_speed};
 use crate::stash::Stash;
-use crate::store::{CALLS, CHECKOUTS, LOSSES, LockedStore, STASH, Store, is_older_than, read_json, remove};
+use crate::store::{CALLS, CHECKOUTS, LOSSES, LockedStore, OBJECTS, STASH, Store, is_older_than, read_json, remove};
 use crate::working_file;
 
 /// How long people are reminded of a loss.
@@ -176,9 +176,10 @@ impl Snapshots {
         Ok(())
     }
 
-    /// Deletes every copy of a file or directory, in all checkouts.
-    pub fn delete(&self, path: &RepoPath) -> Result<()> {
+    /// Deletes every copy of a file or directory, in all checkouts. Returns whether that has freed any content.
+    pub fn delete(&self, path: &RepoPath) -> Result<bool> {
         let store = self.store.lock(PATIENT_TIMEOUT)?;
+        let objects = store.list(OBJECTS)?.len();
 
         // Pruning removes the changes that are left without files.
         for mut change in self.list_changes()? {
@@ -195,7 +196,8 @@ impl Snapshots {
 
         // Git still has the stash, so that can be copied again.
         remove(&store.dir.join(STASH))?;
-        prune(&store, MAX_HISTORY_BYTES)
+        prune(&store, MAX_HISTORY_BYTES)?;
+        Ok(store.list(OBJECTS)?.len() < objects)
     }
 
     /// Whether anything has ever been saved.
@@ -290,6 +292,9 @@ impl Snapshots {
         change
             .files
             .retain(|_| outcomes.next().is_some_and(RestoredFile::is_done));
+        // If checking out a submodule overwrites a file, its loss comes back on the list.
+        let is_at_risk = |path: &RepoPath| restoration.missing_submodules.iter().any(|dir| path.starts_with(dir));
+        change.files.retain(|file| !is_at_risk(&file.path));
         if !request.is_dry_run
             && let Err(error) = settle(&store, parts, &change.files)
         {

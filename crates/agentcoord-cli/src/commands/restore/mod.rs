@@ -11,6 +11,7 @@ use agentcoord_git::{RepoPath, common_dir_of};
 use agentcoord_hooks::{are_snapshots_on, open_snapshots};
 use agentcoord_snapshots::{RestoreRequest, Snapshots};
 use agentcoord_system::files::real;
+use agentcoord_system::quote::shell_quote;
 
 use self::held::refuse_if_held;
 use self::view::{Deleted, Dismissed, Listing, Restored};
@@ -79,8 +80,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     if args.delete_all || args.delete.is_some() {
         require_person(settings, "restore --delete")?;
         let path = args.delete.map(|path| resolve_path(context, &path)).transpose()?;
-        if snapshots.exist() {
-            snapshots.delete(&path.clone().unwrap_or_default())?;
+        let has_deleted = snapshots.exist() && snapshots.delete(&path.clone().unwrap_or_default())?;
+        if !has_deleted {
+            context.note("nothing was deleted; to see what has been saved, run `agentcoord restore --history .`");
         }
         return Ok(Deleted::new(path.as_ref(), are_snapshots_on(settings)).into_answer());
     }
@@ -135,7 +137,7 @@ fn list(context: &Context, snapshots: &Snapshots, history: Option<&Path>) -> Res
     Ok(Listing {
         items: items.iter().map(view).collect(),
         other_calls: other_calls.iter().map(view).collect(),
-        is_history: history.is_some(),
+        history_of: history.map(|path| shell_quote(&path.to_string_lossy()).to_string()),
         has_legacy_copies: snapshots.has_legacy_copies(),
     })
 }

@@ -21,15 +21,16 @@ pub(super) struct Listing {
     pub(super) items: Vec<LossView>,
     /// The calls that have removed or replaced uncommitted files, but don't seem to have lost any work.
     pub(super) other_calls: Vec<LossView>,
+    /// The argument of `--history`.
     #[serde(skip)]
-    pub(super) is_history: bool,
+    pub(super) history_of: Option<String>,
     #[serde(skip)]
     pub(super) has_legacy_copies: bool,
 }
 
 impl Render for Listing {
     fn table(&self, page: &mut Page) {
-        if self.items.is_empty() && self.is_history {
+        if self.items.is_empty() && self.history_of.is_some() {
             page.line("No earlier versions have been saved.");
         } else if self.items.is_empty() {
             page.line("No uncommitted work is known to have vanished.");
@@ -49,15 +50,17 @@ impl Render for Listing {
 
         if !self.items.is_empty() || !self.other_calls.is_empty() {
             page.gap();
-            page.hint("see what would change", "agentcoord restore ID --diff");
-            page.hint("bring it back", "agentcoord restore ID [PATH...]");
-            page.hint(
-                "bring it back without merging",
-                "agentcoord restore ID [PATH...] --overwrite",
+            // An ID may stand for other files too, which a file's history doesn't show.
+            let command = format!(
+                "agentcoord restore ID {}",
+                self.history_of.as_deref().unwrap_or("[PATH...]")
             );
+            page.hint("see what would change", &format!("{command} --diff"));
+            page.hint("bring it back", &command);
+            page.hint("bring it back without merging", &format!("{command} --overwrite"));
         }
 
-        if !self.is_history {
+        if self.history_of.is_none() {
             page.hint("list every version of a file", "agentcoord restore --history PATH");
         }
         if self.has_legacy_copies {
@@ -110,7 +113,8 @@ impl Render for Deleted {
             Some(path) => page.line(format!("No copies of {path} are left.")),
         }
         if self.are_snapshots_on {
-            page.line("Any uncommitted file that's still here will be saved again, unless git ignores it.");
+            page.line("If an uncommitted file is still here, the next hook or `agentcoord restore` saves it again, unless git \
+                 ignores it.");
         }
     }
 }
@@ -148,6 +152,8 @@ pub(super) struct Restored {
     overwrites: bool,
     #[serde(skip)]
     is_elsewhere: bool,
+    #[serde(skip)]
+    missing_submodules: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -165,6 +171,8 @@ struct FileView {
     diff: Option<String>,
     #[serde(skip)]
     result: Outcome,
+    #[serde(skip)]
+    was_removed_by_commit: bool,
     /// The path as it would be typed.
     #[serde(skip)]
     argument: String,
@@ -172,7 +180,12 @@ struct FileView {
 
 impl Restored {
     pub(super) fn new(id: String, restoration: Restoration, request: &RestoreRequest, settings: &Settings) -> Self {
-        let Restoration { root, files, undo_id } = restoration;
+        let Restoration {
+            root,
+            files,
+            missing_submodules,
+            undo_id,
+        } = restoration;
         let is_elsewhere = root != settings.root;
         let view = |file: RestoredFile| {
             let argument = if is_elsewhere {
@@ -191,6 +204,7 @@ impl Restored {
             is_dry_run: request.is_dry_run,
             overwrites: request.overwrites,
             is_elsewhere,
+            missing_submodules: missing_submodules.iter().map(ToString::to_string).collect(),
         }
     }
 }
@@ -202,7 +216,7 @@ impl FileView {
             Outcome::Replaced => ("replaced", None, None),
             Outcome::Merged => ("merged", None, None),
             Outcome::Removed => ("removed", None, None),
-            Outcome::Unchanged => ("unchanged", None, None),
+            Outcome::Unchanged | Outcome::Included => ("unchanged", None, None),
             Outcome::Beside(copy) => ("conflict", Some(copy.to_string()), None),
             Outcome::Kept => ("conflict", None, None),
             Outcome::Failed(error) => ("failed", None, Some(error.clone())),
@@ -216,6 +230,7 @@ impl FileView {
             error,
             diff: file.diff,
             result: file.outcome,
+            was_removed_by_commit: file.was_removed_by_commit,
             argument,
         }
     }
@@ -235,6 +250,10 @@ impl FileView {
             Outcome::Merged => (Tone::Plain, format!("{restored} {path} by merging it with later edits")),
             Outcome::Removed => (Tone::Plain, format!("{} {path}", verb("Removed", "Would remove"))),
             Outcome::Unchanged => (Tone::Plain, format!("Nothing to restore in {path}")),
+            Outcome::Included => (
+                Tone::Plain,
+                format!("{path} already has that work, as well as later edits"),
+            ),
             Outcome::Beside(copy) => {
                 let goes = verb("is in", "would go in");
                 let line = format!("{path} conflicts with what's there now, so the saved version {goes} {copy}");
@@ -266,10 +285,26 @@ impl Render for Restored {
                 };
                 page.toned(Tone::Warn, format!("  That {verb} back {lines}."));
             }
+            if file.was_removed_by_commit {
+                let warning = "  A later commit has renamed or deleted this file, so you may have to move the work.";
+                page.toned(Tone::Warn, warning);
+            }
             if let Some(diff) = file.diff.as_ref().filter(|diff| !diff.is_empty()) {
                 page.diff(diff, 0);
                 page.gap();
             }
+        }
+
+        for dir in &self.missing_submodules {
+            let warning = format!(
+                "The submodule {dir} isn't checked out. `git submodule update --init` overwrites its files, so run this \
+                 command again afterward."
+            );
+            page.toned(Tone::Warn, warning);
+        }
+        for file in self.files.iter().filter(|file| file.result == Outcome::Included) {
+            let command = format!("agentcoord restore {} {} --overwrite", self.id, file.argument);
+            page.hint("drop the later edits", &command);
         }
 
         let conflicts = self.files.iter().filter(|file| file.is_conflict());

@@ -31,6 +31,69 @@ fn call_that_seemed_harmless_is_listed_after_the_losses_and_says_what_it_takes_b
 }
 
 #[test]
+fn version_whose_work_is_still_there_says_how_to_go_back_to_it() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    scene.sh("seq -f 'line %g' 30 > a.rs; git commit -qam Count; echo mine >> a.rs");
+    let mine = scene.read("a.rs");
+    agent.overwrite("a.rs", &mine.replace("line 5\n", "bad\n"));
+    agent.overwrite("a.rs", &scene.read("a.rs").replace("line 15\n", "later\n"));
+
+    let list = scene.terminal.run(&["restore", "--history", "a.rs"]);
+    assert!(list.text().contains("agentcoord restore ID a.rs\n"), "{}", list.text());
+    let history = scene.terminal.data(&["restore", "--history", "a.rs"]);
+    let id = history["items"][1]["id"].as_str().unwrap();
+
+    let said = scene.terminal.run(&["restore", id]).text();
+    assert!(
+        said.contains(&format!("agentcoord restore {id} a.rs --overwrite")),
+        "{said}"
+    );
+    scene.terminal.data(&["restore", id, "a.rs", "--overwrite"]);
+    assert_eq!(scene.read("a.rs"), mine);
+}
+
+#[test]
+fn restore_says_that_a_commit_has_renamed_the_file() {
+    let scene = Scene::new();
+    scene.sh("echo 'fn parse() {}' | tee -a a.rs b.rs");
+    scene.claude("one").run("git checkout a.rs b.rs");
+    scene.sh("git mv a.rs z.rs; git commit -qm Rename");
+
+    let said = scene.restore_latest();
+    assert!(said.contains("Restored a.rs\n  A later commit has renamed"), "{said}");
+    assert_eq!(said.matches("A later commit").count(), 1, "{said}");
+}
+
+#[test]
+fn loss_returns_if_checking_out_its_submodule_overwrites_the_restored_file() {
+    let scene = Scene::new();
+    scene.add_submodule();
+    scene.sh("echo 'fn parse() {}' >> vendor/lib/s.rs");
+    scene.claude("one").run("git submodule deinit -f vendor/lib");
+
+    let id = scene.find_loss();
+    assert!(scene.restore_latest().contains("vendor/lib isn't checked out"));
+    scene.sh("git -c protocol.file.allow=always submodule -q update --init --force");
+    assert!(scene.list_losses().iter().any(|loss| loss["id"] == id.as_str()));
+
+    let said = scene.terminal.run(&["restore", &id]).expect_success();
+    assert!(!said.contains("isn't checked out"), "{said}");
+    assert_eq!(scene.read("vendor/lib/s.rs"), "old\nfn parse() {}\n");
+}
+
+#[test]
+fn deleting_the_copies_of_a_mistyped_path_says_that_nothing_was_deleted() {
+    let scene = Scene::new();
+    scene.sh("echo secret > key");
+    scene.claude("one").run("touch other");
+
+    let delete = |path| scene.terminal.run(&["restore", "--delete", path]).stderr;
+    assert!(delete("kye").contains("nothing was deleted"));
+    assert!(!delete("key").contains("nothing was deleted"));
+}
+
+#[test]
 fn lost_rename_comes_back_whole() {
     let scene = Scene::new();
     scene.sh("git mv a.rs z.rs; echo 'fn parse() {}' >> z.rs");
