@@ -79,6 +79,20 @@ def test_each_kind_of_trouble_has_its_own_line(service, web):
     assert "isn't ready" not in metrics
 
 
+def test_a_step_before_the_trouble_neither_hides_it_nor_blames_the_only_worker(service, web):
+    start_worker(service, "only", "quota", "late")
+    web.wait_task(web.create_task("Fine", tags="late", payload=0), timeout=PATIENCE)
+    web.create_tasks([new_task("late")] * 6)
+
+    def has_found_both():
+        web.create_task(new_task("quota"))
+        concerns = find_concerns()
+        assert "have all failed" not in concerns.get("late", "")
+        return "6 failed" in concerns.get("late", "") and "only snooze" in concerns.get("quota", "")
+
+    eventually(has_found_both)
+
+
 def test_work_that_is_getting_somewhere_raises_nothing(service, web, agentcoord):
     """Covers pollers, retries that advance, schedules with an excuse, a fleet that's lost at once, and deploys."""
     fleet = [start_worker(service, f"fleet-{number}", "mail") for number in range(3)]
@@ -144,6 +158,17 @@ def test_redis_that_refuses_writes_hides_its_symptoms(service, web):
 
     service.redis("config", "set", "min-replicas-to-write", "0")
     eventually(lambda: list_incidents() == [])
+
+
+def test_a_full_redis_does_not_blame_the_schedules(service, web):
+    web.schedule("tick", "* * * * * *", new_task("tick"))
+    service.redis("config", "set", "maxmemory", "1")
+
+    # Nothing announces that no alarm has gone off, so keep looking for longer than `stuck_after`.
+    deadline = time.monotonic() + 8
+    while time.monotonic() < deadline:
+        assert list_incidents() == ["redis-full"]
+    service.redis("config", "set", "maxmemory", "0")
 
 
 def test_lost_data_is_an_incident_that_hides_nothing(service, agentcoord):

@@ -4,13 +4,20 @@ import os
 import sys
 import time
 
-from agentcoord import CoordinationClient, Snooze, define
+from agentcoord import CoordinationClient, Fatal, Snooze, define
 
 
 def run(task, _):
     match task.tags[0]:
         case "poll":
             raise Snooze(0.5, "the export isn't ready")
+        case "quota":
+            task.step("parse", int)
+            raise Snooze(2, "the quota is used up")
+        case "late":
+            task.step("parse", int)
+            if task.payload == 1:
+                raise Fatal("the model is overloaded")
         case "shared" if "BAD_KEY" in os.environ:
             raise PermissionError("the key was revoked")
         case "endless" | "slow" | "replaced":

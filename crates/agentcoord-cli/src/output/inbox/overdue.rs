@@ -156,7 +156,7 @@ fn explain_backoff(tasks: &OverdueTasks, worker: &str, tags: &[TagHealth]) -> (S
 
     let group = shell_quote(name);
     (
-        "is backing off from that group, whose tasks keep failing".to_owned(),
+        "is backing off from it after failures".to_owned(),
         format!(
             "fix what they fail on, or `agentcoord tasks pause --group {group}`; \
              `agentcoord tasks --group {group} --error '*'` lists the ones that have failed"

@@ -141,6 +141,9 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
     incidents.extend(unserved.into_iter().map(Incident::NoWorker));
     incidents.extend(overdue.into_iter().map(Incident::OverdueTasks));
     incidents.extend(failing);
+    // No schedule can create a task while Redis is full, so that isn't the schedules' fault.
+    let is_full = incidents.iter().any(|incident| matches!(incident, Incident::RedisFull));
+    let schedules = if is_full { Vec::new() } else { schedules };
     for schedule in schedules {
         // Skipping a run moves the next one too.
         if is_old(schedule.next_run) {

@@ -15,6 +15,7 @@ use crate::monitoring::task_state::TaskState;
 pub(super) const SEVERAL: usize = 3;
 /// This many runs in a row show that a tag has recovered, or that one of its workers is broken.
 const STREAK: usize = 5;
+const LONG_STREAK: usize = 3 * STREAK;
 /// A tag looks unwell for this many times `stuck_after` after its last setback.
 const RECENT_WINDOWS: u64 = 12;
 /// A run is unusually long once it has taken this many times as long as any recent one that completed.
@@ -161,10 +162,12 @@ impl Judge<'_> {
             return Some(Concern::Crashing);
         }
 
-        let is_broken = |own| self.ends_with(own, STREAK, RunEnding::is_failure);
-        let mut reports = self.list_reports(&recent.tag);
-        // It's only to blame if another worker has done better meanwhile.
-        if let Some((worker, _)) = reports.find(|(_, own)| is_broken(own) && recent.completed_at > own.failing_since) {
+        // A worker is only to blame if another has completed a task while it was failing.
+        let is_to_blame = |own: &TagRuns| {
+            let first_failure = own.runs.iter().rev().nth(STREAK - 1).map(|run| run.at);
+            self.ends_with(own, STREAK, RunEnding::is_failure) && recent.completed_at > first_failure
+        };
+        if let Some((worker, _)) = self.list_reports(&recent.tag).find(|(_, own)| is_to_blame(own)) {
             return Some(Concern::FailingWorker(worker.name.clone()));
         }
 
@@ -180,7 +183,10 @@ impl Judge<'_> {
         let known_until = recent.reported_at.or(recent.runs.last().map(|run| run.at))?;
         let is_old = |at: WallMs| known_until.saturating_sub(at) >= self.threshold;
         let has_advanced = recent.advanced_at.is_some_and(|at| !is_old(at));
-        if !has_advanced && self.ends_with(recent, SEVERAL, |ending| ending == RunEnding::Snoozed) {
+        let has_completed = recent.completed_at.is_some_and(|at| !is_old(at));
+        // Each new task may save a step before it snoozes, so steps only excuse a short streak.
+        let streak = if has_advanced { LONG_STREAK } else { SEVERAL };
+        if !has_completed && self.ends_with(recent, streak, |ending| ending == RunEnding::Snoozed) {
             return Some(Concern::Snoozing);
         }
 
