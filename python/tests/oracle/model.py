@@ -109,8 +109,11 @@ class Model(World):
             self.save(name, list(await function()), self.seen)
         return self.results[name]
 
-    async def step(self, name, function, *arguments):
-        after, handled = list(self.seen), self.list_handled()
+    def step(self, name, function, *arguments):
+        return self.run_step(self.list_handled(), name, function, arguments)
+
+    async def run_step(self, handled, name, function, arguments):
+        after = list(self.seen)
         await asyncio.sleep(0)
         failure = next((one for one in self.failures if one.step == name and one not in self.seen), None)
         try:

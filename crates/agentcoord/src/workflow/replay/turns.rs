@@ -60,9 +60,9 @@ impl Replay {
             return Turn::Now;
         };
 
-        // Spawned tasks get no warning, because Tokio starts them in any order anyway.
-        let was_skipped = self.history.order.restore_skipped(call.scope(), &outcome);
-        if was_skipped && self.turns.has_unexplained_skip && call.caller.poller != Poller::Spawned {
+        let is_late = self.history.order.restore_skipped(call.scope(), &outcome) && self.turns.has_unexplained_skip;
+        // Tokio starts spawned tasks in any order anyway, and the order only matters if an earlier run has built on it.
+        if is_late && call.caller.poller != Poller::Spawned && self.has_later_saved_calls() {
             self.warn(
                 "a replay may have got concurrent results in another order, because it made a call later than the \
                  first run did; unless a deploy caused that, move semaphores, limiters and slow work inside the steps",
