@@ -145,7 +145,7 @@ const REDIS: [Filter<'_>; 4] = [
     ]),
 ];
 
-/// The end-to-end tests of the hooks, apart from those of trial merges and landings, which need git 2.38.
+/// The end-to-end tests of the hooks, apart from the ones for trial merges and landings, which need git 2.38.
 const HOOKS: Filter<'_> = Filter::only(&["hooks::", "hooks_events::", "protection::", "released::snapshots::"])
     .except(&["land"])
     .within(CLI);

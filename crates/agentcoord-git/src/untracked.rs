@@ -19,7 +19,7 @@ impl Git {
         Ok(ignored.map(|entry| entry.path).collect())
     }
 
-    /// Returns those of `paths` that are ignored. They needn't exist, and a tracked file is never ignored.
+    /// Returns the paths that are ignored. They needn't exist, and a tracked file is never ignored.
     pub fn select_ignored(&self, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
         // The prefix keeps a name that starts with a colon from being read as a pathspec.
         let names = paths.iter().flat_map(|path| [b"./", path.as_bytes(), b"\0"].concat());

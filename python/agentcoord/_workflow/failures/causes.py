@@ -55,7 +55,7 @@ def find_causes(error: BaseException | None) -> list[str]:
 
 
 def find_handled(innermost: BaseException) -> list[str]:
-    """Like `find_causes`, for the exception that's being handled, and those of any `except` blocks around it."""
+    """Like `find_causes`, for the exceptions that this `except` block and any outer ones are handling."""
     errors = [innermost]
     while (outer := errors[-1].__context__) is not None and not any(outer is error for error in errors):
         errors.append(outer)

@@ -227,7 +227,7 @@ fn find_failing_since(recent: &TagRuns, threshold: u64) -> Option<WallMs> {
         runs.filter(move |run| run.ending.is_failure() && Some(run.at) >= after)
     };
 
-    // Steps are no comfort if their tasks then fail for good, as those of a recurring task can do forever.
+    // Steps don't count if their tasks then fail permanently, which a recurring task can keep doing forever.
     let lost_tasks = list_failures(recent.completed_at).filter(|run| run.ending == RunEnding::Failed);
     let advanced_at = if lost_tasks.count() >= SEVERAL {
         recent.completed_at
