@@ -59,6 +59,12 @@ impl DeliveryGate {
         }
     }
 
+    /// Returns whether a task is still reacting to an outcome. It may be reporting progress, or its thread may be blocked.
+    pub(super) fn is_busy(&self) -> bool {
+        let current = self.latest.lock().0.upgrade();
+        current.is_some_and(|reaction| reaction.report.as_ref().is_none_or(|report| !report.is_unpolled()))
+    }
+
     /// Makes a progress report. If the caller is reacting to an outcome, the others wait until it yields afterwards.
     pub(in crate::workflow) async fn report<F: Future + Unpin>(&self, report: F) -> F::Output {
         let watch = Arc::default();

@@ -50,7 +50,7 @@ impl Call {
                     // Any other call will get there, even if it has to wait out an outage.
                     Turn::After(other) => self.run.watches.unpolled_for(&other).is_some(),
                 };
-                if !is_stalled || replay.clock != last_clock {
+                if !is_stalled || self.run.gate.is_busy() || replay.clock != last_clock {
                     (last_clock, ticks) = (replay.clock, 0);
                 }
                 if ticks >= STALL_TICKS || (replay.turns.has_given_up_waiting && ticks >= LATER_STALL_TICKS) {

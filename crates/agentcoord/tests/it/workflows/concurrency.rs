@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord::{Failure, NewTask, Task, TaskStatus};
-use agentcoord_testkit::wait;
+use agentcoord_testkit::fault_proxy::FaultProxy;
+use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use futures_util::future::select_all;
 use futures_util::stream::{self, FuturesUnordered};
 use futures_util::{FutureExt, StreamExt};
@@ -143,6 +145,35 @@ async fn a_replay_keeps_its_order_without_a_step_that_a_deploy_has_removed() {
         let task = agent.claim_task([]).await.unwrap().unwrap();
         let order = race(&task, names).await;
         assert_eq!(Vec::from_iter(order.into_iter().rev()), names);
+        task.release().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_slow_progress_report_does_not_change_a_replays_order() {
+    let server = RedisServer::start();
+    let proxy = FaultProxy::start(server.port());
+    let env = TestEnv::with_redis_at(&proxy.url());
+    let session = env.session("worker").detection(TEST_TIMEOUT).patience(TEST_TIMEOUT);
+    let agent = session.await.unwrap();
+    agent.create_task("job").await.unwrap();
+
+    for delay in [Duration::ZERO, Duration::from_millis(1500)] {
+        let task = agent.claim_task([]).await.unwrap().unwrap();
+        let has_won = Notify::new();
+        let fast = async {
+            task.step("plan", ask_model).await.unwrap();
+            proxy.delay(delay);
+            let recovery = tokio::time::sleep(delay).map(|()| proxy.delay(Duration::ZERO));
+            tokio::join!(task.progress("planned", None), recovery).0.unwrap();
+            task.step("fast", ask_model).await.unwrap();
+            has_won.notify_one();
+            "fast"
+        };
+        let slow = task.step("slow", || has_won.notified().map(Ok::<_, Failure>));
+        let branches = FuturesUnordered::from_iter([fast.boxed(), slow.map(|_| "slow").boxed()]);
+
+        assert_eq!(branches.collect::<Vec<_>>().await, ["fast", "slow"]);
         task.release().await.unwrap();
     }
 }
