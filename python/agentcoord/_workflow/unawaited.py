@@ -10,8 +10,8 @@ from weakref import WeakKeyDictionary
 
 from .._native import Task
 
-# The approvals that each task's handler has discarded, or has used as a condition, without starting them. This is `None`
-# once the handler has raised an exception.
+# The approvals that each task's handler has discarded, or has used as a condition, without starting them. This is
+# `None` once the handler has raised an exception.
 _unawaited: WeakKeyDictionary[Task, set[str] | None] = WeakKeyDictionary()
 
 
