@@ -15,6 +15,7 @@ class Agentcoord < Formula
 
   def install
     bin.install "agentcoord"
+    doc.install "THIRD-PARTY-NOTICES.txt"
   end
 
   test do

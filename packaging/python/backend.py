@@ -21,6 +21,7 @@ from maturin import (  # noqa: F401
     prepare_metadata_for_build_editable,
     prepare_metadata_for_build_wheel,
 )
+from notices import write_notices
 
 PROFILE = os.environ.get("AGENTCOORD_PROFILE", "release")
 
@@ -29,6 +30,8 @@ SCRIPTS = "target/agentcoord.data/scripts"
 
 # maturin expects the folder, also when it only writes metadata.
 os.makedirs(SCRIPTS, exist_ok=True)
+# The notices are part of the metadata, so they have to exist before any of the hooks runs.
+write_notices()
 os.environ.setdefault("MATURIN_PEP517_ARGS", f"--profile {PROFILE} --features wheel")
 
 

@@ -20,6 +20,9 @@ use crate::{report, setup};
 /// Selects the cargo profile of the programs, also in packaging/python/backend.py.
 const PROFILE: &str = "AGENTCOORD_PROFILE";
 
+/// The licenses of the third-party code in the binaries. `pyproject.toml` puts this file in the wheels.
+const NOTICES: &str = "THIRD-PARTY-NOTICES.txt";
+
 /// Selects platforms.
 type Filter = fn(&Platform) -> bool;
 
@@ -93,6 +96,7 @@ fn build_as(profile: &str, targets: &[&str]) -> Result<()> {
     let dist = empty("dist")?;
     report::stage("tools");
     let tools = Tools::install(profile, &platforms)?;
+    tools.write_notices()?;
     for platform in &platforms {
         report::stage(platform.target);
         platform.program(&tools)?;
@@ -100,7 +104,7 @@ fn build_as(profile: &str, targets: &[&str]) -> Result<()> {
         write_archive(&command::root().join(&path), &dist.join(release.archive(platform)))?;
         npm_package(
             "platform",
-            &[&path],
+            &[&path, NOTICES],
             &[release.values.clone(), platform.values()].concat(),
             &[],
         )?;
@@ -122,8 +126,8 @@ fn write_archive(program: &Path, archive: &Path) -> Result<()> {
     let name = program.file_name().context("the binary has no name")?;
 
     let mut tar = here("tar");
-    tar.arg("-czf").arg(archive).args(["LICENSE", "-C"]).arg(folder);
-    command::run(tar.arg(name))
+    tar.arg("-czf").arg(archive).args(["LICENSE", NOTICES]);
+    command::run(tar.arg("-C").arg(folder).arg(name))
 }
 
 /// Writes the files that refer to the archives in `dist`.

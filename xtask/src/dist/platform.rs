@@ -17,6 +17,9 @@ const SCRIPTS: &str = "target/agentcoord.data/scripts";
 /// These are pinned, so that a release is built with versions that have already built every platform.
 const BUILD_TOOLS: [&str; 3] = ["cargo-zigbuild==0.24.1", "maturin==1.17.0", "ziglang==0.17.1"];
 
+/// The licenses of the C runtimes that are linked into released binaries, as paths in the `ziglang` package.
+const RUNTIME_LICENSES: [&str; 3] = ["LICENSE", "lib/libc/mingw/COPYING", "lib/libc/musl/COPYRIGHT"];
+
 /// Placeholders of templates, and their values.
 pub(super) type Values = Vec<(&'static str, String)>;
 
@@ -218,6 +221,16 @@ impl Tools {
             profile: profile.to_owned(),
             target,
         })
+    }
+
+    /// Writes [`super::NOTICES`].
+    pub(super) fn write_notices(&self) -> Result<()> {
+        let find_zig = ["-c", "import ziglang; print(ziglang.__path__[0])"];
+        let zig = PathBuf::from(command::output(self.environment.program("python").args(find_zig))?.trim());
+        let licenses = RUNTIME_LICENSES.map(|path| zig.join(path));
+
+        let mut python = self.environment.program("python");
+        command::run(python.arg("packaging/python/notices.py").args(licenses))
     }
 
     /// Checks the native module in each wheel for macOS. Maturin links it with its own copy of cargo-zigbuild.
