@@ -3,6 +3,7 @@
 try:
     from ._capability import Durable
 except ImportError as error:
-    raise ImportError(f"{error}; install agentcoord with its `pydantic-ai` extra") from error
+    hint = "install agentcoord with its `pydantic-ai` extra, which needs Python 3.11 or newer"
+    raise ImportError(f"{error}; {hint}") from error
 
 __all__ = ["Durable"]
