@@ -1,6 +1,7 @@
 #!/bin/sh
 # Builds AgentCoord from source outside the checkout, and runs the quick starts. The source comes from the repository's
-# last commit, through a git URL, and from the crate packages. `cargo xtask dist --test` calls this.
+# last commit, through a git URL and the source distribution, and from the crate packages. `cargo xtask dist --test`
+# calls this, but it also works by itself, without any cross-compilers.
 set -eu
 cd "$(dirname "$0")/.."
 checkout=$PWD
@@ -17,6 +18,7 @@ trap 'rm -rf "$place"' EXIT
 # These builds share a target directory. Third-party crates are kept between runs, but ours are rebuilt, because cargo
 # could mistake what it built for another commit as up to date.
 export CARGO_TARGET_DIR="$checkout/target/sources" CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
+export AGENTCOORD_PROFILE=dev
 rm -rf "$CARGO_TARGET_DIR"/debug/.fingerprint/agentcoord* "$CARGO_TARGET_DIR/package"
 
 # Builds and runs the Rust quick start and the guide's workflow in a new project. The argument is TOML that completes its
@@ -32,6 +34,20 @@ run_rust_quick_start() {
     cargo build --quiet --manifest-path "$place/user/Cargo.toml"
     "$checkout/packaging/quick-start.sh" "$CARGO_TARGET_DIR/debug/user"
     "$checkout/packaging/quick-start.sh" --workflow "$CARGO_TARGET_DIR/debug/workflow"
+}
+
+# Installs the Python package in a new virtual environment, and tries it and its CLI. The argument goes to pip.
+try_python_package() {
+    venv=$(mktemp -d "$place/venv.XXXXXX")
+    python3 -m venv "$venv"
+    "$venv/bin/pip" install --quiet --disable-pip-version-check "$1"
+    test -x "$venv/bin/agentcoord"
+    grep -q "^libsqlite3-sys " "$venv"/lib/*/site-packages/agentcoord-*.dist-info/licenses/THIRD-PARTY-NOTICES.txt
+
+    PATH=$venv/bin:$PATH
+    "$checkout/packaging/quick-start.sh"
+    "$checkout/packaging/quick-start.sh" --workflow python "$checkout/examples/quick_start.py"
+    "$checkout/packaging/quick-start.sh" --service python "$checkout/examples/service/worker.py"
 }
 
 cargo package --quiet --workspace --exclude xtask --exclude agentcoord-testkit --exclude agentcoord-python \
@@ -58,9 +74,15 @@ run_rust_quick_start "agentcoord = \"*\"
 [patch.crates-io]$patches"
 
 echo "the Python package, from a git URL"
-python3 -m venv venv
-AGENTCOORD_PROFILE=dev venv/bin/pip install --quiet --disable-pip-version-check "git+file://$checkout"
-test -x venv/bin/agentcoord
-PATH=$place/venv/bin:$PATH
-"$checkout/packaging/quick-start.sh" --workflow python "$checkout/examples/quick_start.py"
-"$checkout/packaging/quick-start.sh" --service python "$checkout/examples/service/worker.py"
+try_python_package "git+file://$checkout"
+
+echo "the Python package, from the wheel that uv builds from the source distribution"
+git clone --quiet "$checkout" clone
+python3 -m venv tools
+tools/bin/pip install --quiet --disable-pip-version-check uv
+tools/bin/uv build --quiet --python tools/bin/python --out-dir built clone
+try_python_package built/*.whl
+
+# pip keeps the old dates of the archive's files, so cargo reuses what uv has just built from the same files.
+echo "the Python package, from the source distribution"
+try_python_package built/*.tar.gz

@@ -48,15 +48,24 @@ at_home 'platform=$(node -p "process.platform + \"-\" + process.arch")
     # Without this file, npm would install into the nearest project above this directory.
     echo {} >package.json
     npm install --loglevel error --engine-strict --offline "$DIST/agentcoord-$platform"-*.tgz "$DIST"/agentcoord-[0-9]*.tgz
+    grep -q "^libsqlite3-sys " "node_modules/@agentcoord/$platform/THIRD-PARTY-NOTICES.txt"
     npx agentcoord demo
     PATH=$HOME/node_modules/.bin:$PATH "$QUICK_START"'
 
 echo "wheel"
 at_home 'python3 -m venv .
     bin/pip install --quiet --disable-pip-version-check --no-index --find-links "$DIST" agentcoord
+    grep -q "^libsqlite3-sys " lib/*/site-packages/agentcoord-*.dist-info/licenses/THIRD-PARTY-NOTICES.txt
     bin/agentcoord demo
+    PATH=$HOME/bin:$PATH "$QUICK_START"
     PATH=$HOME/bin:$PATH "$QUICK_START" --workflow python "$EXAMPLES/quick_start.py"
     PATH=$HOME/bin:$PATH "$QUICK_START" --service python "$EXAMPLES/service/worker.py"'
+
+echo "third-party notices in the archives"
+for archive in *.tar.gz; do
+    tar -xzOf "$archive" THIRD-PARTY-NOTICES.txt >"$place/notices"
+    grep -q "^libsqlite3-sys " "$place/notices"
+done
 
 echo "cargo binstall"
 # The archives are named after its metadata, so only the binary's path inside them can be wrong.
