@@ -16,21 +16,21 @@ const LIMITS: &str = "
 -hooks/src/guard/renewal.rs LOCK_TTL_MS; // ms
 /// How long a single command can run before its agent may be reported as stuck.
 -hooks/src/state/commands.rs MAX_COMMAND_TIME_MS; // ms
-/// How often other agents can start or extend an agent's turn, per prompt.
+/// How many times other agents can wake an agent or extend its turn, after each prompt from you.
 -hooks/src/state/session.rs MAX_WAKES;
-/// How many more times they can, if that leads to or reports a completed task.
+/// How many additional wake-ups are allowed, as long as each leads to a completed task or reports one.
 -hooks/src/state/session.rs MAX_EARNED_WAKES;
 /// Largest file in a snapshot.
 -snapshots/src/limits.rs MAX_FILE_BYTES; // bytes
-/// Uncommitted files saved per checkout.
+/// Maximum uncommitted files that snapshots save per checkout.
 -snapshots/src/limits.rs MAX_CHECKOUT_FILES;
-/// Their total size.
+/// Maximum total size of the uncommitted files that are saved per checkout.
 -snapshots/src/limits.rs MAX_CHECKOUT_BYTES; // bytes
-/// How long replaced and removed versions are kept.
+/// How long a file's saved version is kept after the file has been replaced or removed.
 -snapshots/src/limits.rs RETENTION; // ms
-/// Their total size per repository. Ordinary edits are dropped before losses.
+/// Maximum total size of those versions per repository. Versions from ordinary edits are deleted first, then lost work.
 -snapshots/src/limits.rs MAX_HISTORY_BYTES; // bytes
-/// Changes that `agentcoord restore` keeps.
+/// Maximum recorded changes that `agentcoord restore` can revert.
 -snapshots/src/limits.rs MAX_CHANGES;
 /// How long a snapshot waits for `git status`.
 -snapshots/src/limits.rs LISTING_TIMEOUT; // ms
@@ -114,13 +114,13 @@ const LIMITS: &str = "
 -cli/src/commands/land/mod.rs AGENT_WAIT; // ms
 /// How long a task stays claimed if the process that's landing it is killed.
 -land/src/custody.rs HOLDER_TTL; // ms
-/// The same, if the task is a team's.
+/// How long a team's task stays claimed if the process that's landing it is killed.
 -land/src/custody.rs TEAM_HOLDER_TTL; // ms
 /// How long a task waits for its next try if the target fails the check and its agent has left.
 -land/src/custody.rs BROKEN_TARGET_DELAY; // ms
 /// How long a branch that keeps conflicting reserves the conflicted files.
 -land/src/submission/record.rs RESERVATION_PERIOD; // ms
-/// Maximum reservations for one piece of work.
+/// Maximum number of times that the same work can reserve its conflicted files.
 -land/src/submission/record.rs MAX_RESERVATIONS;
 /// Number of recent landings that a branch is compared with, to see whether it undoes one.
 -land/src/history/undone.rs MAX_LANDINGS;
