@@ -79,7 +79,7 @@ class Definition(Generic[P, R]):
             )
             raise TypeError(f"define has no option called {min(unknown)}; it takes {allowed}")
         if cleanup is None and (self._cleanup_attempts or self._cleanup_timeout):
-            raise TypeError(f"{self.name} has no cleanup for cleanup_attempts or cleanup_timeout to apply to; pass one")
+            raise TypeError(f"{self.name} sets cleanup_attempts or cleanup_timeout, but has no cleanup; pass one")
         encode(NewTask(self.name, **defaults))
 
     def __repr__(self) -> str:
@@ -265,8 +265,8 @@ def define(
     ```
 
     `name` is the tag of its tasks, and defaults to the function's name. `defaults` are `priority`, `max_attempts`,
-    `backoff`, `requires` and `group_limit`, as in `NewTask`. The limit applies to the tasks that you give a `group`.
-    Types that JSON doesn't have, such as dataclasses, need pydantic.
+    `backoff`, `requires` and `group_limit`, as in `NewTask`. `group_limit` only applies to tasks that you put in a
+    `group`. Types that JSON doesn't have, such as dataclasses, need pydantic.
 
     A run that takes longer than `timeout` is stopped as if it had lost its task, and counts as a failed attempt.
     `cleanup` runs as a task of its own, each time that one of these fails for good or is cancelled. It takes the same

@@ -47,12 +47,12 @@ class NewTask:
     group: str | None = None
     """A name such as `"chat/42"`. A group's tasks run one at a time and in order, even through retries and waits."""
     group_limit: int | None = None
-    """How many of the group's tasks may run at once instead, up to 256. Groups take turns, whatever their backlogs."""
+    """How many of the group's tasks may run at once, up to 256. Groups take turns, however many tasks each one has."""
     replace: bool = False
-    """Cancels the group's unfinished tasks, up to 64, unless the `key` finds an existing task."""
+    """Cancels the group's unfinished tasks, up to 64. Nothing is cancelled if `key` matches an existing task."""
     rerun: bool | Literal["queue"] = False
-    """Creates the task again if the one with this `key` has finished. With `"queue"`, a request also updates that task
-    if it hasn't started, or queues one successor if it has."""
+    """Creates the task again if the one with this `key` has finished. With `"queue"`, this also updates that task if it
+    hasn't started, or queues a single new task behind it if it has."""
     cleanup: str | None = None
     """A tag such as `"review.cleanup"`, for a task to create each time that this one fails for good or is cancelled."""
     _definition: str | None = field(default=None, repr=False)

@@ -178,7 +178,7 @@ class CoordinationClient:
         return cls(run(call))
 
     def close(self) -> None:
-        """Closes the session, and returns once it has closed. Does nothing in a process that inherited it."""
+        """Closes the session, and returns once it has closed. In a forked child process, this does nothing."""
         self._close(has_finished_block=False)
 
     def _close(self, *, has_finished_block: bool, error: BaseException | None = None) -> None:
@@ -202,7 +202,7 @@ class CoordinationClient:
         run(self._session.working_on(parse.text("what", what)))
 
     def busy_for(self, seconds: Duration) -> None:
-        """Announces a job that will take this long. Until then, the calling handler or agent isn't stuck."""
+        """Announces a job that will take this long. Meanwhile, the handler or agent isn't reported as stuck."""
         run(self._session.busy_for(parse.seconds("seconds", seconds)))
 
     def lock_file(
@@ -281,7 +281,8 @@ class CoordinationClient:
         ```
 
         Every process in the workspace shares it, and there's nothing to create or delete. `burst` is how much unused
-        quota can be spent at once, as the time that it takes to earn. The default is a sixtieth of `per`.
+        quota can be spent at once, expressed as a duration: `burst=5` allows five seconds' worth. The default is a
+        sixtieth of `per`.
         """
         limiter = _native.Limiter(
             self._session,
@@ -302,8 +303,9 @@ class CoordinationClient:
         coord.schedule("digest", "0 9 * * 1-5", "Write the digest", zone="Europe/Paris")
         ```
 
-        Any number of processes can run the same schedule, and each occurrence gets one task. If none of them was
-        running, the next to start makes one late run. The task can't have a key, a start time or dependencies.
+        Any number of processes can run the same schedule, and each occurrence gets one task. If occurrences are missed
+        because no process was running, the next process to start catches up with a single late run. The task can't have
+        a key, a start time or dependencies.
 
         With `skip_if_unfinished=True`, a run is skipped while the last one's task is unfinished.
         """
@@ -352,7 +354,8 @@ class CoordinationClient:
         `payload` can be JSON, a model or a dataclass. `depends_on` lists the tasks that must complete before this one
         can be claimed. Repeating a call with the same `key` doesn't create a second task. `touches` lists the paths
         that you expect the task to change. AgentCoord tries not to have two agents working on the same paths at once.
-        The tasks in a `group` run in order, or `group_limit` at a time. `NewTask` describes the other options.
+        The tasks in a `group` run one at a time and in order, unless `group_limit` lets several run at once. `NewTask`
+        describes the other options.
 
         Instead of a title and options, you can pass a `NewTask`, such as one that a definition has built.
         """
@@ -431,22 +434,22 @@ class CoordinationClient:
         coord.cancel_tasks(group="acme", reason="They have unsubscribed")
         ```
 
-        This lists the tasks first, and from then on, none of them starts. `error` selects only the failed and dead
-        tasks whose error contains that text, in which `*` matches anything.
+        The matching tasks are listed first, and none of them can start while they're being cancelled. `error` selects
+        only the failed and dead tasks whose error contains that text, in which `*` matches anything.
         """
         tag, group = parse.optional(parse.text, "tag", tag), parse.optional(parse.text, "group", group)
         error, reason = parse.optional(parse.text, "error", error), parse.optional(parse.text, "reason", reason)
         return run(_native.cancel_tasks(self._session, tag, group, error, reason))
 
     def pause_tasks(self, *, tag: str | None = None, group: str | None = None, reason: str | None = None) -> bool:
-        """Keeps the tasks with a tag, the tasks in a group, or by default all tasks from starting.
+        """Keeps tasks from starting: those with a tag, those in a group, or by default all of them.
 
         ```python
         coord.pause_tasks(tag="draft", reason="The model is down")
         ```
 
-        The pause includes tasks that are added later. Running tasks finish, and no attempt is used. Returns `False` if
-        this pause was already in effect.
+        The pause includes tasks that are added later. Running tasks are left to finish, and paused tasks don't use up
+        any attempts. Returns `False` if this pause was already in effect.
         """
         tag, group = parse.optional(parse.text, "tag", tag), parse.optional(parse.text, "group", group)
         return run(self._session.pause_tasks(tag, group, parse.optional(parse.text, "reason", reason)))
@@ -473,9 +476,10 @@ class CoordinationClient:
     def retry_task(self, task_id: str, *, from_start: bool = False, from_step: str | None = None) -> None:
         """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset.
 
-        The task keeps its saved steps. If it stopped at a denied request or at failed subtasks, it asks again or
-        retries them. `from_start=True` forgets the steps, cancels what's outstanding, and also works on a waiting task.
-        `from_step` does the same for the call with that name, and everything that was saved after it.
+        The task keeps its saved steps. If an approval was denied, the task asks for it again, and if subtasks failed,
+        they're retried. `from_start=True` forgets the steps, and cancels the task's pending approval and unfinished
+        subtasks. It also works on a waiting task. `from_step` does the same for the call with that name, and everything
+        that was saved after it.
         """
         task_id, step = parse.text("task_id", task_id), parse.optional(parse.text, "from_step", from_step)
         run(self._session.redrive_task(task_id, parse.flag("from_start", from_start), step))
@@ -507,7 +511,7 @@ class CoordinationClient:
             yield task
 
     def stream(self, task_id: str, *, after: str | None = None) -> TaskStream:
-        """Reads what a task's steps `emit`, from the start or `after` a chunk's cursor, until the task finishes.
+        """Reads what a task's steps `emit`, until the task finishes. To resume, pass a chunk's cursor as `after`.
 
         It also ends if the task fails, so check its outcome with `wait_task`.
         """
@@ -575,8 +579,9 @@ class CoordinationClient:
         With `strict=True`, a likely mistake in a workflow fails its task, instead of only causing a warning.
 
         `around` takes a task and returns a context manager, which surrounds each run and each cleanup in the handler's
-        own thread or asyncio task. It sees a wait as a normal exit, and can't swallow an exception. If it raises one
-        itself, the attempt fails. In `agentcoord.aio`, the context manager can also be asynchronous.
+        own thread or asyncio task. When a workflow stops to wait, the context manager exits normally. It can't suppress
+        the handler's exceptions, and if it raises one itself, the attempt fails. In `agentcoord.aio`, it can also be
+        asynchronous.
 
         `limit` is the maximum number of tasks to claim. With `until_empty=True`, the worker stops when none of its
         tasks is running or waiting, and there's nothing left to claim or retry. `until_done=True` also waits for the
@@ -900,7 +905,7 @@ class Task(WorkflowMethods):
         run(self._task.end(Ending.release()))
 
     def progress(self, note: str, percent: float | None = None) -> None:
-        """Reports progress on the task, with a note and an optional percentage. A replay skips old reports."""
+        """Reports progress on the task, with a note and an optional percentage. A replay doesn't repeat reports."""
         with in_order(self):
             run(self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent)))
 

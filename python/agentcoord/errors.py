@@ -37,7 +37,7 @@ class RateLimited(AgentCoordError):
     name: str
     """The limiter's name."""
     retry_after: float
-    """How many seconds to wait before trying again. A process's refused callers get different times."""
+    """How many seconds to wait before trying again. Callers in the same process get staggered times."""
 
 
 class Deadlock(AgentCoordError):

@@ -90,7 +90,7 @@ class Chunk:
     missing, so use its saved result instead.
     """
     step: str | None
-    """The step that it's about. A reset or a gap without one is about every step so far."""
+    """The step that the chunk belongs to. If this is `None` for a reset or a gap, it applies to every step so far."""
     _json: str | None
 
     @property
@@ -131,7 +131,7 @@ class SavedStep:
     name: str
     kind: StepKind
     is_finished: bool
-    """False for a wait that the handler hasn't continued from."""
+    """`False` if this is a wait, and the handler hasn't resumed after it yet."""
     saved_at: datetime
     """When it finished or, if it hasn't, when it began."""
     result: Any
@@ -215,7 +215,7 @@ class TaskDetail(TaskInfo):
     depends_on: list[str]
     failed_attempts: list[FailedAttempt]
     warnings: list[str] = field(default_factory=list, kw_only=True)
-    """The likely mistakes of its handler, and how to fix them."""
+    """Warnings about likely mistakes in the task's handler, with advice on how to fix them."""
     error_step: str | None = field(default=None, kw_only=True)
     """The step or wait that `error` came from."""
     error_location: str | None = field(default=None, kw_only=True)

@@ -90,7 +90,7 @@ def _index_by_tag(definitions: Iterable[object]) -> dict[str, Definition[Any, An
                 continue
             check_arguments(function, None)
             if by_tag.setdefault(tag, definition) is not definition:
-                message = f"two definitions are called {tag}; give one of them another, as in @define(name=...)"
+                message = f"two definitions are called {tag}; rename one of them, as in @define(name=...)"
                 raise InvalidInput(message, field="handler", given=tag, allowed="one definition for each name")
 
     if not by_tag:

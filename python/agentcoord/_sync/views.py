@@ -49,8 +49,8 @@ class AgentRegistry:
     def hung(self, threshold: Duration = 300) -> builtins.list[HungAgent]:
         """Lists the agents that seem to have stopped working.
 
-        That takes `threshold` without a heartbeat, or without progress on a lock or task. Once its session has expired,
-        a process is only listed if it's still running on this machine.
+        An agent is listed if it has gone for `threshold` without a heartbeat, or without progress on a lock or task. If
+        its session has expired, it's only listed if its process is still running on this machine.
         """
         return run(self._agents.hung(parse.seconds("threshold", threshold)))
 
@@ -87,7 +87,7 @@ class TaskQueue:
         return run(call)
 
     def find(self, key: str) -> str:
-        """Returns the ID of the newest task with an idempotency key, for at least as long as the key lasts.
+        """Returns the ID of the newest task with this idempotency key. This works at least until the key expires.
 
         Raises `NotFound` if there's none.
         """

@@ -19,9 +19,9 @@ from ..records import ApprovalDetail, TaskDetail
 class WorkflowTest:
     """A context manager that runs `handler` on a task and its subtasks, in a temporary workspace.
 
-    Each method that acts returns once they're all waiting or finished. They run in a real, strict worker, which retries
-    a failed attempt at once. Instead of a handler, you can pass definitions, whose cleanups then run too. `around` is
-    the same as for `work`.
+    Methods such as `start` and `approve` return once all the tasks are waiting or finished. The tasks run in a real
+    worker with `strict=True`, which retries a failed attempt at once. Instead of a handler, you can pass definitions,
+    whose cleanups then run too. `around` is the same as for `work`.
     """
 
     coord: CoordinationClient
@@ -82,11 +82,11 @@ class WorkflowTest:
         return await self.coord.approvals.get(requests[0].id)
 
     async def approve(self, note: str | None = None) -> None:
-        """Casts a vote for that request. Each vote comes from another person."""
+        """Votes to approve the oldest pending request. Each call votes as a different person."""
         await self._vote("approve", note)
 
     async def reject(self, reason: str) -> None:
-        """Rejects that request."""
+        """Rejects the oldest pending request."""
         await self._vote("reject", reason)
 
     async def send(self, message: object) -> None:
@@ -95,7 +95,7 @@ class WorkflowTest:
         await self.run()
 
     async def skip_wait(self) -> None:
-        """Skips to the next end of a sleep, snooze, timeout or request. Raises `Refused` if there's none."""
+        """Skips ahead until the next sleep, snooze, timeout or approval expires. Raises `Refused` if there's none."""
         await run(self._driver.allow(None))
         await self.run()
 

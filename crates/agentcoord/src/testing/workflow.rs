@@ -150,12 +150,12 @@ impl WorkflowTest {
             .await
     }
 
-    /// Casts a vote for that request. Each vote comes from another person.
+    /// Votes to approve the oldest pending request. Each call votes as a different person.
     pub async fn approve(&mut self) -> Result<()> {
         self.vote(Ballot::approve()).await
     }
 
-    /// Rejects that request.
+    /// Rejects the oldest pending request.
     pub async fn reject(&mut self, reason: impl Into<String>) -> Result<()> {
         self.vote(Ballot::reject(reason)).await
     }
@@ -178,7 +178,7 @@ impl WorkflowTest {
         self.run().await
     }
 
-    /// Skips to the next end of a sleep, snooze, timeout or request. Fails with `Refused` if there's none.
+    /// Skips ahead until the next sleep, snooze, timeout or approval expires. Fails with `Refused` if there's none.
     pub async fn skip_wait(&mut self) -> Result<()> {
         self.driver.allow(None).await?;
         self.run().await

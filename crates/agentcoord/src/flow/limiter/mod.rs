@@ -77,8 +77,8 @@ impl Limiter {
         self
     }
 
-    /// Sets how much unused quota can be spent at once, as the time that it takes to earn. The default is a sixtieth of
-    /// the period, because providers often enforce a limit per minute second by second.
+    /// Sets how much unused quota can be spent at once, expressed as a duration, such as five seconds' worth. The
+    /// default is a sixtieth of the period, because providers often enforce a limit per minute second by second.
     pub fn burst(mut self, burst: Duration) -> Self {
         self.burst = burst;
         self
