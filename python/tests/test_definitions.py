@@ -111,7 +111,7 @@ def unresolved(task, push: "Missing"):  # noqa: F821
         (lambda coord: define(cleanup_timeout=0)(asynchronous), InvalidInput, "cleanup_timeout must be more than 0"),
         (lambda coord: define(cleanup_attempts=0)(asynchronous), InvalidInput, "from 1 to 1000"),
         (lambda coord: define(cleanup_attempts=9)(asynchronous), TypeError, "has no cleanup"),
-        (lambda coord: coord.create_task(lint.new(Push("a1"), group_limit=2)), InvalidInput, "a group for it"),
+        (lambda coord: coord.create_task(lint.new(Push("a1"), group_limit=2)), InvalidInput, "a group to be set"),
         (lambda coord: define()(take_two), TypeError, "in a dataclass"),
         (lambda coord: define(cleanup=asynchronous)(lint.function), TypeError, "(task, payload, ended)"),
         (lambda coord: coord.create_task(lint.new(Push("a1")), key="a1"), TypeError, "give the options to"),

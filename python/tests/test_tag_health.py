@@ -49,7 +49,7 @@ def test_each_kind_of_trouble_has_its_own_line(service, web):
         "slow": r"\d timed out; no recent success: timed out after 1s",
         "replaced": r"\d cancelled; no recent success: cancelled by",
         "shared": "the last runs on bad have all failed; last completed .*: PermissionError",
-        "later": "without a turn",
+        "later": "but none has been run",
     }
     service.start_dashboard()
     for tag in ["poll", "endless", "slow", "replaced", "shared"]:

@@ -43,7 +43,7 @@ pub enum CallerError {
     #[error("{variable} is `{}`, not NAMESPACE/ID; unset it", given.escape_debug())]
     InvalidLock { variable: &'static str, given: String },
 
-    #[error("{path} is locked by {holder} for the command that started this one, so {waiter} would wait forever")]
+    #[error("{path} is locked by {holder} on behalf of this command's parent, so {waiter} would wait forever")]
     WouldDeadlock {
         path: LockPath,
         holder: String,

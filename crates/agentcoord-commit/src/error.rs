@@ -41,7 +41,7 @@ pub enum CommitError {
     },
 
     /// Each file comes with the other agent's name.
-    #[error("other agents have started on files that have your uncommitted changes: {}", list_with_agents(.0))]
+    #[error("other agents have started working on files that have your uncommitted changes: {}", list_with_agents(.0))]
     Contested(Vec<(RepoPath, String)>),
 
     #[error("this commit includes other agents' unfinished work: {}; nothing was committed", list_with_agents(.0))]
@@ -72,7 +72,11 @@ pub enum CommitError {
     #[error("another commit was made on this branch in the meantime; nothing was committed, so try again")]
     BranchMoved,
 
-    #[error("git's hooks changed commit {}, and it now fails the check; it has newer commits on top", .0.short())]
+    #[error(
+        "git's hooks changed commit {}, and it now fails the check; it can't be undone, because there are newer \
+         commits on top of it",
+        .0.short()
+    )]
     TooLateToUndo(CommitId),
 }
 

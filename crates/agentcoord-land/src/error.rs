@@ -64,10 +64,13 @@ pub enum LandError {
     #[error("this work is for task {0}, which has been cancelled")]
     TaskCancelled(String),
 
-    #[error("task {task} was started on {branch}, and only that branch completes it")]
+    #[error("task {task} was started on {branch}, so only landing that branch can complete it")]
     BoundElsewhere { task: String, branch: String },
 
-    #[error("{branch} was reset after it was submitted, so its new commits could be a new version or other work")]
+    #[error(
+        "{branch} was reset after it was submitted, so it's unclear whether its new commits replace the old ones or \
+         are other work"
+    )]
     AmbiguousReset { branch: String, task: Option<String> },
 
     #[error("`{0}` isn't a valid name for a branch")]
@@ -150,7 +153,7 @@ pub enum LandError {
     },
 
     #[error(
-        "{} has uncommitted changes in {}, and {} can't keep working there if it's left behind",
+        "{} has uncommitted changes in {}, so landing would leave it on a detached HEAD, where {} couldn't commit",
         root.display(),
         summarize_paths(paths),
         summarize_paths(editors)
@@ -164,7 +167,7 @@ pub enum LandError {
     #[error("landing would overwrite your uncommitted changes to {}", summarize_paths(.0))]
     HomeInTheWay(Vec<RepoPath>),
 
-    #[error("{branch} is also checked out in {}, and only one checkout can follow it", root.display())]
+    #[error("{branch} is also checked out in {}, and a landing can only update one checkout", root.display())]
     TargetCheckedOutTwice { branch: String, root: PathBuf },
 
     #[error("changing this checkout would affect other agents, which are editing these files here: {}", summarize_paths(.0))]
@@ -257,7 +260,11 @@ pub struct Squash {
 impl fmt::Display for Returning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let commits = summarize(&self.commits, 5);
-        write!(f, "what was amended or taken off {}: {commits}", self.target)
+        write!(
+            f,
+            "commits that were amended or removed from {}: {commits}",
+            self.target
+        )
     }
 }
 

@@ -282,7 +282,7 @@ fn choose_remedy(submission: &Submission) -> Option<&'static str> {
         // An amended commit would leave the branches on top of it with the broken version.
         State::Failed(LandingFailure::CheckFailed(_)) => Some("Fix it in a new commit, then queue it again"),
         State::Failed(LandingFailure::Conflict(_)) => {
-            Some("Run this to get the conflicts, and again once you've resolved them")
+            Some("Run this to bring the conflicts into your worktree, and run it again once you've resolved them")
         }
         State::Failed(LandingFailure::Error(_)) => Some("Once that's sorted out, queue it again"),
         State::Failed(LandingFailure::Rewritten) | State::Withdrawn(Withdrawal::Cancelled) => Some("Queue it again"),

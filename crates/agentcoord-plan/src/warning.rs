@@ -217,13 +217,16 @@ impl Mismatch {
             Self::ClosedButClaimed => format!("not open in {file}, but an agent is working on them"),
             Self::StartedButQueued => format!("in progress in {file}, but any agent can claim their tasks"),
             Self::CancelledButAwaited => format!("cancelled in {file}, but completed so that later tasks can start"),
-            Self::Suspended => format!("cancelled until an import of {file} finds that they can start"),
+            Self::Suspended => {
+                format!("cancelled for now, because they can't start yet (import {file} again when they can)")
+            }
             Self::Bridged => format!(
-                "a task can have at most {} dependencies, so these wait for part of their phase on behalf of later tasks",
+                "a task can have at most {} dependencies, so these tasks also wait for part of their own phase, which \
+                 keeps later tasks within that limit",
                 limits::DEPENDENCIES
             ),
             Self::RemovedDependencies => {
-                format!("free to start in {file}, but their tasks keep the dependencies they were created with")
+                format!("no longer blocked in {file}, but their tasks keep the dependencies they were created with")
             }
             Self::DoubtfulState => format!(
                 "left as they are, because only their wording in {file} suggests a state (mark them `[x]` or `[-]` to close them)"

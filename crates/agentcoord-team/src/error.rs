@@ -65,7 +65,7 @@ pub enum TeamError {
 
     /// `command` continues the run.
     #[error(
-        "{branch} is still waiting for a change that was asked for: {}",
+        "{branch} has a requested change that hasn't been made yet: {}",
         summarize(tasks.iter().map(|task| &task.title), 5)
     )]
     FollowUpOpen {
@@ -106,7 +106,7 @@ pub enum TeamError {
     #[error("you've rewritten {branch}, but {remote} still has the old version")]
     RewriteNotPushed { branch: String, remote: String },
 
-    #[error("someone has rewritten {branch} on {remote}, and your copy of the branch has commits that they took off")]
+    #[error("someone has rewritten {branch} on {remote}, and your copy of the branch has commits that they removed")]
     RemoteRewritten { branch: String, remote: String },
 
     #[error("{branch} would bring back {returning}")]
@@ -119,7 +119,7 @@ pub enum TeamError {
     #[error("{branch} is checked out in {}", root.display())]
     BranchInUse { branch: String, root: PathBuf },
 
-    #[error("another machine is running this plan, with tasks that this start would remove or start over")]
+    #[error("another machine is running this plan, and starting it here would remove or restart some of its tasks")]
     RunningElsewhere,
 
     #[error("{branch} is checked out in {}, where each landing would change the files", root.display())]
@@ -188,7 +188,7 @@ pub enum TeamError {
         remedies: Box<Remedies>,
     },
 
-    #[error("task {0} can't be done again while the queue has it as completed")]
+    #[error("task {0} can't be done again while it's still in the queue as a completed task")]
     StillCompleted(String),
 
     #[error("{branch} has no history in common with {base}")]
@@ -200,10 +200,10 @@ pub enum TeamError {
     #[error("the record of a run can't be read from {0}")]
     DamagedRecord(String),
 
-    #[error("the run has just been changed from elsewhere")]
+    #[error("another process or machine has just changed the run")]
     Overtaken,
 
-    #[error("{0} was saved just as it was being ticked")]
+    #[error("{0} was changed while its finished items were being ticked, so it was left as it is")]
     PlanBeingEdited(String),
 
     #[error("the remote can't be reached: {0}")]

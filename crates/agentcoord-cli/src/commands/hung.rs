@@ -22,7 +22,8 @@ pub(crate) struct Args {
     #[arg(long, value_name = "DURATION", value_parser = duration::parse_positive)]
     #[arg(allow_hyphen_values = true)]
     threshold: Option<Duration>,
-    /// Exit with code 8 if an agent is silent or stuck, or has expired but is known to be still running
+    /// Exit with code 8 if an agent is silent or stuck, or if its session has expired but its process is known to be
+    /// still running
     #[arg(long)]
     check: bool,
 }

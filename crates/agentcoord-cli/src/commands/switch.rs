@@ -14,9 +14,9 @@ use crate::output::{Page, Render};
 /// Where to go.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "A task that has no branch yet gets a new one, and only that branch completes it. If the task has \
-        failed to land, this goes back to the commits that were queued. Uncommitted work is set aside, and restored \
-        when you switch back."
+    after_help = "A task that has no branch yet gets a new one, and only landing that branch will complete the task. \
+        If the task has failed to land, this command goes back to the commits that were queued. Uncommitted work is \
+        set aside, and restored when you switch back."
 )]
 pub(crate) struct Args {
     /// A task ID, or the name of a branch

@@ -22,8 +22,9 @@ What happens depends on the target:
   a run, such as team/plan       a new task carries it out
   an agent                       the same as `agentcoord agents tell`
 
-A running team acts at once. Otherwise, you get the command that continues the run. Only people can tell a task or a \
-run. To drop a finished task instead, run `agentcoord tasks cancel ID --revert`.
+If the team is running, it acts on your message at once. Otherwise, this prints the command that continues the run. \
+Only people can send a message to a task or a run. To drop a finished task instead, run \
+`agentcoord tasks cancel ID --revert`.
 
 Examples:
   agentcoord tell T2 'Use UTC, not local time'
@@ -32,10 +33,11 @@ Examples:
 pub(crate) struct Args {
     /// A task's ID or its label in the plan, the branch of a team's run, or an agent's name
     target: String,
-    /// The message, with or without quotes, or - to read it from stdin. After several words, options are part of it
+    /// The message, with or without quotes, or - to read it from stdin. If it's several unquoted words, any options
+    /// after them become part of the message
     #[arg(required = true)]
     message: Vec<String>,
-    /// Send what looks like a secret, even though the run's record is pushed with it
+    /// Send the message even if it seems to contain a secret. It will be pushed as part of the run's record
     #[arg(long)]
     allow_secrets: bool,
 }

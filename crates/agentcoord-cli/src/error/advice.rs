@@ -49,7 +49,7 @@ fn advise_on_delivery(error: &LandError, again: &str) -> Vec<Next> {
         }
         LandError::Diverged { branch, remote } => {
             let pull = to_pull_command(remote, branch);
-            let purpose = format!("to keep that, run this where {branch} is checked out");
+            let purpose = format!("to keep your local commits, run this where {branch} is checked out");
             vec![compare(remote, branch), Next::new(purpose, pull)]
         }
         LandError::RemovedFromRemote { branch, remote, .. } => vec![compare(remote, branch)],
@@ -127,7 +127,10 @@ fn advise_on_worktree(error: &LandError, again: &str) -> Vec<Next> {
                 "commit or resolve what's here; if the work is still missing",
                 format!("git stash apply {name}"),
             ),
-            Next::new("once you have it all", format!("git update-ref -d {name}")),
+            Next::new(
+                "once your work is back, delete the copy",
+                format!("git update-ref -d {name}"),
+            ),
         ],
         _ => Vec::new(),
     }

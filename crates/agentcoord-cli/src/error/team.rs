@@ -15,7 +15,10 @@ impl From<TeamError> for CliError {
 
         match error {
             TeamError::Land(error) => error.into(),
-            TeamError::NoCommits => refused.next("commit what the agents start from", "git add --all && git commit"),
+            TeamError::NoCommits => refused.next(
+                "make a first commit for the agents to start from",
+                "git add --all && git commit",
+            ),
             TeamError::NoIdentity => refused
                 .next("set your name", "git config --global user.name NAME")
                 .next("and your address", "git config --global user.email ADDRESS"),
@@ -24,7 +27,8 @@ impl From<TeamError> for CliError {
             }
             TeamError::RunningElsewhere => Self::new(Exit::Held, "LOCK_HELD", message)
                 .notes(vec![
-                    "use the same plan, or stop that run; one that was killed counts for 30 more seconds".to_owned(),
+                    "use the same plan, or stop that run; a killed run still counts as running for 30 seconds"
+                        .to_owned(),
                 ])
                 .next("see where it's running", "agentcoord locks"),
             TeamError::TargetCheckedOut { branch, command, .. } => refused
@@ -77,7 +81,7 @@ impl From<TeamError> for CliError {
                 };
                 tasks
                     .iter()
-                    .fold(refused.next("have the team make it", command), cancel)
+                    .fold(refused.next("have the team make the change", command), cancel)
             }
             TeamError::RemoteDiffers { branch, remote } => {
                 let branch = shell_quote(&branch);
@@ -163,7 +167,7 @@ impl From<TeamError> for CliError {
                 let restore = format!("git switch {base} && git merge {}", returning.last.short());
                 // The person has undone a merge of the run, so dropping those commits would empty its branch.
                 if has_runs_work {
-                    return refused.next("that includes the run's own work; to have it back", restore);
+                    return refused.next("those commits include the run's own work; to restore them", restore);
                 }
                 refused
                     .next(

@@ -74,7 +74,7 @@ impl TagView {
             Concern::FailingWorker(name) => format!("the last runs on {name} have all failed"),
             Concern::Snoozing => "its runs only snooze".to_owned(),
             Concern::Starving(since) => format!(
-                "tasks have been ready for {} without a turn",
+                "tasks have been ready for {}, but none has been run",
                 format_short(Stamp::now().0.saturating_sub(*since))
             ),
             Concern::LongRun => format!(

@@ -238,7 +238,7 @@ pub(crate) fn describe_left_out(item: &LeftOutItem) -> Vec<String> {
 
 fn advise_on_left_out(item: &LeftOutItem) -> &'static str {
     if item.is_deferred {
-        "to have it done, delete what the plan says about putting it off, and run the team again"
+        "to have it done, remove the wording in the plan that defers it, and run the team again"
     } else {
         "do it, and tick or remove it in the plan"
     }

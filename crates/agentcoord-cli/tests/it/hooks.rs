@@ -316,7 +316,7 @@ fn blocked_agent_is_notified_once_when_the_file_is_free() {
     assert_eq!(
         told(&two.fire("UserPromptSubmit")),
         "Files you were blocked from editing are now free: src/a.rs. Someone else's uncommitted changes are still in \
-         src/a.rs, so read first, and keep them."
+         src/a.rs, so read before you edit, and keep them."
     );
     assert_eq!(two.fire("UserPromptSubmit"), Value::Null);
 }

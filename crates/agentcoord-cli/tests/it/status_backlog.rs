@@ -73,7 +73,7 @@ async fn status_only_groups_the_latest_failures_and_says_so() {
             < 900
     );
     assert!(
-        text.contains("Only the latest failures are grouped, and not 400 older ones"),
+        text.contains("Only the latest failures are grouped, which leaves out 400 older ones"),
         "{text}"
     );
     assert!(person.run(&["inbox"]).expect_success().contains("900 tasks"));

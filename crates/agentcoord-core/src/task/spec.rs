@@ -217,13 +217,13 @@ impl TaskOptions {
 
     fn validate(&self, task: &NewTask) -> Result<()> {
         if self.rerun && task.key.is_none() {
-            return Err(Error::invalid("rerun", "true", "a key for it to apply to"));
+            return Err(Error::invalid("rerun", "true", "a key to be set as well"));
         }
         if self.queue_rerun && task.key.is_none() {
-            return Err(Error::invalid("rerun", "queue", "a key for it to apply to"));
+            return Err(Error::invalid("rerun", "queue", "a key to be set as well"));
         }
         if self.replace && self.group.is_none() {
-            return Err(Error::invalid("replace", "true", "a group for it to apply to"));
+            return Err(Error::invalid("replace", "true", "a group to be set as well"));
         }
         if let Some(tag) = &self.cleanup {
             check::name("cleanup", tag)?;
@@ -240,7 +240,7 @@ impl TaskOptions {
         if let Some(limit) = self.group_limit {
             let refuse = |allowed: &str| Err(Error::invalid("group_limit", limit.to_string(), allowed));
             if self.group.is_none() {
-                return refuse("a group for it to apply to, such as `acme`");
+                return refuse("a group to be set as well, such as `acme`");
             }
             if !(1..=limits::GROUP_LIMIT).contains(&limit) {
                 return refuse(&format!("1 to {} tasks at a time, such as 8", limits::GROUP_LIMIT));

@@ -111,7 +111,7 @@ impl Losses {
                 describe(changes.iter().copied())
             ),
             advice: format!(
-                "Leave those files out, and undo any changes of your own in them by editing. {}",
+                "Leave those files out. To undo your own changes in them, edit them instead. {}",
                 agent.audience.advise_on_discarding()
             ),
             cause: Refusal {

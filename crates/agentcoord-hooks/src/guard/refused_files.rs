@@ -89,7 +89,7 @@ pub(crate) fn announce_files(
         return Some(news);
     }
     Some(format!(
-        "{news}. Someone else's uncommitted changes are still in {}, so read first, and keep them.",
+        "{news}. Someone else's uncommitted changes are still in {}, so read before you edit, and keep them.",
         changed.join(", ")
     ))
 }

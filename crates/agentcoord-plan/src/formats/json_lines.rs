@@ -119,7 +119,7 @@ pub(crate) fn parse_line(root: &Path, line: Line<'_>) -> Result<Option<ParsedLin
     let has_own_key = task.key.is_some();
     if (options.rerun || options.queue_rerun) && !has_own_key {
         let given = if options.rerun { "true" } else { "queue" };
-        let error = agentcoord::Error::invalid("rerun", given, "a key for it to apply to");
+        let error = agentcoord::Error::invalid("rerun", given, "a key to be set as well");
         return Err(LineError::InvalidTask(error));
     }
     task.key.get_or_insert_with(|| generate_key(text, line.number));

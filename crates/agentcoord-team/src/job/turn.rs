@@ -156,7 +156,10 @@ impl Turn<'_, '_> {
         let fork = job.branch(&run.find_target()?).fork()?;
         let was_edited = plan.undo_edits(&job.worktree, &fork, &run.baseline.record)?;
         if was_edited {
-            let text = format!("the agent on {} has edited {}, which is undone", job.task.id, plan.path);
+            let text = format!(
+                "the agent on {} edited {}, so that edit was undone",
+                job.task.id, plan.path
+            );
             run.report(Event::Note { text });
         }
         Ok(())

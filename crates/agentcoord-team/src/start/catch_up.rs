@@ -357,7 +357,9 @@ impl Team {
         let mut notes = Vec::new();
         for old in self.list_old_tips(survey, commit)? {
             if let Some(name) = self.refs.leave_behind(target, old, commit)? {
-                notes.push(format!("{target} starts over, and what it had is now on {name}"));
+                notes.push(format!(
+                    "{target} is starting over, and its earlier commits are now on {name}"
+                ));
             }
         }
         self.refs.move_branch(position, commit)?;

@@ -202,7 +202,7 @@ impl Team {
         }
         match survey.state.delivery {
             Delivery::Unclear => notes.push(format!(
-                "{} has only part of {target}, and this run builds on the rest too, even if that was rejected",
+                "{} has only part of {target}, but this run builds on all of it, including any work that was rejected",
                 base.branch
             )),
             Delivery::Unpulled => notes.push(format!(

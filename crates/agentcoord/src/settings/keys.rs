@@ -112,8 +112,8 @@ keys! {
     DETECTION = "detection", NeedsApproval, timeout(limits::DETECTION),
         "how long Redis can be unresponsive before the workspace fails over to SQLite";
     DURABILITY = "durability", NeedsApproval, Choice(&["process", "power"]),
-        "what a write to SQLite survives: `process` means a crash, and `power` also a power failure, by waiting for the \
-         disk";
+        "how durable SQLite writes are: with `process` they survive a crash, and with `power` they wait for the disk, \
+         so they also survive a power failure";
     HOOKS_HEAVY = "hooks.heavy", AnyFile, Commands,
         "additional commands that must wait for a build slot";
     HOOKS_MODE = "hooks.mode", AnyFile, Choice(&["auto", "warn", "off"]),
@@ -126,9 +126,11 @@ keys! {
     HOOKS_SNAPSHOTS = "hooks.snapshots", NeedsApproval, Choice(&["on", "off"]),
         "whether hooks save uncommitted files for `agentcoord restore`";
     HOOKS_WAKE = "hooks.wake", NeedsApproval, Kind::Duration { default: 0, min: 0, max: HOUR },
-        "how long after its turn an idle Claude Code can be woken, which spends tokens; 0 never wakes it";
+        "how long an idle Claude Code can still be woken after its turn ends; waking it spends tokens, and 0 turns \
+         waking off";
     LAND_AUTO_MERGE = "land.auto_merge", AnyFile, Choice(&["all", "prose", "off"]),
-        "the files in which `land` keeps both of two independent additions, instead of reporting a conflict";
+        "which files `land` merges automatically when both sides have made independent additions, instead of reporting \
+         a conflict";
     LAND_ONTO = "land.onto", AnyFile, Text("a branch"),
         "the branch that `land` merges into; defaults to the main branch";
     LAND_REMOTE = "land.remote", UserFile, Text("a remote"),

@@ -355,7 +355,10 @@ impl<'a> ClaimPermit<'a> {
         // The short isolation after a first crash isn't worth a warning.
         let is_last_chance = isolation_time.is_some_and(|time| time > DRAIN_TIME);
         if is_last_chance && other_slots == OtherSlots::Idle {
-            tracing::warn!("task {} has lost two workers, so this one runs it alone", task.id());
+            tracing::warn!(
+                "task {} has lost two workers, so this worker is running it with no other tasks",
+                task.id()
+            );
         }
 
         state.backoffs.release(&mut self.selection);

@@ -52,7 +52,10 @@ impl Succession {
             return Err(ended.stale_session_error());
         }
         if slots.stops_when_idle() && successor.store().await?.session(ended.session_id()).await?.is_none() {
-            tracing::warn!("the backend has lost data, so an empty queue wouldn't mean that the work is done");
+            tracing::warn!(
+                "the backend has lost data, so the worker is stopping: an empty queue would no longer mean that the \
+                 work is done"
+            );
             return Err(ended.stale_session_error());
         }
 

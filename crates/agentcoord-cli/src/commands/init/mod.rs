@@ -68,8 +68,8 @@ pub(crate) struct Args {
     /// Remove the hooks, the MCP server configuration and the allow rules
     #[arg(long)]
     remove: bool,
-    /// Also wake an idle Claude Code for messages, approvals and files (recommended, but spends tokens). This sets
-    /// hooks.wake in your own settings
+    /// Also wake an idle Claude Code when it gets a message, an approval or a file that it's waiting for (recommended,
+    /// but spends tokens). This sets hooks.wake in your own settings
     #[arg(long, conflicts_with_all = ["remove", "dry_run"])]
     wake: bool,
 }

@@ -47,7 +47,7 @@ pub(crate) struct Args {
     /// Let the branch undo changes that landed after it started
     #[arg(long)]
     pub(super) allow_revert: bool,
-    /// Let the branch bring back commits that were amended or taken off the target
+    /// Let the branch bring back commits that have been removed from the target branch, or replaced by amending them
     #[arg(long, conflicts_with = "cancel")]
     pub(super) keep_removed: bool,
     /// Remove this worktree's branch from the merge queue, give up on one that has failed, or stop waiting for a run's

@@ -162,7 +162,8 @@ async fn mention_claims_in_worktree(context: &Context) {
     for Agent { name, .. } in agents.iter().filter(|agent| agent.tasks > 0 && is_here(agent)) {
         let name = shell_quote(name);
         context.note(&format!(
-            "{name} works here, and still has a task; if this was its work, run: agentcoord --as {name} tasks done ID"
+            "{name} works in this worktree, and still has a task; if you've just landed its work, run: \
+             agentcoord --as {name} tasks done ID"
         ));
     }
 }

@@ -238,7 +238,8 @@ fn describe_items(context: &Context, run: &RunState) {
         list(Fate::is_changed_by_hand),
     );
     note(
-        "these dropped items had already been merged, so check whether this has removed their work, and untick them",
+        "these dropped items had already been merged, so check whether this landing has removed their work, and untick \
+         them",
         run.list_merged_drops().map(|task| &task.name).collect(),
     );
     note(
@@ -259,7 +260,8 @@ fn describe_plan(context: &Context, outcome: &PlanOutcome) {
     }
     if !outcome.left_open.is_empty() {
         context.note(&format!(
-            "{path} has changed too much to tell whether these still mean the finished work, so they stay open: {}",
+            "{path} has changed too much to tell whether these items still describe the finished work, so they stay \
+             open: {}",
             summarize(&outcome.left_open, MAX_TITLES)
         ));
     }

@@ -38,7 +38,7 @@ pub(crate) struct Args {
     intent: Option<String>,
     /// What to do if the lock is lost: `warn` prints a warning, and `kill` also kills the command. The same action is
     /// taken if the backend stops responding, because the lock may have been lost. If `locks run` itself is killed,
-    /// the command loses its lock, but keeps a build slot
+    /// the command loses its lock, unless it's a build slot, which the command keeps until it exits
     #[arg(long, value_name = "ACTION", value_enum, default_value_t)]
     on_loss: OnLoss,
     /// The command to run, and its arguments

@@ -24,9 +24,10 @@ use crate::output::{Answer, IntoAnswer};
 const AFTER_HELP: &str = "\
 Hooks save uncommitted files before an agent's command or edit could erase them.
 
-A restore reverts a tool call, as `git revert` does with a commit. It takes back the lines that the call added too, but \
-keeps later edits, and whatever commits brought. It only removes a file that the call named and created, or one whose \
-deletion the call undid. A version from --history is merged from the commit that it was based on.
+A restore reverts a tool call, as `git revert` does with a commit. It brings back what the call erased and removes the \
+lines that it added, but keeps later edits and any changes that came from commits. It only deletes a file if the call \
+both named and created it, or if the call brought it back after it had been deleted. If you restore a version from \
+--history, its changes since the commit it was based on are merged into the current file.
 
 If a file conflicts, it stays as it is, the saved version is written next to it as FILE.restored, and the exit code is \
 12. An agent can't restore over a file that another agent holds. Every restore prints the command that undoes it.

@@ -36,8 +36,8 @@ pub(crate) struct Args {
     #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
-    /// Also switch this worktree to a branch for the task, which `land` then completes it from [default name: made from
-    /// the task's title]
+    /// Also switch this worktree to a branch for the task. Landing that branch completes the task [default name: based
+    /// on the task's title]
     #[arg(long, value_name = "NAME", num_args = 0..=1, default_missing_value = "")]
     branch: Option<String>,
     /// Start the branch on top of this one, such as a branch that's still in the merge queue [default: main]

@@ -31,11 +31,11 @@ pub(super) struct TaskFields {
     #[arg(long, value_name = "N", requires = "group", allow_negative_numbers = true)]
     #[arg(value_parser = number::between::<u32>(1, limits::GROUP_LIMIT))]
     group_limit: Option<u32>,
-    /// Cancel the group's unfinished tasks, so that the newest one wins
+    /// Cancel the group's unfinished tasks, so that this task replaces them
     #[arg(long, requires = "group")]
     replace: bool,
-    /// Add a task with this tag, such as review.cleanup, each time that this one fails for good or is cancelled. Only
-    /// a worker that names the tag gets it
+    /// Add a task with this tag, such as review.cleanup, each time that this one fails for good or is cancelled. Only a
+    /// worker that asks for that tag can claim the new task
     #[arg(long, value_name = "TAG")]
     cleanup: Option<String>,
     /// Only let agents with this capability claim the task; repeat to require several

@@ -179,7 +179,10 @@ impl Follower<'_> {
             // The agent's actions already show that the task is active.
             TaskState::Active if self.reader.is_some() || task.facts().is_part_of_run() => return None,
             TaskState::Active if self.printer.has_printed() => return None,
-            TaskState::Active => "It's claimed. Only `team`'s agents and steps that emit have any output.".to_owned(),
+            TaskState::Active => {
+                "It's claimed. You'll only see output if a team's agent is working on it, or its steps call `emit`."
+                    .to_owned()
+            }
             TaskState::Landing => "Its work is being checked.".to_owned(),
             TaskState::Waiting => match task.facts().wait() {
                 Some(wait) => format!("It's {wait}."),

@@ -75,7 +75,7 @@ impl Render for View {
         if !self.total.is(self.items.len()) {
             page.toned(
                 Tone::Warn,
-                "The search stopped early, so a limiter that's far behind may be missing.",
+                "The search stopped early, so a limiter that will take a long time to refill may be missing.",
             );
         }
     }

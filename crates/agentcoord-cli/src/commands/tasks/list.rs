@@ -26,7 +26,7 @@ pub(crate) struct Args {
     /// Only list tasks in this group
     #[arg(long, value_name = "NAME", conflicts_with = "tags")]
     group: Option<String>,
-    /// Only list tasks that were added with this key. A final `*` matches anything
+    /// Only list tasks that were added with this key. End it with `*` to match a prefix
     #[arg(long, value_name = "KEY", value_parser = bulk::parse_filter)]
     key: Option<String>,
     /// Only list tasks that were added or finished since a time (yesterday 9:00) or within a duration (2h)

@@ -26,8 +26,8 @@ use crate::output::{Answer, IntoAnswer, Page, Render, Total, items};
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(after_help = "\
-A retry keeps the task's saved steps, and resumes at the call that failed. If that was a denied approval, it asks again \
-about the same draft. If it was subtasks, it retries those that failed. To redo more, use --from-step or --from-start.
+A retry keeps the task's saved steps, and resumes at the call that failed. If an approval was denied, the task asks \
+for it again with the same draft. If subtasks failed, they're retried. To redo more, use --from-step or --from-start.
 
 If an ID or step is unknown, no task is retried. If a task can't be retried because it's unfinished or completed, the others are \
 still retried, and the exit code is 5.
@@ -203,7 +203,8 @@ async fn warn_about_cleanups(
     for id in Vec::from_iter(retried) {
         if store.may_have_undone_steps(id).await? {
             context.note(&format!(
-                "task {} has had a cleanup, and keeps its saved steps. If that has undone any, retry with --from-start",
+                "task {} has had a cleanup, and keeps its saved steps. If the cleanup undid any of them, retry with \
+                 --from-start",
                 &id.as_str()[..SHORT_ID]
             ));
             break;

@@ -21,10 +21,11 @@ pub(crate) struct Args {
     /// Print what the task's steps emit, or what a team's agent says and does, until the task ends
     #[arg(short, long)]
     follow: bool,
-    /// List every saved step and subtask, not just 20 of each. JSON output always does, and has the steps' whole results
+    /// List every saved step and subtask, not just 20 of each. JSON output always lists them all, with each step's full
+    /// result
     #[arg(long, conflicts_with = "follow")]
     all: bool,
-    /// Print the whole result of this saved step, with its text as text
+    /// Print the whole result of this saved step, showing any text in it as plain text instead of JSON
     #[arg(long, value_name = "NAME", conflicts_with_all = ["follow", "all"])]
     step: Option<String>,
 }

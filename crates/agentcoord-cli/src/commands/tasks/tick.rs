@@ -105,7 +105,7 @@ fn print_plan(plan: &TickedPlan, dry_run: bool, page: &mut Page) {
     for SkippedTask { task, reason } in &plan.skipped {
         let reason = match reason {
             Obstacle::NotFound => "its item was reworded, moved or removed",
-            Obstacle::Ambiguous => "several items could be the one",
+            Obstacle::Ambiguous => "it matches several items",
             Obstacle::NotOpen => "its item is marked as cancelled, deferred or blocked",
             Obstacle::PlanReplaced => "the task seems to belong to an earlier plan in this file",
             Obstacle::Reverted => "its work has been reverted or removed",

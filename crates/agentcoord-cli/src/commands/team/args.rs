@@ -31,11 +31,11 @@ pub(crate) struct Args {
     /// A plan, as any text file [default: the tasks that are in the queue]
     #[arg(value_name = "PLAN")]
     pub(super) plan: Option<String>,
-    /// A coding agent, how many of it, and extra arguments, as in 'claude-code:2 --model opus' (can be repeated)
-    /// [default: every one that's installed]
+    /// A coding agent to use, optionally with a count and extra arguments, as in 'claude-code:2 --model opus' (can be
+    /// repeated) [default: every one that's installed]
     #[arg(long, value_name = "AGENT", value_parser = parse_agent)]
     with: Vec<Agent>,
-    /// How many to run of COMMAND, and of each agent that has no number
+    /// How many copies to run of COMMAND, and of each coding agent that --with doesn't give a count for
     #[arg(short, long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=i64::from(MAX_SEATS)))]
     jobs: u16,
     /// The branch to land on [default: a new one, named after the plan]
@@ -63,14 +63,15 @@ pub(crate) struct Args {
     /// Ignore the order of the plan's Phase, Wave and Step sections
     #[arg(long)]
     pub(super) no_phases: bool,
-    /// Also serve the dashboard. On a terminal, the team then stays to make the changes that you request
+    /// Also serve the dashboard. On a terminal, the team then keeps running after it finishes, to make any changes that
+    /// you request
     #[arg(long)]
     pub(super) serve: bool,
     /// Stop the run after this long
     #[arg(long, value_name = "DURATION", value_parser = duration::parse_positive)]
     deadline: Option<Duration>,
-    /// Start no more agents once they've reported spending this many dollars. This is per start: running the
-    /// command again counts from zero
+    /// Stop starting agents once they've reported spending this many dollars. The total resets each time you run the
+    /// command
     #[arg(long, value_name = "DOLLARS", value_parser = parse_cost)]
     max_cost: Option<f64>,
     /// Stop an agent that has worked on a task for this long in one go
@@ -79,7 +80,8 @@ pub(crate) struct Args {
     /// Stop an agent that has printed nothing for this long
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration::parse_positive)]
     idle_timeout: Duration,
-    /// How long to pause an agent at a usage limit, unless it says when that ends; also the longest pause after an error
+    /// How long to pause an agent that hits a usage limit and doesn't say when the limit resets. This is also the
+    /// longest pause after an error
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration::parse_positive)]
     limit_pause: Duration,
     /// Any other agent: a command that runs in the task's worktree, and reads its prompt from stdin. To ask you

@@ -54,7 +54,7 @@ impl ProposedAgent {
             number => format!("Each of the {number} {} agents", self.name),
         };
         let cap_warning = if self.escapes_cap {
-            " The cost cap can't see that spending."
+            " This agent doesn't report its spending, so the cost cap can't limit it."
         } else {
             ""
         };

@@ -78,7 +78,7 @@ fn explain(tasks: &OverdueTasks, tags: &[TagHealth]) -> (String, String) {
         ),
         _ if tasks.cleanup_of.is_some() => (
             "no worker has a handler for these cleanups".to_owned(),
-            format!("{start}. To free what's waiting without cleaning up: {cancel}"),
+            format!("{start}. To skip the cleanups and unblock the tasks that are waiting for them: {cancel}"),
         ),
         Holdup::Incapable { worker, missing } => (
             format!("{worker} lacks the capability {}", missing.join(", ")),
@@ -87,7 +87,7 @@ fn explain(tasks: &OverdueTasks, tags: &[TagHealth]) -> (String, String) {
         Holdup::SimilarTag { worker, tag } => (
             format!("{worker} takes `{tag}`"),
             format!(
-                "fix the tag where they're created, and move each as in {}",
+                "fix the tag where they're created, and retag each task, as in {}",
                 retag(&shell_quote(tag))
             ),
         ),
@@ -96,7 +96,7 @@ fn explain(tasks: &OverdueTasks, tags: &[TagHealth]) -> (String, String) {
         }
         Holdup::UnknownTag(known) => (
             format!("the workers only take {}", brief_list(known, MAX_LISTED_NAMES)),
-            format!("{start}, or move each as in {}", retag("TAG")),
+            format!("{start}, or retag each task, as in {}", retag("TAG")),
         ),
     }
 }
@@ -114,7 +114,7 @@ fn explain_stall(tasks: &OverdueTasks, workers: &[String], stall: &Stall, tags: 
         Stall::Waiting(wait) => (
             format!("is waiting for {wait}"),
             format!(
-                "{show_held} is one of the tasks that wait. End a limiter's pause with `tasks resume --limiter NAME`, \
+                "{show_held} is one of the waiting tasks. End a limiter's pause with `tasks resume --limiter NAME`, \
                  or free a lock or a permit with `locks revoke`"
             ),
         ),
@@ -156,7 +156,7 @@ fn explain_backoff(tasks: &OverdueTasks, worker: &str, tags: &[TagHealth]) -> (S
 
     let group = shell_quote(name);
     (
-        "is backing off from it after failures".to_owned(),
+        "is backing off from that group after failures".to_owned(),
         format!(
             "fix what they fail on, or `agentcoord tasks pause --group {group}`; \
              `agentcoord tasks --group {group} --error '*'` lists the ones that have failed"

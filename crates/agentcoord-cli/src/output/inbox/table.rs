@@ -29,7 +29,7 @@ impl Inbox {
         let unlisted = self.count_unlisted_failures();
         let list_failures = "agentcoord tasks --status failed --status dead";
         if self.ungrouped_failures > 0 {
-            let fact = format!("Only the latest failures are grouped, and not {unlisted} older ones");
+            let fact = format!("Only the latest failures are grouped, which leaves out {unlisted} older ones");
             page.suggest_command(&fact, list_failures);
         } else {
             add_rest(page, unlisted, "older failure", list_failures);

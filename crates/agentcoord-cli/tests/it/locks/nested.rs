@@ -129,7 +129,7 @@ fn nested_command_under_another_name_fails_instead_of_waiting_for_its_parent() {
             let args = [&["locks", "run", "x", "--", BINARY, "--as", "amber"], command].concat();
             let output = terminal.run(&args);
             assert!(
-                output.exit == 4 && output.stderr.contains("started this one"),
+                output.exit == 4 && output.stderr.contains("this command's parent"),
                 "{command:?}: {}",
                 output.stderr
             );

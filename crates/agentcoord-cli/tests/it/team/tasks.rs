@@ -224,7 +224,7 @@ fn agents_edits_to_the_plan_only_land_if_they_leave_its_tasks_as_they_are() {
     esac"#;
     let project = project(&["Ticks", "Notes", "Titles", "Asks"], agent);
 
-    run(&project, 6, "team").assert_mentions(&["has edited PLAN.md"]);
+    run(&project, 6, "team").assert_mentions(&["edited PLAN.md"]);
 
     let plan = project.sh("repo", "git show team/plan:PLAN.md");
     assert_eq!(plan, "A remark.\n\n- [x] Ticks\n- [x] Notes\n- [x] Titles\n- [ ] Asks");

@@ -198,7 +198,7 @@ impl Asker {
         }
 
         if !self.is_in_outage {
-            tracing::warn!(%error, "the backend is not responding, so the limiter {} admits no calls", self.key.1);
+            tracing::warn!(%error, "the backend is not responding, so the limiter {} is holding all calls", self.key.1);
             self.is_in_outage = true;
         }
         let reason = match error {

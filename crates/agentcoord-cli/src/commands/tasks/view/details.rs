@@ -181,7 +181,7 @@ fn describe_wait(task: &TaskView) -> Option<String> {
 fn describe_attempt(task: &TaskView) -> String {
     let attempt = match task.workflow.as_ref().and_then(|workflow| workflow.refunded_attempts) {
         Some(refunded) => format!(
-            "{} of {}, with {refunded} given back by steps that recovered",
+            "{} of {}, including {refunded} given back when a failed step later succeeded",
             task.attempt,
             task.max_attempts + refunded
         ),
@@ -189,7 +189,7 @@ fn describe_attempt(task: &TaskView) -> String {
     };
     match task.crashes {
         0 => attempt,
-        n => format!("{attempt} (not counting {n} lost with a worker)"),
+        n => format!("{attempt} (not counting {n} in which the worker was lost)"),
     }
 }
 

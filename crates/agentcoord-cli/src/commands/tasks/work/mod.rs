@@ -50,15 +50,16 @@ task is retried while it has attempts left. The last line of CMD's stderr is rec
 of its stdout if that came much later. If five different tasks fail in a row, the worker backs off until one succeeds. \
 If CMD can't be started, the task returns to the queue and the worker exits with code 126 or 127.
 
-CMD can also settle the task itself, with `land`, `commit --done`, `tasks done`, `tasks fail` or `tasks release`. It \
-then runs to its end, and its exit code is ignored.
+CMD can also settle the task itself, with `land`, `commit --done`, `tasks done`, `tasks fail` or `tasks release`. In \
+that case, CMD is left to finish, and its exit code is ignored.
 
-The worker reports on stderr when each task starts and finishes. CMD's output is passed on unchanged. It counts as \
-progress, except for the stdout of a single command on a terminal. When several commands write to a terminal, each line is labelled with its task's ID. CMD can't read from the \
-terminal, so a password prompt fails.
+The worker reports on stderr when each task starts and finishes. CMD's output is passed on unchanged. Any output \
+counts as progress, except for stdout when the worker runs a single command on a terminal. When several commands write \
+to a terminal, each line is labelled with its task's ID. CMD can't read from the terminal, so a password prompt fails.
 
-The worker exits with code 8 if any of its tasks failed and won't be retried, or a task with its tags lost its last \
-worker in the meantime. Otherwise it exits with code 0. Use `agentcoord tasks retry ID` to requeue such a task.
+The worker exits with code 8 if any of its tasks failed and won't be retried, or if a task that matches its tags has \
+been marked dead since the worker started, because too many workers crashed while running it. Otherwise it exits with \
+code 0. Use `agentcoord tasks retry ID` to requeue such a task.
 
 On the first SIGINT, SIGTERM or SIGHUP, the worker stops claiming tasks and waits for the running commands. A second \
 signal is forwarded to the commands, which are killed if they're still running 5 seconds later. A third signal kills \

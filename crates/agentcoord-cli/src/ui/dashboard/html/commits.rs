@@ -58,7 +58,7 @@ fn render_check(PassedCheck { commit, run, since }: &PassedCheck) -> Markup {
             @match since {
                 ChangedSince::Nothing => { strong { "The check passed" } " on " (commit.short()) "." }
                 ChangedSince::Ticks(plan) => {
-                    strong { "The check passed" } " on " (commit.short()) ". Since then, only the ticks in "
+                    strong { "The check passed" } " on " (commit.short()) ". Since then, only the checkboxes in "
                     (escape_line(&plan.to_string())) " have changed."
                 }
                 ChangedSince::Files(paths) => {
