@@ -13,15 +13,15 @@ pub const SHELL_SESSION_TTL: u64 = 3_600_000; // ms
 pub const HUNG_THRESHOLD: u64 = 300_000; // ms
 /// How long `hung` lists a process after its session has expired.
 pub const EXPIRED_LISTING: u64 = 3_600_000; // ms
-/// How many of a tag's runs, and how many crashes of its workers, are remembered.
+/// How many recent runs, and how many recent worker crashes, are kept for each tag.
 pub const RECENT_RUNS: usize = 20;
-/// A tag's runs are remembered for one or two of these periods after a worker's session has ended.
+/// After a worker's session has ended, its runs are kept for at least this long, and at most twice as long.
 pub const RUNS_PERIOD: u64 = 7 * 24 * 3_600_000; // ms
 /// Crashes that are noticed within this time count as one.
 pub const CRASH_GAP: u64 = 250; // ms
 /// How long a tag's last worker is remembered after it has exited.
 pub const LAST_WORKER_TTL: u64 = 400 * 24 * 3_600_000; // ms
-/// Minimum time between the two counts that show whether a backlog is growing.
+/// Minimum time between samples of the queue's length, which show whether a backlog is growing.
 pub const BACKLOG_SAMPLING: u64 = 30_000; // ms
 
 // Waiting
@@ -66,7 +66,7 @@ pub const CAPABILITIES: usize = 32;
 pub const REPLACED_TASKS: usize = 64;
 /// Maximum time that a cleanup task waits for a cancelled run to stop.
 pub const CLEANUP_DELAY: u64 = 10_000; // ms
-/// An expired lease counts as a timeout if its holder sent a heartbeat within this time before it.
+/// If a worker sent a heartbeat this shortly before its lease expired, that counts as a timeout instead of a crash.
 pub const TIMEOUT_WINDOW: u64 = 2_000; // ms
 /// Maximum tasks created per request.
 pub const CREATE_CHUNK: usize = 100;
@@ -106,9 +106,9 @@ pub const SUBTASKS: usize = 10_000;
 pub const RECHECK_FIRST: u64 = 30_000; // ms
 /// Maximum time between those rechecks.
 pub const RECHECK_MOST: u64 = 3_600_000; // ms
-/// Rechecks are brought forward by up to this much, so that many can run together.
+/// A recheck may run this much earlier than planned, so that many waits can be checked together.
 pub const RECHECK_BATCH: u64 = 10_000; // ms
-/// A snooze or a retry delay up to this long doesn't count a backend's downtime.
+/// A snooze or a retry delay up to this long is paused while the backend is down. A longer one keeps running.
 pub const SHORT_DELAY: u64 = 60_000; // ms
 /// Time until a task tries a wait again, if Redis was too full to store it.
 pub const FULL_SNOOZE: u64 = 30_000; // ms

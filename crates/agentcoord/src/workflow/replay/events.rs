@@ -177,7 +177,7 @@ impl Replay {
                     "one that fitted its type at the time; to read it again, run {}",
                     self.redo_command(name)
                 );
-                Err(Error::invalid("message", "one that an earlier run has refused", allowed).into())
+                Err(Error::invalid("message", "one that an earlier run rejected", allowed).into())
             }
             _ => Ok(()),
         }

@@ -29,7 +29,7 @@ const ROWS: &[Row] = &[
     ("It's retried from a step", "+a +b -b -a | from:a | +a +b -b", "A b"),
     ("`NoMessage` escapes", "silence:w error:w ended", "W Retry(down) ended=w"),
     ("A deploy changes whether", "+receive:w fits:w -w a | +receive:w misfits:w", "W fatal(…has acted on its message…)"),
-    ("A deploy changes whether", "+receive:w misfits:w -w a | +receive:w fits:w -w a", "W fatal(…an earlier run has refused…) a"),
+    ("A deploy changes whether", "+receive:w misfits:w -w a | +receive:w fits:w -w a", "W fatal(…an earlier run rejected…) a"),
     ("A deploy changes whether", "+receive:w misfits:w -w error | +receive:w fits:w -w a", "W A"),
     ("`--from-step` or `--from-start` forgets", "a receive:w | from:w | a receive:w", "a W"),
 
