@@ -28,8 +28,11 @@ pub(crate) struct Options {
     /// Use this Python, which has `agentcoord`, `bullmq` and `dbos`, instead of building a wheel (an absolute path)
     #[arg(long, value_name = "PROGRAM", value_parser = parse_absolute_path)]
     pub(crate) python: Option<PathBuf>,
+    /// Compare workflows' CPU time with the `agentcoord` package of this Python, such as an older one (an absolute path)
+    #[arg(long, value_name = "PROGRAM", value_parser = parse_absolute_path)]
+    pub(crate) against_python: Option<PathBuf>,
     /// Record the results, and update their rows in docs/performance.md
-    #[arg(long, conflicts_with_all = ["quick", "against"])]
+    #[arg(long, conflicts_with_all = ["quick", "against", "against_python"])]
     pub(crate) write_docs: bool,
     /// Measure nothing, and only regenerate the tables from the recorded results, as after rewording a label
     #[arg(long, requires = "write_docs", conflicts_with = "rows")]

@@ -3,9 +3,11 @@
     python workflows.py agentcoord [power|REDIS_URL [BACKEND]]
     python workflows.py dbos [POSTGRES_URL]
 
-Each line on stdin names a measurement and its size, and is answered with the seconds that it took per item.
+Each line on stdin names a measurement and its size, and is answered with the seconds that it took per item. If the
+name starts with `cpu-`, that's this process's CPU time.
 """
 
+import asyncio
 import queue
 import statistics
 import sys
@@ -13,8 +15,9 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
-from agentcoord import CoordinationClient, Task
+from agentcoord import CoordinationClient, Task, aio
 
 SLOTS = 8
 STEPS = 5
@@ -33,11 +36,11 @@ def serve(measurements: Mapping[str, Callable[[int], float]]) -> None:
         print(measurements[name](int(size)), flush=True)
 
 
-def per_item(work: Callable[[int], None]) -> Callable[[int], float]:
+def per_item(work: Callable[[int], None], clock: Callable[[], float] = time.perf_counter) -> Callable[[int], float]:
     def measure(size: int) -> float:
-        started = time.perf_counter()
+        started = clock()
         work(size)
-        return (time.perf_counter() - started) / size
+        return (clock() - started) / size
 
     return measure
 
@@ -50,18 +53,27 @@ def time_resumption(decide: Callable[[], object], resumed: "queue.Queue[float]")
     return resumed.get() - started
 
 
-def open_session(storage: str, backend: str) -> CoordinationClient:
+def choose_options(storage: str, backend: str) -> dict[str, Any]:
     if storage.startswith("redis:"):
-        return CoordinationClient.session(
-            "worker", backend=backend, redis_url=storage, namespace="bench", state_dir="state"
-        )
-    return CoordinationClient.session(
-        "worker", backend="sqlite", durability="power" if storage == "power" else None, state_dir="state"
-    )
+        return {"backend": backend, "redis_url": storage, "namespace": "bench", "state_dir": "state"}
+    return {"backend": "sqlite", "durability": "power" if storage == "power" else None, "state_dir": "state"}
+
+
+async def run_with_asyncio(options: dict[str, Any], count: int) -> None:
+    async def handle(task: aio.Task) -> None:
+        for number in range(task.payload):
+            await task.step(f"step-{number}", answer, number)
+
+    async with aio.CoordinationClient.session("asyncio", **options) as coord:
+        for _ in range(count):
+            await coord.create_task("steps", payload=STEPS)
+        worked = await coord.work(handle, concurrency=SLOTS, until_empty=True)
+        assert worked.completed == count, worked
 
 
 def serve_agentcoord(storage: str = "", backend: str = "redis") -> None:
-    coord = open_session(storage, backend)
+    options = choose_options(storage, backend)
+    coord = CoordinationClient.session("worker", **options)
     resumed: queue.Queue[float] = queue.Queue()
 
     def handle(task: Task) -> None:
@@ -83,7 +95,17 @@ def serve_agentcoord(storage: str = "", backend: str = "redis") -> None:
         worked = coord.work(handle, concurrency=SLOTS, until_empty=True)
         assert worked.completed == count, worked
 
-    def workflows(count: int) -> None:
+    def call(_number: int) -> None:
+        outcome = coord.wait_task(coord.create_task("steps", payload=STEPS))
+        assert outcome.is_completed, outcome
+
+    def callers(count: int) -> None:
+        with ThreadPoolExecutor(1) as worker, ThreadPoolExecutor(SLOTS) as pool:
+            working = worker.submit(coord.work, handle, concurrency=SLOTS, limit=count)
+            list(pool.map(call, range(count)))
+            working.result()
+
+    def backlog(count: int) -> None:
         for _ in range(count):
             coord.create_task("steps", payload=STEPS)
         finish(count)
@@ -119,8 +141,16 @@ def serve_agentcoord(storage: str = "", backend: str = "redis") -> None:
         worker.join()
         return delay
 
-    measurements = {work.__name__: per_item(work) for work in (workflows, steps, conversation, subtasks, waiting)}
-    serve(measurements | {"resume": lambda count: statistics.median(resume_once() for _ in range(count))})
+    timed = (callers, backlog, steps, conversation, subtasks, waiting)
+    serve(
+        {work.__name__: per_item(work) for work in timed}
+        | {
+            "resume": lambda count: statistics.median(resume_once() for _ in range(count)),
+            "cpu-callers": per_item(callers, time.process_time),
+            "cpu-backlog": per_item(backlog, time.process_time),
+            "cpu-asyncio": per_item(lambda count: asyncio.run(run_with_asyncio(options, count)), time.process_time),
+        }
+    )
 
 
 def serve_dbos(url: str = "sqlite:///dbos.sqlite") -> None:
@@ -140,7 +170,7 @@ def serve_dbos(url: str = "sqlite:///dbos.sqlite") -> None:
         DBOS.recv(timeout_seconds=60)
         resumed.put(time.perf_counter())
 
-    def workflows(count: int) -> None:
+    def callers(count: int) -> None:
         # Calling workflows directly spares DBOS its queue, which it would have to poll.
         with ThreadPoolExecutor(SLOTS) as pool:
             list(pool.map(five_steps, range(count)))
@@ -152,7 +182,7 @@ def serve_dbos(url: str = "sqlite:///dbos.sqlite") -> None:
     DBOS.launch()
     serve(
         {
-            "workflows": per_item(workflows),
+            "callers": per_item(callers),
             "resume": lambda count: statistics.median(resume_once() for _ in range(count)),
         }
     )

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use agentcoord_testkit::redis_server::RedisServer;
+
 use crate::peers::{install_python, start_python};
 use crate::place::{Place, read_statistic, start_redis};
 use crate::postgres::Postgres;
@@ -9,19 +11,20 @@ use crate::process::Process;
 use crate::{Outcome, Rounds};
 
 const WORKFLOWS_PER_ROUND: usize = 200;
+const WORKFLOWS_PER_CPU_ROUND: usize = 1_000;
 const VOTES_PER_ROUND: usize = 5;
 const TURNS: usize = 300;
 const READS_PER_TURN_GOAL: f64 = 16.0;
 
-/// Returns the throughput and the delay after a vote beside DBOS's, and then the cost of each step, subtask and waiting
+/// Returns both throughputs and the delay after a vote beside DBOS's, and then the cost of each step, subtask and waiting
 /// task beside its cost when there are a tenth as many.
-pub(crate) async fn measure(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 5]> {
+pub(crate) async fn measure(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 6]> {
     let python = python.map_or_else(install_python, Ok)?;
     let dir = place.workspace("sqlite")?;
     let mut ours = start(&python, &dir, &["agentcoord"])?;
     let mut theirs = start(&python, &dir, &["dbos"])?;
 
-    let throughput = compare_throughput(place, &mut ours, &mut theirs)?;
+    let [callers, backlog] = compare_throughput(place, &mut ours, &mut theirs)?;
     let resume = |side: &mut Process| time_each(side, "resume", place.times(VOTES_PER_ROUND));
     let resumption = repeat(place, || Ok([resume(&mut ours)?, resume(&mut theirs)?]))?;
 
@@ -35,7 +38,8 @@ pub(crate) async fn measure(place: &Place, python: Option<PathBuf>) -> Outcome<[
         })
     };
     Ok([
-        throughput,
+        callers,
+        backlog,
         resumption,
         scale("steps", 1_000)?,
         scale("subtasks", 1_000)?,
@@ -43,8 +47,8 @@ pub(crate) async fn measure(place: &Place, python: Option<PathBuf>) -> Outcome<[
     ])
 }
 
-/// Returns the throughput beside DBOS's when both wait for the disk: on SQLite, and then on Redis and PostgreSQL.
-pub(crate) async fn measure_durable(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 2]> {
+/// Returns both throughputs beside DBOS's when both sides wait for the disk: on SQLite, and then on Redis and PostgreSQL.
+pub(crate) async fn measure_durable(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 4]> {
     let python = python.map_or_else(install_python, Ok)?;
     let compare = |name, ours: &[&str], theirs: &[&str]| {
         let dir = place.workspace(name)?;
@@ -54,13 +58,45 @@ pub(crate) async fn measure_durable(place: &Place, python: Option<PathBuf>) -> O
             &mut start(&python, &dir, theirs)?,
         )
     };
-    let on_sqlite = compare("sqlite", &["agentcoord", "power"], &["dbos"])?;
+    let [sqlite_callers, sqlite_backlog] = compare("sqlite", &["agentcoord", "power"], &["dbos"])?;
 
     let redis = start_redis();
     redis.command(&["CONFIG", "SET", "appendfsync", "always"]);
     let postgres = Postgres::start()?;
-    let on_servers = compare("servers", &["agentcoord", &redis.url()], &["dbos", &postgres.url()])?;
-    Ok([on_sqlite, on_servers])
+    let [redis_callers, redis_backlog] = compare("servers", &["agentcoord", &redis.url()], &["dbos", &postgres.url()])?;
+    Ok([sqlite_callers, redis_callers, sqlite_backlog, redis_backlog])
+}
+
+/// Returns the client's CPU time per workflow beside another build's: with a backlog, with asyncio, and with callers.
+pub(crate) async fn measure_cpu(
+    place: &Place,
+    python: Option<PathBuf>,
+    other: &Path,
+    is_on_redis: bool,
+) -> Outcome<[Rounds; 3]> {
+    let python = python.map_or_else(install_python, Ok)?;
+    let start_side = |python: &Path, name| -> Outcome<_> {
+        let server = is_on_redis.then(start_redis);
+        let storage = server.as_ref().map(RedisServer::url).unwrap_or_default();
+        Ok((
+            start(python, &place.workspace(name)?, &["agentcoord", &storage])?,
+            server,
+        ))
+    };
+    let (mut ours, _our_server) = start_side(&python, "ours")?;
+    let (mut theirs, _their_server) = start_side(other, "theirs")?;
+
+    let size = place.times(WORKFLOWS_PER_CPU_ROUND);
+    let mut compare = |name| {
+        repeat(place, || {
+            Ok([time_each(&mut ours, name, size)?, time_each(&mut theirs, name, size)?])
+        })
+    };
+    Ok([
+        compare("cpu-backlog")?,
+        compare("cpu-asyncio")?,
+        compare("cpu-callers")?,
+    ])
 }
 
 /// Returns the bytes that Redis sends for a long conversation beside those for a short one, and its socket reads per
@@ -95,9 +131,11 @@ fn start(python: &Path, dir: &Path, arguments: &[&str]) -> Outcome<Process> {
     start_python(python, "workflows.py", dir, arguments)
 }
 
-fn compare_throughput(place: &Place, ours: &mut Process, theirs: &mut Process) -> Outcome<Rounds> {
-    let rate = |side: &mut Process| time_each(side, "workflows", place.times(WORKFLOWS_PER_ROUND)).map(f64::recip);
-    repeat(place, || Ok([rate(ours)?, rate(theirs)?]))
+/// Measures ours with waiting callers, and then with a backlog. DBOS's callers wait for their results both times.
+fn compare_throughput(place: &Place, ours: &mut Process, theirs: &mut Process) -> Outcome<[Rounds; 2]> {
+    let rate = |side: &mut Process, name| time_each(side, name, place.times(WORKFLOWS_PER_ROUND)).map(f64::recip);
+    let mut compare = |name| repeat(place, || Ok([rate(ours, name)?, rate(theirs, "callers")?]));
+    Ok([compare("callers")?, compare("backlog")?])
 }
 
 /// Runs a round to warm up, and then the ones that count.

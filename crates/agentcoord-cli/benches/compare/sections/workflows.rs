@@ -13,9 +13,10 @@ pub(super) async fn measure(bench: &mut Bench) {
     let at_scale = |label, baseline| TABLE.row(label, Seconds).baseline(baseline).goal(2.0);
     let rows = [
         (
-            "throughput",
-            beside_dbos("Throughput of five-step workflows", Rate).goal(15.0),
+            "callers",
+            beside_dbos("Five-step workflows, with waiting callers", Rate).goal(10.0),
         ),
+        ("throughput", beside_dbos("The same with a backlog", Rate).goal(15.0)),
         (
             "resume",
             beside_dbos("Delay from a vote until the handler continues", Seconds).goal(1.0),
@@ -32,19 +33,27 @@ pub(super) async fn measure(bench: &mut Bench) {
     let measure = async |place: &Place| workflows::measure(place, python.clone()).await;
     bench.rows("workflows", rows, measure).await;
 
-    let on_sqlite = beside_dbos("Throughput with `durability` set to `power`", Rate).goal(3.0);
-    let on_redis = TABLE
-        .row("Throughput on Redis with `appendfsync always`", Rate)
-        .baseline("for DBOS on PostgreSQL")
-        .goal(4.0);
+    let beside_postgres = |label| TABLE.row(label, Rate).baseline("for DBOS on PostgreSQL");
+    let rows = [
+        (
+            "sqlite-callers",
+            beside_dbos("Waiting callers, with `durability` set to `power`", Rate).goal(3.0),
+        ),
+        (
+            "redis-callers",
+            beside_postgres("Waiting callers, on Redis with `appendfsync always`").goal(3.0),
+        ),
+        (
+            "sqlite",
+            beside_dbos("A backlog, with `durability` set to `power`", Rate).goal(3.0),
+        ),
+        (
+            "redis",
+            beside_postgres("A backlog, on Redis with `appendfsync always`").goal(4.0),
+        ),
+    ];
     let measure = async |place: &Place| workflows::measure_durable(place, python.clone()).await;
-    bench
-        .rows(
-            "workflows-durable",
-            [("sqlite", on_sqlite), ("redis", on_redis)],
-            measure,
-        )
-        .await;
+    bench.rows("workflows-durable", rows, measure).await;
 
     let bytes = TABLE
         .row("Data read from Redis for a conversation of 300 turns", Bytes)
@@ -58,4 +67,28 @@ pub(super) async fn measure(bench: &mut Bench) {
     ];
     let measure = async |place: &Place| workflows::measure_conversation(place, python).await;
     bench.rows("workflows-conversation", rows, measure).await;
+
+    measure_cpu(bench).await;
+}
+
+/// These rows only exist when there's another build to compare with.
+async fn measure_cpu(bench: &mut Bench) {
+    let Some(other) = bench.options.against_python.clone() else {
+        return;
+    };
+    let python = bench.options.python.clone();
+
+    for (key, backend, is_on_redis) in [("sqlite", "SQLite", false), ("redis", "Redis", true)] {
+        let row = |shape| {
+            let label = format!("CPU time per workflow on {backend}, with {shape}");
+            TABLE.row(label, Seconds).baseline("for the other build").minor()
+        };
+        let rows = [
+            ("blocking", row("blocking slots")),
+            ("asyncio", row("asyncio")),
+            ("callers", row("waiting callers")),
+        ];
+        let measure = async |place: &Place| workflows::measure_cpu(place, python.clone(), &other, is_on_redis).await;
+        bench.rows(&format!("workflows-cpu-{key}"), rows, measure).await;
+    }
 }
