@@ -19,8 +19,9 @@ local tail, tail_after
 -- to be sent twice. This cache outlives the call, and losing it only means sending more than necessary.
 local sent_up_to, links_left = {}, 0
 frame.MAX_LINKS = 4096
--- The first byte of a reply that includes tasks. It's a three-element array: the reply, the lease time and the tasks.
-frame.WITH_TASKS = '\147'
+-- The first byte of a reply that includes tasks. It's an array of the reply, the lease time, the tasks and the tokens of
+-- the new claims.
+frame.WITH_TASKS = '\148'
 
 -- Compares the log with what the caller's host has seen, before anything runs. Returns an early reply if the host has
 -- seen more, which means that this server has lost data. If the caller has a link, also fetches the events that its
@@ -249,6 +250,7 @@ function frame.with_tasks(answer)
         pieces[#pieces + 1] = slot.bytes
         keep_unpacked(slot)
     end
+    pieces[#pieces + 1] = cmsgpack.pack(workflow.new_claims or {})
     return table.concat(pieces)
 end
 
@@ -286,6 +288,9 @@ function frame.commit(reply, refusal)
             local length = #list
             list[length + 1] = slot.name
             list[length + 2] = slot.bytes
+            if slot.is_kept then
+                keep_unpacked(slot)
+            end
         elseif was_stored then
             local list = HOT_TABLES[kind] and hot_deleted or cold_deleted
             list[#list + 1] = slot.name

@@ -36,6 +36,7 @@ local is_index_checked
 -- many more seeks it may spend on tasks that have become ready.
 local freed_paths, checks_left, seeks_left
 -- The tasks that this transaction has assigned to its caller. They're included in the reply.
+-- So is `workflow.new_claims`, the tokens of those that have no history, which is nil if the caller hasn't asked.
 local claimed_tasks
 -- The positions of blobs that won't be stored, because they belong to parts of this call that were refused.
 local refused_blobs
@@ -87,6 +88,7 @@ local function reset_transaction()
     seeks_left = limits.SEEKS_PER_STEP
     empty_queues = {}
     workflow.cues = nil
+    workflow.new_claims = {}
 end
 
 -- Returns a function that formats a number. Formatting is slow and the same numbers keep coming up, so the function
@@ -247,7 +249,7 @@ end
 -- Caches a stored record in a new slot. `bytes` is false if the record doesn't exist. The slot's `record` follows this
 -- transaction's changes, whereas its `bytes` stay as they were read until the commit.
 local function cache_record(kind, key, name, bytes)
-    local slot = {kind = kind, key = key, name = name, bytes = bytes, record = nil, is_dirty = false}
+    local slot = {kind = kind, key = key, name = name, bytes = bytes, record = nil, is_dirty = false, is_kept = false}
 
     if bytes then
         local records_by_bytes = kept_records[kind]
@@ -384,21 +386,37 @@ local function delete(kind, key)
     write_record(load_record(kind, key), nil)
 end
 
+-- Stops keeping a slot's record, which is about to stop matching its bytes.
+local function forget_unpacked(slot)
+    local records_by_bytes = kept_records[slot.kind]
+    if records_by_bytes and records_by_bytes[slot.bytes] then
+        records_by_bytes[slot.bytes] = nil
+        kept_records.room = kept_records.room + #slot.bytes
+    end
+end
+
 -- Like edit() for a record that exists, but faster, because it returns the record itself instead of a copy. The caller
 -- must put it back. Until then it appears to be deleted, and whatever get() returned earlier changes along with it.
 local function take(kind, key)
     local slot = load_record(kind, key)
     local record = slot.record
 
-    -- The record is about to stop matching its bytes.
-    local records_by_bytes = kept_records[kind]
-    if records_by_bytes and records_by_bytes[slot.bytes] then
-        records_by_bytes[slot.bytes] = nil
-        kept_records.room = kept_records.room + #slot.bytes
-    end
-
+    forget_unpacked(slot)
     clear_slot(slot)
     return record
+end
+
+-- Like take() for a claimed task, but it needn't be put back, so only fields that nothing is derived from may change.
+-- The task is kept unpacked for its next call.
+local function amend_task(key)
+    local slot = load_record('task', key)
+    forget_unpacked(slot)
+    slot.is_kept = true
+    if not slot.is_dirty then
+        slot.is_dirty = true
+        dirty[#dirty + 1] = slot
+    end
+    return slot.record
 end
 
 -- Returns whether this transaction has put or deleted so many records that it should leave remaining work to later

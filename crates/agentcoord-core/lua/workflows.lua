@@ -20,6 +20,11 @@ function workflow.list_steps(limit, id, kind)
     return key_table.list(key_kinds.SavedStep, kind and id .. '/' .. kind or id, limit)
 end
 
+-- Returns whether earlier runs of a task have left anything to replay.
+function workflow.has_history(id)
+    return get('key', key_kinds.CallLog.prefix .. id) ~= nil or workflow.list_steps(1, id)[1] ~= nil
+end
+
 -- Returns the keys of a task's steps, apart from those whose names are in the set `keep`. `kind` is optional.
 function workflow.list_except(keep, id, kind)
     local keys = {}
@@ -110,12 +115,16 @@ function workflow.save_step(actor, request)
     })
 
     if request.blob and not request.is_late then
-        record = take('task', key)
+        if record.status ~= 'in_progress' then
+            record = take('task', key)
+            record.status = 'in_progress'
+            put('task', key, record)
+        end
+
+        record = amend_task(key)
         -- A task that gets further each time isn't what's killing its workers.
         record.crashes = 0
-        record.status = 'in_progress'
         record.note = request.name
-        put('task', key, record)
     end
     return {['until'] = ends}
 end

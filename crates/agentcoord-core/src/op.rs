@@ -10,7 +10,6 @@ use sha2::{Digest, Sha256};
 use crate::check;
 use crate::error::{Error, Refusal, Result};
 use crate::ids::{Csn, Epoch, Id, RequestNo, Token};
-use crate::table::array_header;
 
 /// How deeply arrays and maps may nest. Records need a handful of levels, and corrupt bytes mustn't overflow the stack.
 const MAX_DEPTH: usize = 32;
@@ -195,20 +194,13 @@ pub enum Answer<R> {
     Refused(Refusal),
 }
 
-/// The first byte of a response that carries extra data, which is an array of the response, a value and a list. All
+/// The first byte of a response that carries extra data, which is an array of the response and three more values. All
 /// other responses are maps.
-const ATTACHMENT_MARKER: u8 = 0x93;
+const ATTACHMENT_MARKER: u8 = 0x94;
 
-/// Appends an encoded value and a list of encoded values to a response. They're passed to [`Verb::attach`].
-pub(crate) fn with_attachment(answer: &[u8], value: &[u8], list: &[&[u8]]) -> Vec<u8> {
-    [
-        &[ATTACHMENT_MARKER][..],
-        answer,
-        value,
-        &array_header(list.len()),
-        &list.concat(),
-    ]
-    .concat()
+/// Appends three encoded values to a response. They're passed to [`Verb::attach`].
+pub(crate) fn with_attachment(answer: &[u8], [first, second, third]: [&[u8]; 3]) -> Vec<u8> {
+    [&[ATTACHMENT_MARKER][..], answer, first, second, third].concat()
 }
 
 impl<R: DeserializeOwned> Answer<R> {
@@ -250,10 +242,10 @@ pub fn encode_compact<T: Serialize>(value: &T) -> Result<Vec<u8>> {
 /// Decodes either MessagePack format. `what` identifies the value in error messages.
 #[inline(never)]
 pub fn decode<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T> {
-    match decode_prefix(bytes) {
-        Ok((value, _)) => Ok(value),
-        Err(error) => Err(Error::corrupt(what, error)),
-    }
+    // Unlike the reader in `decode_prefix`, this one doesn't copy each string before it's parsed.
+    let mut deserializer = rmp_serde::Deserializer::from_read_ref(bytes);
+    deserializer.set_max_depth(MAX_DEPTH);
+    T::deserialize(&mut deserializer).map_err(|error| Error::corrupt(what, error))
 }
 
 /// Decodes the value at the start of `bytes`, and returns it with the bytes that follow it.

@@ -187,6 +187,27 @@ impl Store {
         Ok(tasks)
     }
 
+    /// Looks up tasks by their IDs or prefixes of those, in the same order.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn resolve_tasks(&self, ids: &[IdPrefix]) -> Result<Vec<Keyed<TaskRecord>>> {
+        // The first candidate is nearly always the right one, so try all of those in a single lookup.
+        let likely_keys: Vec<String> = ids
+            .iter()
+            .map(|id| candidate_keys(id.as_str()).next().unwrap_or(id.as_str()).to_owned())
+            .collect();
+        let records = self.get_all::<TaskRecord>(&likely_keys).await?;
+
+        let mut tasks = Vec::with_capacity(ids.len());
+        for ((id, key), record) in ids.iter().zip(likely_keys).zip(records) {
+            tasks.push(match record {
+                Some(record) if record.id.as_str().starts_with(id.as_str()) => Keyed { key, record },
+                _ => self.resolve_task(id).await?,
+            });
+        }
+        Ok(tasks)
+    }
+
     /// Reads the records of tasks by their keys, in the same order. A task that doesn't exist is `None`.
     pub async fn task_records(&self, keys: &[String]) -> Result<Vec<Option<TaskRecord>>> {
         self.get_all(keys).await
@@ -330,23 +351,8 @@ impl Store {
 #[async_trait]
 impl TaskQueue for Store {
     async fn keys(&self, ids: &[IdPrefix]) -> Result<Vec<String>> {
-        // The first candidate is nearly always the right one, so try all of those in a single lookup.
-        let likely_keys: Vec<String> = ids
-            .iter()
-            .map(|id| candidate_keys(id.as_str()).next().unwrap_or(id.as_str()).to_owned())
-            .collect();
-        let records = self.get_all::<TaskRecord>(&likely_keys).await?;
-
-        let mut keys = Vec::with_capacity(ids.len());
-        for ((id, key), record) in ids.iter().zip(likely_keys).zip(records) {
-            let is_match = record.is_some_and(|record| record.id.as_str().starts_with(id.as_str()));
-            keys.push(if is_match {
-                key
-            } else {
-                self.resolve_task(id).await?.key
-            });
-        }
-        Ok(keys)
+        let tasks = self.resolve_tasks(ids).await?;
+        Ok(tasks.into_iter().map(|task| task.key).collect())
     }
 
     async fn find(&self, id: &IdPrefix) -> Result<Task> {

@@ -1,5 +1,6 @@
 //! Claiming tasks.
 
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::{TaskRecord, check_sorted};
@@ -127,6 +128,13 @@ impl ClaimedTask {
     pub fn read(more: &[u8]) -> Result<Vec<Self>> {
         let (now, tasks): (LeaseMs, Vec<TaskRecord>) = decode(&[&array_header(2)[..], more].concat(), "claimed tasks")?;
         Ok(tasks.into_iter().map(|task| Self { now, task }).collect())
+    }
+
+    /// Decodes the rest of a reply's extra data: the tokens of the claims whose tasks have no saved steps or call log.
+    #[doc(hidden)]
+    pub fn read_new_claims(more: &[u8]) -> Result<Vec<Token>> {
+        let (_, _, tokens): (IgnoredAny, IgnoredAny, _) = decode(&[&array_header(3)[..], more].concat(), "new claims")?;
+        Ok(tokens)
     }
 
     /// Attaches each included task to the corresponding claim.

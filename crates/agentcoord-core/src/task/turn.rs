@@ -130,6 +130,10 @@ pub struct FilteredTurn {
     /// The groups whose tasks aren't claimed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<SkippedGroup>,
+    /// Whether to find out which of the claimed tasks have no history, as a single claim always does.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub checks_history: bool,
 }
 
 /// A group that a claim leaves out when it looks for tasks with one of its tags.
@@ -152,8 +156,11 @@ impl SkippedGroup {
 
 impl From<TurnTasks> for FilteredTurn {
     fn from(TurnTasks { ends, claim }: TurnTasks) -> Self {
-        let skipped = Vec::new();
-        Self { ends, claim, skipped }
+        Self {
+            ends,
+            claim,
+            ..Self::default()
+        }
     }
 }
 

@@ -71,7 +71,10 @@ impl Debug for Request {
 fn format_response<V: Verb<Reply: Debug>>(bytes: &[u8]) -> String {
     match Answer::<V::Reply>::read(bytes, V::NAME) {
         Ok((answer, [])) => format!("{answer:?}"),
-        Ok((answer, more)) => format!("{answer:?} along with {:?}", ClaimedTask::read(more)),
+        Ok((answer, more)) => {
+            let (tasks, new_claims) = (ClaimedTask::read(more), ClaimedTask::read_new_claims(more));
+            format!("{answer:?} along with {tasks:?} and {new_claims:?}")
+        }
         Err(e) => format!("unreadable response ({e:?}): {}", bytes.escape_ascii()),
     }
 }

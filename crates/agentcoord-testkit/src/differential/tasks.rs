@@ -205,6 +205,7 @@ impl Generator {
         let claim = if self.random.one_in(4) { None } else { Some(claim) };
 
         let mut turn = FilteredTurn::from(TurnTasks { ends, claim });
+        turn.checks_history = self.random.one_in(2);
         for _ in 0..self.random.below(4) {
             let tag = self.pick_claim_tags().pop().unwrap_or_default();
             turn.skipped.push(SkippedGroup::new(&tag, self.pick(&GROUPS)));

@@ -9,6 +9,7 @@ use super::standing::Standing;
 /// Signals when a session has been closed by a call to `close`. It doesn't keep the session open.
 ///
 /// Read-only waits don't need the session, so they continue if it expires or is dropped.
+#[derive(Clone)]
 pub(crate) struct CloseSignal {
     pub(super) session: Id,
     pub(super) is_requested: watch::Receiver<bool>,

@@ -64,10 +64,15 @@ impl ClaimCheck {
         self.0.lock().lease = Lease::Unknown;
     }
 
+    /// Returns whether a save has only just shown that the claim holds.
+    pub(crate) fn is_vouched_for(&self, client: &CoordinationClient) -> bool {
+        let possible_losses = client.connection().notifications().count_possible_losses();
+        self.0.lock().vouches_for_claim(Instant::now(), possible_losses)
+    }
+
     /// Like [`require_claim`], unless a save has only just shown that the claim holds.
     pub(crate) async fn require(&self, client: &CoordinationClient, id: &str, token: Token) -> Result<()> {
-        let possible_losses = client.connection().notifications().count_possible_losses();
-        if self.0.lock().vouches_for_claim(Instant::now(), possible_losses) {
+        if self.is_vouched_for(client) {
             return Ok(());
         }
 

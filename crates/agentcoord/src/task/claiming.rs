@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use agentcoord_core::op::Verb;
-use agentcoord_core::task::{Claim, ClaimTask, FilteredTurn, NextTasks, SkippedGroup, StartTask};
+use agentcoord_core::task::{ClaimTask, FilteredTurn, NextTasks, SkippedGroup, StartTask};
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
 
@@ -61,10 +61,7 @@ async fn send_claim(
         return Ok(claims.pop());
     }
 
-    Ok(match connection.claim(client.actor(), request).await? {
-        Claim::Claimed(claim) => Some(UnreadClaim::new(connection.clone(), client.actor().clone(), claim)),
-        Claim::Queued { .. } | Claim::Nothing { .. } | Claim::Lapsed { .. } => None,
-    })
+    connection.claim_unread(client.actor(), request).await
 }
 
 impl Task {

@@ -83,6 +83,8 @@ pub struct Task {
     client: CoordinationClient,
     claim: ClaimRef,
     detail: TaskDetail,
+    /// Whether it's known that earlier runs have left nothing to replay.
+    pub(crate) is_new: bool,
     /// The last event after which the claim is known to have been valid.
     last_valid_csn: AtomicU64,
     pub(crate) claim_check: ClaimCheck,
@@ -121,6 +123,7 @@ impl Task {
     /// Fetches a newly claimed task. If that fails, the task is returned to the queue.
     pub(crate) async fn read_unstarted(client: CoordinationClient, claimed: UnreadClaim) -> Result<Self> {
         let detail = claimed.read().await?;
+        let is_new = claimed.is_new;
         let claim = claimed.keep();
 
         Ok(Self {
@@ -131,6 +134,7 @@ impl Task {
             },
             claim_check: ClaimCheck::new(&detail.task),
             detail,
+            is_new,
             last_valid_csn: AtomicU64::new(0),
             is_completed: AtomicBool::new(false),
             releases_on_drop: false,

@@ -6,16 +6,19 @@ use std::future::IntoFuture;
 use std::time::Duration;
 
 use agentcoord_core::ids::IdPrefix;
-use agentcoord_core::task::{TaskQueue, TaskStatus};
+use agentcoord_core::task::TaskStatus;
 use agentcoord_core::{Result, Store, boxed};
 use futures_util::{StreamExt, stream};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
 use crate::backend::connection::{Blockers, Change, Connection, OpenLog, TaskState, ended_tasks};
 use crate::messaging::events::StreamItem;
 use crate::session::leader;
 use crate::session::{BuilderFuture, CloseSignal, CoordinationClient, Handler};
+
+/// How long a session keeps following the event log after a wait. Starting again takes a new connection to Redis.
+const FOLLOWER_LINGER: Duration = Duration::from_secs(1);
 
 impl CoordinationClient {
     /// Waits until all the tasks have finished, and returns their outcomes in the same order.
@@ -126,7 +129,7 @@ impl WaitTasksBuilder {
             .take()
             .filter(|_| !self.timeout.is_zero())
             .map(Handler::begin_call);
-        let Some(mut closing) = self.closing.take() else {
+        let Some(mut closing) = self.closing.clone() else {
             return self.wait(self.timeout).await;
         };
 
@@ -155,13 +158,16 @@ impl WaitTasksBuilder {
 
         let deadline = Instant::now().checked_add(timeout);
         let store = self.connection.waiting_until(deadline).store().await?;
-        let keys = store.keys(&ids).await?;
+        let tasks = store.resolve_tasks(&ids).await?;
+        let keys: Vec<String> = tasks.iter().map(|task| task.key.clone()).collect();
 
         let mut progress = Progress::new(&keys);
-        progress.reread(&store).await?;
+        let states = tasks
+            .into_iter()
+            .map(|task| (task.key, TaskState::Stored(task.record.into())));
+        progress.record(&store, states.collect()).await?;
 
-        // There may be no leader yet, and the wait may be too short for this process to become one.
-        if progress.has_claimed_tasks() {
+        if progress.has_claimed_tasks() && !self.connection.can_rely_on_leader(timeout) {
             let evicted = self.connection.evict_dead(&Blockers::Workers(None)).await;
             if evicted > 0 {
                 progress.reread(&store).await?;
@@ -192,7 +198,12 @@ impl WaitTasksBuilder {
             let Ok(states) = in_time else { break };
             progress.record(store, states?).await?;
         }
-        drop(watch);
+        match self.closing.clone() {
+            Some(mut closing) => watch.linger(async move {
+                closing.run_until_closed(sleep(FOLLOWER_LINGER)).await;
+            }),
+            None => drop(watch),
+        }
 
         // The watch only reports finished tasks. Rereading also distinguishes a timeout from an outage.
         progress.reread(store).await

@@ -37,7 +37,7 @@ mod wait;
 use std::sync::Arc;
 
 use agentcoord_core::ids::Id;
-use agentcoord_core::workflow::{KnownSteps, SaveCallLog, SaveStep, SaveTimedStep};
+use agentcoord_core::workflow::{CallLogRecord, KnownSteps, SaveCallLog, SaveStep, SaveTimedStep};
 use agentcoord_core::{Result, Store, boxed};
 use agentcoord_system::polling::keep_polling;
 pub use approval::TaskApprovalBuilder;
@@ -162,12 +162,20 @@ impl Task {
         }
 
         let (id, worker) = (self.detail().task.id.clone(), self.worker_mode.get().cloned());
-        let (key, token) = (self.id().to_owned(), self.token());
+        let (key, token, is_new) = (self.id().to_owned(), self.token(), self.is_new);
+        client.connection().expect_workflows();
         keep_polling(async move {
             let read = || async {
                 let store = client.store().await?;
                 let known = worker.map(|worker| worker.steps.lock().take(&id));
-                let (mut history, known) = read_history(&store, &id, known.unwrap_or_default()).await?;
+                let (mut history, known) = if is_new {
+                    (
+                        History::new(Vec::new(), CallLogRecord::default(), None)?,
+                        KnownSteps::default(),
+                    )
+                } else {
+                    read_history(&store, &id, known.unwrap_or_default()).await?
+                };
                 approval::read_verdicts(&store, &mut history).await?;
                 if let Some(saved) = history.saved_if_streamed() {
                     let stream = StreamWriter::resume(client.connection(), &key, token, saved).await?;

@@ -161,6 +161,14 @@ impl Task {
         }
     }
 
+    /// Returns whether [`Task::replay_step`] can do without the backend, so that it's safe to poll on an event loop.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn can_replay_in_memory(&self) -> bool {
+        // The history was loaded for the step whose save vouches for the claim.
+        self.claim_check.is_vouched_for(self.client()) && self.run().replay().history.is_stored()
+    }
+
     /// Returns the saved outcome of this try of a step. If there's none, the function may be called.
     #[doc(hidden)]
     #[boxed]

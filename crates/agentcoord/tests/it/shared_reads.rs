@@ -1,5 +1,6 @@
 //! A client's watchers share one follower of the event log, and its schedules share one check.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use agentcoord::core::op::Actor;
@@ -128,4 +129,26 @@ async fn schedules_share_one_check_and_each_notices_its_removal() {
         tokio::join!(running, watch_and_remove)
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sessions_waits_do_not_each_connect_to_redis() {
+    let server = RedisServer::start();
+    let env = TestEnv::shared_at(&server.url());
+    let agent = env.session("caller").await.unwrap();
+    let task = agent.create_task("job").await.unwrap();
+    let wait_briefly = async || agent.wait_task(&task).timeout(Duration::from_millis(20)).await.unwrap();
+    let idle = count_connections(&server);
+
+    let mut traffic = Traffic::record(&server);
+    for _ in 0..20 {
+        wait_briefly().await;
+    }
+    let commands = traffic.take();
+    let followers = commands.iter().filter(|command| command.contains("\"XREAD\""));
+    let addresses: HashSet<_> = followers.map(|command| command.split(' ').nth(2)).collect();
+    assert!((1..10).contains(&addresses.len()), "{addresses:?}");
+
+    // An idle session doesn't keep the connection.
+    wait::until_async("the follower to stop", async || count_connections(&server) <= idle).await;
 }

@@ -18,6 +18,7 @@ use super::paused::{find_pause, set_aside};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, RequestNo, Ticket};
 use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
+use crate::machine::workflow;
 use crate::op::{Answer, decode};
 use crate::record::{TaskRecord, TaskTicketRecord};
 use crate::table::{Range, split_words};
@@ -217,6 +218,9 @@ fn store_claim(
     task.deadline = lease.or(task.lease).or(fallback).map(|lease| txn.now + lease);
     txn.put(&key, &task)?;
     txn.claimed_tasks.push(key.clone());
+    if txn.new_claims.is_some() && !workflow::has_history(txn, &task.id)? {
+        txn.new_claims.get_or_insert_default().extend(task.token);
+    }
 
     Ok(ClaimRef {
         key,

@@ -5,7 +5,7 @@ use crate::error::Result;
 use crate::ids::Csn;
 use crate::op::{encode, with_attachment};
 use crate::record::{Event, Image};
-use crate::table::Table;
+use crate::table::{Table, array_header};
 
 /// The outcome of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,7 +62,9 @@ impl Transaction<'_> {
             .into_iter()
             .filter_map(|key| self.cache.get(&(Table::Task, key))?.bytes.as_deref())
             .collect();
-        Ok(with_attachment(answer, &encode(&self.now)?, &tasks))
+        let tasks = [array_header(tasks.len()), tasks.concat()].concat();
+        let new_claims = encode(&self.new_claims.take().unwrap_or_default())?;
+        Ok(with_attachment(answer, [&encode(&self.now)?, &tasks, &new_claims]))
     }
 
     /// Writes the changed records, which empties the cache. Returns the copies of them that go into the event, where a

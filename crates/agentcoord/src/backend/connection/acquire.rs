@@ -1,12 +1,16 @@
 //! Acquires locks and claims tasks. If a caller is dropped before it receives them, they're given back.
 
+use std::sync::atomic::Ordering;
+
 use agentcoord_core::error::Refusal;
+use agentcoord_core::ids::Token;
 use agentcoord_core::lock::{Acquire, AcquireLock, WaitLock};
 use agentcoord_core::op::Actor;
-use agentcoord_core::task::{Claim, ClaimRef, ClaimTask, FilteredTurn, ReleaseTask, TaskChanged, TaskDetail, Turned};
+use agentcoord_core::task::{Claim, ClaimRef, ClaimTask, FilteredTurn, ReleaseTask, TaskChanged, TaskDetail};
 use agentcoord_core::{Error, Result, boxed};
 
 use super::cancellations::{InFlight, is_definite};
+use super::claims::{ClaimReply, Claiming};
 use super::housekeeping::Blockers;
 use super::queued::send_and_wait;
 use super::{Cancellation, Connection};
@@ -52,8 +56,21 @@ impl Connection {
     /// Cancel-safe. Dropping the future leaves the queue or puts the task back.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn claim(&self, actor: &Actor, body: ClaimTask) -> Result<Claim> {
+        Ok(self.send_claim(actor, body).await?.reply)
+    }
+
+    /// Like [`Connection::claim`], but the task is put back unless the caller keeps it.
+    pub(crate) async fn claim_unread(&self, actor: &Actor, body: ClaimTask) -> Result<Option<UnreadClaim>> {
+        let ClaimReply { reply, new_claims } = self.send_claim(actor, body).await?;
+        Ok(match reply {
+            Claim::Claimed(claim) => Some(UnreadClaim::new(self, actor, claim, &new_claims)),
+            Claim::Queued { .. } | Claim::Nothing { .. } | Claim::Lapsed { .. } => None,
+        })
+    }
+
+    async fn send_claim(&self, actor: &Actor, body: ClaimTask) -> Result<ClaimReply<Claim>> {
         let blockers = Blockers::Workers(body.id.clone());
-        send_and_wait(self, actor, body, &blockers).await
+        send_and_wait(self, actor, Claiming(body), &blockers).await
     }
 
     /// Claims a task and reads it. The caller finishes the task in a later call, as shell commands do.
@@ -66,10 +83,9 @@ impl Connection {
     /// Cancel-safe. If the future is dropped, the next [`Connection::settle`] leaves the queue or puts the task back.
     #[cfg_attr(not(document_internals), doc(hidden))]
     pub async fn claim_and_read(&self, actor: &Actor, body: ClaimTask) -> Result<Option<TaskDetail>> {
-        let Claim::Claimed(claim) = self.claim(actor, body).await? else {
+        let Some(claimed) = self.claim_unread(actor, body).await? else {
             return Ok(None);
         };
-        let claimed = UnreadClaim::new(self.clone(), actor.clone(), claim);
 
         let detail = claimed.read().await;
         if detail.is_err() {
@@ -95,8 +111,9 @@ impl Connection {
     pub(crate) async fn finish_and_claim(
         &self,
         actor: &Actor,
-        body: FilteredTurn,
+        mut body: FilteredTurn,
     ) -> Result<(Vec<FinishResult>, Vec<UnreadClaim>)> {
+        body.checks_history = self.inner.shared.runs_workflows.load(Ordering::Relaxed);
         let request = self.reserve_request_number().await;
         let number = request.number;
 
@@ -107,16 +124,22 @@ impl Connection {
             if_dropped: Some(turn),
         };
 
-        let outcome = self.send(number, actor, body).await;
+        let outcome = self.send(number, actor, Claiming(body)).await;
         if is_definite(&outcome) {
             in_flight.if_dropped = None;
         }
 
-        let Turned { ends, claims } = outcome?;
-        let claims = claims
+        let ClaimReply { reply, new_claims } = outcome?;
+        let claims = reply
+            .claims
             .into_iter()
-            .map(|claim| UnreadClaim::new(self.clone(), actor.clone(), claim));
-        Ok((ends, claims.collect()))
+            .map(|claim| UnreadClaim::new(self, actor, claim, &new_claims));
+        Ok((reply.ends, claims.collect()))
+    }
+
+    /// Makes later turns find out which of their tasks have no history.
+    pub(crate) fn expect_workflows(&self) {
+        self.inner.shared.runs_workflows.store(true, Ordering::Relaxed);
     }
 
     /// Puts a claimed task back in the background.
@@ -139,14 +162,17 @@ pub(crate) struct UnreadClaim {
     connection: Connection,
     actor: Actor,
     claim: ClaimRef,
+    /// Whether the claim's own transaction found that the task has nothing to replay.
+    pub(crate) is_new: bool,
     is_kept: bool,
 }
 
 impl UnreadClaim {
-    pub(crate) fn new(connection: Connection, actor: Actor, claim: ClaimRef) -> Self {
+    fn new(connection: &Connection, actor: &Actor, claim: ClaimRef, new_claims: &[Token]) -> Self {
         Self {
-            connection,
-            actor,
+            connection: connection.clone(),
+            actor: actor.clone(),
+            is_new: new_claims.contains(&claim.token),
             claim,
             is_kept: false,
         }

@@ -12,7 +12,7 @@ use agentcoord_fs::process::{self, Liveness, Sight};
 use agentcoord_fs::sessions;
 use agentcoord_system::processes::{self, Stat};
 
-use super::{Connection, in_doubt};
+use super::{Connection, RECHECK_INTERVAL, in_doubt};
 use crate::audit::entry::Entry;
 use crate::backend::engine::ProcessLifetime;
 use crate::backend::failover::failback::timing::{probe_interval, take_leadership_if_due, withdraw_outage_report};
@@ -108,6 +108,12 @@ impl Connection {
             // They're on record, so the next transactions of any process will continue.
             tracing::debug!(%error, "could not cancel the remaining subtasks yet");
         }
+    }
+
+    /// Returns whether a wait of this length can leave evictions to the leader. A command may have none, and a short
+    /// wait can end before a new leader has looked around.
+    pub(crate) fn can_rely_on_leader(&self, wait: Duration) -> bool {
+        self.engine().lifetime() != ProcessLifetime::OneShot && wait >= RECHECK_INTERVAL
     }
 
     /// Evicts the blocking sessions whose process has died. Returns how many it evicted.

@@ -9,6 +9,7 @@ mod advisories;
 mod approvals;
 mod background;
 mod cancellations;
+mod claims;
 mod consumer;
 mod first_write;
 mod housekeeping;
@@ -34,6 +35,7 @@ mod writes;
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 pub(crate) use acquire::{FinishResult, UnreadClaim};
@@ -121,6 +123,8 @@ struct Shared {
     cancellations: Cancellations,
     waits: Waits,
     outbox: Outbox,
+    /// Whether any of this client's tasks has needed its history. Until then, turns don't spend time on looking.
+    runs_workflows: AtomicBool,
 }
 
 impl Shared {
@@ -133,6 +137,7 @@ impl Shared {
             cancellations: Cancellations::new(),
             waits: Waits::default(),
             outbox: Outbox::default(),
+            runs_workflows: AtomicBool::new(false),
         }
     }
 }

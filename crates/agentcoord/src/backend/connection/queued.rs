@@ -15,10 +15,10 @@ use agentcoord_core::{Disposition, Error, Result, boxed};
 use tokio::sync::watch;
 
 use super::cancellations::{Cancellation, CancelledRequest, InFlight};
+use super::claims::{ClaimReply, Claiming};
 use super::housekeeping::Blockers;
 use super::retry_limit::RetryLimit;
 use super::{Connection, LEADER_INTERVAL, RECHECK_INTERVAL};
-use crate::backend::engine::ProcessLifetime;
 use crate::backend::engine::notifications::Interest;
 
 /// The longest that a wait for a task goes without a check, however many others its client has.
@@ -42,9 +42,9 @@ impl QueuedRequest for WaitLock {
     }
 }
 
-impl QueuedRequest for ClaimTask {
+impl QueuedRequest for Claiming<ClaimTask> {
     fn wait_mut(&mut self) -> &mut Option<u64> {
-        &mut self.wait
+        &mut self.0.wait
     }
 }
 
@@ -90,26 +90,26 @@ impl QueuedReply for Acquire {
     }
 }
 
-impl QueuedReply for Claim {
-    type Confirm = ConfirmTask;
+impl QueuedReply for ClaimReply<Claim> {
+    type Confirm = Claiming<ConfirmTask>;
 
-    fn confirm(ticket: Ticket) -> ConfirmTask {
-        ConfirmTask { ticket }
+    fn confirm(ticket: Ticket) -> Self::Confirm {
+        Claiming(ConfirmTask { ticket })
     }
 
     fn queued(&self) -> Option<(Ticket, Option<u64>)> {
-        match self {
-            Self::Queued { ticket, tick_in } => Some((ticket.clone(), *tick_in)),
-            Self::Claimed(_) | Self::Nothing { .. } | Self::Lapsed { .. } => None,
+        match &self.reply {
+            Claim::Queued { ticket, tick_in } => Some((ticket.clone(), *tick_in)),
+            Claim::Claimed(_) | Claim::Nothing { .. } | Claim::Lapsed { .. } => None,
         }
     }
 
     fn is_blocked(&self) -> bool {
-        matches!(self, Self::Nothing { .. })
+        matches!(self.reply, Claim::Nothing { .. })
     }
 
     fn has_lapsed(&self) -> bool {
-        matches!(self, Self::Lapsed { .. })
+        matches!(self.reply, Claim::Lapsed { .. })
     }
 
     fn cancellation(actor: Actor, cancelled: CancelledRequest) -> Cancellation {
@@ -249,17 +249,13 @@ impl<'a> Waiter<'a> {
             retries: None,
         };
 
-        // A command has no leader to rely on, and a short wait can end before a new leader has looked around.
-        let is_command = connection.engine().lifetime() == ProcessLifetime::OneShot;
-        let is_short_wait = wait.is_some_and(|wait| Duration::from_millis(wait) < RECHECK_INTERVAL);
-
         Self {
             connection,
             blockers,
             switches: None,
             subscription,
             wake_ups,
-            should_check_blockers: is_command || is_short_wait,
+            should_check_blockers: !connection.can_rely_on_leader(wait.map_or(Duration::MAX, Duration::from_millis)),
         }
     }
 

@@ -39,7 +39,11 @@ pub(crate) struct Candidacy {
 impl Drop for Candidacy {
     fn drop(&mut self) {
         if let Some(candidacy_count) = lock_candidacies().get(&self.file) {
-            candidacy_count.send_modify(|n| *n -= 1);
+            // The leader only has to wake up if there are none left.
+            candidacy_count.send_if_modified(|n| {
+                *n -= 1;
+                *n == 0
+            });
         }
     }
 }
@@ -52,12 +56,11 @@ pub(crate) fn join(connection: &Connection) -> Option<Candidacy> {
     retention::record_raised_limits(connection);
 
     let file = LeaderLock::path(connection.host().namespace()).to_owned();
-    let heartbeats = connection.weak_upkeep();
-    let connection = connection.with_new_client();
-    let thread = std::thread::Builder::new().name("agentcoord-leader".into());
-
     let candidacy = register(file, |count| {
-        thread
+        let heartbeats = connection.weak_upkeep();
+        let connection = connection.with_new_client();
+        std::thread::Builder::new()
+            .name("agentcoord-leader".into())
             .spawn(move || run_candidate(&connection, &heartbeats, &count))
             .map(drop)
     });
@@ -73,7 +76,10 @@ fn register(
 ) -> std::io::Result<Candidacy> {
     let mut candidacies = lock_candidacies();
     if let Some(candidacy_count) = candidacies.get(&file) {
-        candidacy_count.send_modify(|n| *n += 1);
+        candidacy_count.send_if_modified(|n| {
+            *n += 1;
+            false
+        });
         return Ok(Candidacy { file });
     }
 

@@ -4,6 +4,7 @@ mod approvals;
 mod batches;
 mod concurrency;
 mod failures;
+mod first_runs;
 mod messages;
 mod oracle;
 mod sections;

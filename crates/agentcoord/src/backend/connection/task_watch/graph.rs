@@ -71,6 +71,10 @@ impl Graph {
         self.remove_unused(keys);
     }
 
+    pub(super) fn contains(&self, key: &str) -> bool {
+        self.nodes.contains_key(key)
+    }
+
     pub(super) fn mark_stale(&mut self, key: String) {
         if self.nodes.contains_key(&key) {
             self.stale.insert(key);

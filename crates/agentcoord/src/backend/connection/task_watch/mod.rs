@@ -1,5 +1,5 @@
 //! Notifies waits when their tasks finish, and listeners whenever theirs change. All those on a connection share one
-//! follower of the event log, which starts with the first of them and stops with the last.
+//! follower of the event log, which starts with the first of them and stops with the last, or soon after.
 //!
 //! Workers don't notify anyone when they finish a task, but every change is in the event log. For a wait, an event only
 //! says which task to look at again. The exception is a completion, which can't be undone and so needs no second look.
@@ -23,6 +23,7 @@ use graph::{Graph, Report, WatchId};
 use listeners::Listeners;
 pub(crate) use listeners::{Notice, TaskChange};
 use parking_lot::Mutex;
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::AbortHandle;
 
@@ -175,6 +176,10 @@ async fn forward_changes(
 
 /// Updates the waits for a task, if it has finished.
 fn update_graph(graph: &mut Graph, TaskChange { image, .. }: TaskChange) {
+    if !graph.contains(&image.key) {
+        return;
+    }
+
     match decode::<TaskRecord>(&image.record, &image.key) {
         Ok(record) if record.status == TaskStatus::Completed => graph.end(&image.key, Some(Arc::new(record))),
         Ok(record) if !record.status.is_final() => {}
@@ -248,6 +253,19 @@ impl TaskWatch {
 
         let shut_down = || Error::unavailable(format!("{CANNOT_FOLLOW}: the runtime has shut down"));
         Err(self.follower.find_error().unwrap_or_else(shut_down))
+    }
+
+    /// Ends the watch. If it's the last one, the follower keeps running `until` then, in case there's another soon.
+    pub(crate) fn linger(self, until: impl Future<Output = ()> + Send + 'static) {
+        // A single-threaded runtime may stop running its tasks now, and a wait on another runtime would then hang.
+        let keeps_running = Handle::current().runtime_flavor() == RuntimeFlavor::MultiThread;
+        if keeps_running && Arc::strong_count(&self.follower) == 1 {
+            let follower = Arc::clone(&self.follower);
+            tokio::spawn(async move {
+                until.await;
+                drop(follower);
+            });
+        }
     }
 }
 
