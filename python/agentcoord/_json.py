@@ -40,6 +40,10 @@ _MAX_PAYLOAD_BYTES = 1 << 20
 # Only steps and subtasks may return this much.
 _MAX_RESULT_BYTES = 8 << 20
 
+# A larger value is quicker to check a whole level at a time.
+_MAX_SIMPLE_ITEMS = 16
+_MAX_SIMPLE_DEPTH = 3
+
 _decode = json.JSONDecoder(parse_float=_parse_float).decode
 # By default, Python writes NaN and Infinity, which aren't JSON, and escapes text to as much as three times its size.
 _encode = json.JSONEncoder(allow_nan=False, ensure_ascii=False).encode
@@ -86,6 +90,32 @@ def encode(name: str, value: object, *, label: str | None = None, has_shape: boo
     # UTF-8 can't represent a lone surrogate, but JSON can escape it.
     text = text.encode(errors="backslashreplace").decode()
     return _append_shape(name, value, text, is_step=label is not None) if is_typed and has_shape else text
+
+
+def encode_simple(value: object) -> str | None:
+    """Returns JSON text if the value is small, and is sure to come back as it is. This is much faster than `encode`."""
+    if not _is_simple(value, _MAX_SIMPLE_DEPTH):
+        return None
+
+    try:
+        text = _encode(value)
+        text.encode()
+    except ValueError:
+        # It has NaN, an infinity, a huge integer or a lone surrogate.
+        return None
+    return None if _LABEL_KEY in text else text
+
+
+def _is_simple(value: Any, depth: int) -> bool:
+    cls = type(value)
+    if cls in SCALARS:
+        return True
+    if cls not in (dict, list) or depth == 0 or len(value) > _MAX_SIMPLE_ITEMS:
+        return False
+
+    if cls is dict:
+        return all(type(key) is str and _is_simple(item, depth - 1) for key, item in value.items())
+    return all(_is_simple(item, depth - 1) for item in value)
 
 
 def _append_shape(name: str, value: object, text: str, *, is_step: bool) -> str:

@@ -86,6 +86,29 @@ def test_a_step_returns_the_same_json_on_every_run(coord):
     assert (nothing.is_finished, pause.kind) == (True, "sleep")
 
 
+SHARED = [1.5, {"a": None}]
+AWKWARD_RESULTS = [
+    *[None, True, 0, -0.0, 1e300, 2**70, "", "é\n", "\ud83d", "\ud83d\ude00", "$agentcoord.type"],
+    *[[], {}, SHARED, [[[[[1]]]]], list(range(100)), [(1, 2)], {1: "a"}, {"a": {True: 1}}, {"$agentcoord.type": 1}],
+]
+
+
+def test_the_first_run_gets_exactly_what_a_replay_gets(coord):
+    runs = []
+
+    def handle(task):
+        runs.append([task.step(f"step {n}", lambda value=value: value) for n, value in enumerate(AWKWARD_RESULTS)])
+        task.sleep("pause", 0.01)
+
+    coord.create_task("job")
+    assert coord.work(handle, until_done=True).completed == 1
+
+    assert len(runs) == 2 and ascii(runs[0]) == ascii(runs[1])
+    # Changing a result mustn't change what the function has kept.
+    copy = runs[0][AWKWARD_RESULTS.index(SHARED)]
+    assert copy is not SHARED and copy[1] is not SHARED[1]
+
+
 def test_a_denial_fails_the_task_and_a_retry_asks_again(coord):
     def handle(task):
         return task.approval("publish", "Publish it", payload=task.step("draft", new_text)).note

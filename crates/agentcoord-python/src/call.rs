@@ -1,13 +1,12 @@
 //! An operation that Python can block on or await.
 
 use std::future::poll_fn;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::task::{Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use agentcoord_system::fork::PerProcess;
 use pyo3::IntoPyObjectExt;
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
@@ -15,6 +14,7 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
 use crate::error::CallError;
+use crate::inbox::{FinishedCalls, Inbox};
 use crate::interpreter::{to_object, without_collector};
 use crate::runtime::{Owned, lock, runtime};
 
@@ -57,7 +57,8 @@ impl Operation {
 /// An operation on the runtime. Dropping this announces that it has stopped, so not even a panic leaves Python waiting.
 struct Background {
     operation: Arc<Operation>,
-    number: Option<u64>,
+    /// Where to report it, and under which number.
+    report: Option<(Arc<FinishedCalls>, u64)>,
 }
 
 impl Background {
@@ -71,36 +72,10 @@ impl Drop for Background {
         self.operation.has_stopped.store(true, Ordering::Release);
         self.operation.stopped.notify_one();
 
-        if let Some(number) = self.number {
-            let finished = FinishedCalls::get();
-            lock(&finished.numbers).push(number);
-            finished.added.notify_one();
+        if let Some((finished, number)) = &self.report {
+            finished.add(*number);
         }
     }
-}
-
-/// The numbered calls that have finished since Python last asked.
-#[derive(Default)]
-struct FinishedCalls {
-    numbers: Mutex<Vec<u64>>,
-    added: Notify,
-}
-
-impl FinishedCalls {
-    fn get() -> &'static Self {
-        static FINISHED: PerProcess<FinishedCalls> = PerProcess::new();
-        FINISHED.get_or_init(Self::default)
-    }
-}
-
-/// Waits for calls that were started with a number to finish, and returns their numbers.
-#[pyfunction]
-pub(crate) fn finished_calls() -> Call {
-    Call::new(async {
-        let finished = FinishedCalls::get();
-        finished.added.notified().await;
-        Ok(std::mem::take(&mut *lock(&finished.numbers)))
-    })
 }
 
 /// An operation that hasn't started yet. Python receives it as a [`CallHandle`].
@@ -179,6 +154,15 @@ impl CallHandle {
     fn operation(&self, py: Python<'_>) -> PyResult<&Arc<Operation>> {
         self.operation.as_ref().ok_or_else(no_outcome)?.get(py)
     }
+
+    fn move_to_runtime(&mut self, py: Python<'_>, report: Option<(Arc<FinishedCalls>, u64)>) -> PyResult<()> {
+        if self.task.is_none() {
+            let operation = Arc::clone(self.operation(py)?);
+            let task = runtime()?.spawn(Background { operation, report }.run());
+            self.task = Some(Owned::new(task.abort_handle()));
+        }
+        Ok(())
+    }
 }
 
 #[pymethods]
@@ -207,19 +191,22 @@ impl CallHandle {
             && py.detach(|| runtime.block_on(async { tokio::time::timeout(timeout, finish()).await.is_ok() }));
 
         if !has_finished {
-            self.start(py, None)?;
+            self.move_to_runtime(py, None)?;
         }
         Ok(has_finished)
     }
 
-    /// Moves the operation to the runtime, unless it's there already. [`finished_calls`] will report its `number`.
-    fn start(&mut self, py: Python<'_>, number: Option<u64>) -> PyResult<()> {
-        if self.task.is_none() {
-            let operation = Arc::clone(self.operation(py)?);
-            let task = runtime()?.spawn(Background { operation, number }.run());
-            self.task = Some(Owned::new(task.abort_handle()));
-        }
-        Ok(())
+    /// Runs a new operation on this thread until it has to wait, and returns whether it has finished. This keeps the
+    /// GIL, so it's only for operations that don't block.
+    fn poll(&self, py: Python<'_>) -> PyResult<bool> {
+        let _context = runtime()?.enter();
+        let drive = pin!(self.operation(py)?.drive());
+        Ok(drive.poll(&mut Context::from_waker(Waker::noop())).is_ready())
+    }
+
+    /// Moves a new operation to the runtime. `inbox` gets its `number` once it has stopped.
+    fn start(&mut self, py: Python<'_>, inbox: &Inbox, number: u64) -> PyResult<()> {
+        self.move_to_runtime(py, Some((inbox.share(py)?, number)))
     }
 
     /// Returns the result of a finished operation, or raises its error.
@@ -236,7 +223,7 @@ impl CallHandle {
     /// withdrawal and run into it.
     fn cancel(&mut self, py: Python<'_>) -> PyResult<()> {
         if self.is_shielded {
-            self.start(py, None)?;
+            self.move_to_runtime(py, None)?;
         } else {
             let _context = runtime()?.enter();
             drop(self.operation(py)?.take());

@@ -20,42 +20,63 @@ use pyo3::exceptions::PyImportError;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
 
-/// The package's records, exceptions and context variables, and the functions of `gc`, by name.
-static IMPORTED: OnceLock<Py<PyDict>> = OnceLock::new();
+static IMPORTED: OnceLock<Imported> = OnceLock::new();
+
+struct Imported {
+    /// The package's records, exceptions and context variables, by name.
+    names: Py<PyDict>,
+    // Every call uses these functions of `gc`, so they aren't looked up by name.
+    is_collecting: Py<PyAny>,
+    pause_collector: Py<PyAny>,
+    resume_collector: Py<PyAny>,
+}
+
+impl Imported {
+    fn get() -> PyResult<&'static Self> {
+        IMPORTED
+            .get()
+            .ok_or_else(|| PyImportError::new_err("agentcoord._native hasn't been initialized"))
+    }
+}
 
 /// Imports everything up front, because an import can run Python code.
 pub(crate) fn import(py: Python<'_>) -> PyResult<()> {
     let names = PyDict::new(py);
     for module in [
-        "gc",
         "agentcoord._bridge.current_task",
         "agentcoord.errors",
         "agentcoord.records",
     ] {
         names.update(py.import(module)?.dict().as_mapping())?;
     }
-    IMPORTED.get_or_init(|| names.unbind());
+
+    let gc = py.import("gc")?;
+    let imported = Imported {
+        names: names.unbind(),
+        is_collecting: gc.getattr("isenabled")?.unbind(),
+        pause_collector: gc.getattr("disable")?.unbind(),
+        resume_collector: gc.getattr("enable")?.unbind(),
+    };
+    IMPORTED.get_or_init(|| imported);
 
     // PyO3 imports `datetime` when it converts its first time.
     UNIX_EPOCH.into_pyobject(py).map(drop)
 }
 
 fn imported<'py>(py: Python<'py>, name: &str) -> PyResult<Bound<'py, PyAny>> {
-    let names = IMPORTED
-        .get()
-        .ok_or_else(|| PyImportError::new_err("agentcoord._native hasn't been initialized"))?;
-    names.bind(py).as_any().get_item(name)
+    Imported::get()?.names.bind(py).as_any().get_item(name)
 }
 
 /// Runs `convert` with the garbage collector paused. No other thread can tell, because this one keeps the GIL.
 pub(crate) fn without_collector<T>(py: Python<'_>, convert: impl FnOnce() -> PyResult<T>) -> PyResult<T> {
-    if !imported(py, "isenabled")?.call0()?.is_truthy()? {
+    let gc = Imported::get()?;
+    if !gc.is_collecting.call0(py)?.is_truthy(py)? {
         return convert();
     }
 
-    imported(py, "disable")?.call0()?;
+    gc.pause_collector.call0(py)?;
     let converted = convert();
-    imported(py, "enable")?.call0()?;
+    gc.resume_collector.call0(py)?;
     converted
 }
 

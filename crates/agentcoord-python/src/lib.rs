@@ -17,6 +17,7 @@ mod error;
 mod events;
 mod fate;
 mod holds;
+mod inbox;
 mod interpreter;
 mod limiter;
 mod lock;
@@ -48,13 +49,15 @@ mod _native {
     #[pymodule_export]
     use super::bulk::{cancel_tasks, redrive_tasks};
     #[pymodule_export]
-    use super::call::{CallHandle, finished_calls};
+    use super::call::CallHandle;
     #[pymodule_export]
     use super::closing::close_sessions;
     #[pymodule_export]
     use super::ending::Ending;
     #[pymodule_export]
     use super::events::{Events, follow_events};
+    #[pymodule_export]
+    use super::inbox::Inbox;
     #[pymodule_export]
     use super::limiter::{Limiter, Reservation};
     #[pymodule_export]

@@ -90,6 +90,11 @@ impl Step {
         Err(CallError::from(call.fail_task(reason.to_string_lossy())).raise(py))
     }
 
+    #[getter]
+    fn can_replay_in_memory(&self, py: Python<'_>) -> bool {
+        self.parts(py).is_ok_and(|(task, _)| task.can_replay_in_memory())
+    }
+
     /// Returns the saved result and the saved exception. If there's neither, the function has to be called.
     fn replay(&self, py: Python<'_>) -> PyResult<Call> {
         let (task, call) = self.parts(py)?;

@@ -28,15 +28,12 @@ def handling(task: Task) -> Generator[None, None, None]:
         task.leave()
 
 
-@contextmanager
-def acting_for(task: Task) -> Generator[None, None, None]:
-    """Surrounds a step, which belongs to its handler even in a pool's thread that hasn't inherited the context."""
-    if handled_task.get() is not None or task not in _running:
-        yield
-        return
+def adopt(task: Task) -> bool:
+    """Makes a step belong to its handler, even in a pool's thread that hasn't inherited the context.
 
-    handled_task.set(task)
-    try:
-        yield
-    finally:
-        handled_task.set(None)
+    Returns whether that was necessary, in which case the caller has to clear `handled_task` after the step.
+    """
+    is_needed = handled_task.get() is None and task in _running
+    if is_needed:
+        handled_task.set(task)
+    return is_needed

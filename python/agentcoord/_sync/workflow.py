@@ -13,11 +13,12 @@ from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
 from .._workflow.failures.causes import mark
 from .._workflow.steps import (
+    OpenStep,
     find_enclosing_step,
+    import_codec,
     is_failure,
     open_call,
     open_section,
-    open_step,
     open_wait,
     record_cancellation,
     record_failure,
@@ -59,11 +60,12 @@ class WorkflowMethods:
         as a model, a dataclass or a date, comes back as the function's return type, which needs pydantic.
 
         If the step fails and the handler carries on, later runs get the same exception. If the exception ends the
-        handler, the next attempt calls `function` again, and the task gets its attempts back once that succeeds.
+        handler, the next attempt calls `function` again. If it then succeeds, the attempts that failed in this step
+        no longer count.
 
         Raises `Fatal` if this run has already used the name, or if the result can't be stored, exceeds 8 MiB or doesn't
-        fit its type. An ordinary retry doesn't repeat the call then. Raises `LeaseLost` instead of calling `function`
-        if you no longer hold the claim.
+        fit its type. In those cases, an ordinary retry won't call `function` again. Raises `LeaseLost` instead of
+        calling `function` if you no longer hold the claim.
         """
         return cast(T, self._run_step(None, name, function, args, kwargs))
 
@@ -79,10 +81,8 @@ class WorkflowMethods:
     def _run_step(
         self, cls: object, name: str, function: Callable[..., Any], args: tuple[object, ...], kwargs: dict[str, object]
     ) -> object:
-        from .._workflow.results.codec import ResultCodec
-
-        with open_step(self._task, name) as step:
-            codec = ResultCodec(step, name, cls, function, args, kwargs)
+        with OpenStep(self._task, name) as step:
+            codec = import_codec()(step, name, cls, function, args, kwargs)
             if (saved := self._replay(step, name)) is not None:
                 return codec.decode(saved)
 
@@ -104,8 +104,9 @@ class WorkflowMethods:
         This never waits: values are sent within 100 ms, and before their step is saved. If the step fails or runs
         again, readers get a reset for it. Once it has ended, further values are ignored.
 
-        Raises `Fatal` outside a step, where a replay would repeat it. A thread needs the step's `contextvars`.
-        Raises `LeaseLost` once the worker has heard that the claim is over, for example after a cancellation.
+        Raises `Fatal` outside a step, where a replay would repeat it. To emit from another thread, run it in a copy of
+        the step's context. Raises `LeaseLost` once the worker knows that it has lost the task, for example after a
+        cancellation.
         """
         self._task.emit(find_enclosing_step(self._task), _json.encode("value", value, has_shape=False) or "null")
 
@@ -130,10 +131,8 @@ class WorkflowMethods:
         A deploy can change the function without affecting the tasks that have finished it. The names of the calls
         inside get no prefix, so you can wrap existing code, but they still have to be unique in the task.
         """
-        from .._workflow.results.codec import ResultCodec
-
         with open_section(self._task, name) as step:
-            codec = ResultCodec(step, name, None, function, args, kwargs)
+            codec = import_codec()(step, name, None, function, args, kwargs)
             with record_cancellation(step):
                 if (saved := self._replay(step, name)) is not None:
                     return cast(T, codec.decode(saved))
@@ -147,7 +146,10 @@ class WorkflowMethods:
 
     def _replay(self, step: _native.Step, name: str) -> str | None:
         """Returns a saved result, or raises a saved exception. If there's neither, the function has to be called."""
-        saved, failure = run_in_turn(step, step.replay())
+        call = step.replay()
+        # Just after a save, this usually finishes at once, without a switch to another thread.
+        is_finished = step.can_replay_in_memory and call.poll()
+        saved, failure = call.take() if is_finished else run_in_turn(step, call)
         while failure is not None:
             hand_over(self, step)
             replay_failure(self._task, step, name, failure)
@@ -174,7 +176,7 @@ class WorkflowMethods:
         quorum: int = 1,
         expires_in: Duration | None = None,
     ) -> ApprovalOutcome:
-        """Asks people once to approve an action, and waits for their decision, in the way that `sleep` describes.
+        """Asks people to approve an action, and waits for their decision as `sleep` does. A replay doesn't ask again.
 
         ```python
         def handle(task: Task) -> str:
@@ -184,8 +186,9 @@ class WorkflowMethods:
         ```
 
         `name` is also the kind of action, and the options are the same as for `request_approval`. Make `payload` and
-        `diff` in a step, because the task fails if they differ on a later run. A deploy may add a field with a constant
-        default to a model, as long as nothing sets it. Concurrent approvals take turns.
+        `diff` in a step, because the task fails if they differ on a later run. You can add a field to the payload's model
+        while tasks are waiting, if it has a constant default and nothing sets it. Concurrent approvals are requested
+        one at a time.
 
         Raises `Denied` unless the action is approved. If you don't catch that, the task fails without a retry.
         """
@@ -208,7 +211,7 @@ class WorkflowMethods:
     def subtasks(
         self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None
     ) -> list[TaskOutcome]:
-        """Creates subtasks once, and waits until each has finished or can never run, in the way that `sleep` describes.
+        """Creates subtasks, and waits as `sleep` does until each has finished or can never run. A replay reuses them.
 
         ```python
         def handle(task: Task) -> str:
@@ -238,17 +241,18 @@ class WorkflowMethods:
             return task.step("answer", ask_model, question)
         ```
 
-        If there's none, this waits in the way that `sleep` describes. Raises `NoMessage` after `timeout`. If you don't
+        If there's none, this waits as `sleep` does. Raises `NoMessage` after `timeout`. If you don't
         catch that, the task fails without a retry.
         """
         with open_call(self._task, "receive", name) as step:
             return _json.decode(self._receive(step, name, timeout))
 
     def receive_as(self, cls: TypeForm[T], name: str, timeout: Timeout = None) -> T:
-        """Like `receive`, but reads the message as `cls`. One that doesn't fit raises `InvalidInput` and is used up.
+        """Like `receive`, but reads the message as `cls`.
 
-        If the handler then carries on, later runs get that error too, even if `cls` has changed. If a message that an
-        earlier run has acted on no longer fits, the task fails.
+        If the message doesn't fit, it's consumed anyway, and this raises `InvalidInput`. If the handler then carries
+        on, later runs get that error too, even if `cls` has changed. If a message that an earlier run has acted on no
+        longer fits, the task fails.
         """
         from .._typed.decoding import check_type
 

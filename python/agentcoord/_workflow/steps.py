@@ -7,10 +7,11 @@ import sys
 from collections.abc import Generator
 from contextlib import closing, contextmanager
 from contextvars import ContextVar
+from typing import TYPE_CHECKING
 
 from .. import _native
 from .._bridge import parse
-from .._bridge.current_task import acting_for
+from .._bridge.current_task import adopt, handled_task
 from ..errors import InvalidInput, Suspended
 from ..records import StepKind
 from .failures.causes import find_causes, find_handled, is_cancellation, mark, mark_timeout
@@ -20,27 +21,32 @@ from .failures.severity import is_interruption
 from .telemetry import report_wait
 from .unawaited import record_used, require_awaited
 
+if TYPE_CHECKING:
+    from .results.codec import ResultCodec
+
+# A task, and the name of one of its steps or sections.
+_Owner = tuple[_native.Task | None, str | None]
+
 
 class _Enclosing:
     """The innermost step or section whose function is running."""
 
     def __init__(self, kind: str) -> None:
-        self._current: ContextVar[tuple[_native.Task | None, str | None]]
-        self._current = ContextVar(f"agentcoord {kind}", default=(None, None))
+        self._current: ContextVar[_Owner] = ContextVar(f"agentcoord {kind}", default=(None, None))
 
     def get(self, task: _native.Task) -> str | None:
         owner, name = self._current.get()
         return name if owner is task else None
 
-    @contextmanager
-    def enter(self, task: _native.Task, name: str) -> Generator[None, None, None]:
+    def enter(self, task: _native.Task, name: str) -> _Owner:
+        """Returns what to pass to `leave`."""
         outer = self._current.get()
         self._current.set((task, name))
-        try:
-            yield
-        finally:
-            # `reset` would raise if an abandoned coroutine were closed from another context.
-            self._current.set(outer)
+        return outer
+
+    def leave(self, outer: _Owner) -> None:
+        # `reset` would raise if an abandoned coroutine were closed from another context.
+        self._current.set(outer)
 
 
 _step = _Enclosing("step")
@@ -60,6 +66,10 @@ def keep_handling(error: BaseException) -> Generator[None, None, None]:
 
 
 def open_call(task: _native.Task, kind: str, name: str) -> closing[_native.Step]:
+    return closing(_begin_call(task, kind, name))
+
+
+def _begin_call(task: _native.Task, kind: str, name: str) -> _native.Step:
     name = parse.text("name", name)
     if kind == "approval":
         record_used(task, name)
@@ -72,13 +82,39 @@ def open_call(task: _native.Task, kind: str, name: str) -> closing[_native.Step]
                 mark_timeout(handled, cancelled)
             step.record_handling(find_handled(handled))
             break
-    return closing(step)
+    return step
 
 
-@contextmanager
-def open_step(task: _native.Task, name: str) -> Generator[_native.Step, None, None]:
-    with open_call(task, "step", name) as step, _step.enter(task, name), acting_for(task), record_cancellation(step):
-        yield step
+class OpenStep:
+    """Surrounds a step. This is a class, because nested generators would cost more than the rest of a quick step."""
+
+    def __init__(self, task: _native.Task, name: str) -> None:
+        self._task = task
+        self._name = name
+
+    def __enter__(self) -> _native.Step:
+        self._step = _begin_call(self._task, "step", self._name)
+        self._outer = _step.enter(self._task, self._name)
+        self._has_adopted = adopt(self._task)
+        return self._step
+
+    def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
+        try:
+            if error is not None:
+                _record_if_cancelled(self._step, error)
+        finally:
+            if self._has_adopted:
+                handled_task.set(None)
+            _step.leave(self._outer)
+            self._step.close()
+
+
+@functools.cache
+def import_codec() -> type[ResultCodec]:
+    """Importing it up front would slow down startup, and an `import` statement in each step would slow down those."""
+    from .results.codec import ResultCodec
+
+    return ResultCodec
 
 
 def find_enclosing_step(task: _native.Task) -> str | None:
@@ -87,8 +123,12 @@ def find_enclosing_step(task: _native.Task) -> str | None:
 
 @contextmanager
 def open_section(task: _native.Task, name: str) -> Generator[_native.Step, None, None]:
-    with open_call(task, "section", name) as step, _section.enter(task, name):
-        yield step
+    with open_call(task, "section", name) as step:
+        outer = _section.enter(task, name)
+        try:
+            yield step
+        finally:
+            _section.leave(outer)
 
 
 @contextmanager
@@ -96,10 +136,14 @@ def record_cancellation(step: _native.Step) -> Generator[None, None, None]:
     try:
         yield
     except BaseException as error:
-        if is_cancellation(error):
-            step.record_cancellation()
-            mark(error, step.id)
+        _record_if_cancelled(step, error)
         raise
+
+
+def _record_if_cancelled(step: _native.Step, error: BaseException) -> None:
+    if is_cancellation(error):
+        step.record_cancellation()
+        mark(error, step.id)
 
 
 @contextmanager

@@ -1,7 +1,8 @@
 //! Opening and identifying files, and controlling who can access them.
 
 use std::fs::{DirBuilder, File, Metadata, OpenOptions, Permissions};
-use std::io::Result;
+use std::io::{PipeReader, Result};
+use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
@@ -188,4 +189,10 @@ pub fn copy_link(target: &Path, link: &Path) -> Result<()> {
 /// Sets when a file was last modified, even if it's read-only.
 pub fn set_modified(path: &Path, time: std::time::SystemTime) -> Result<()> {
     File::open(path)?.set_modified(time)
+}
+
+/// Returns the number by which an event loop in another language can watch a pipe.
+#[must_use]
+pub fn raw_descriptor(pipe: &PipeReader) -> Option<i32> {
+    Some(pipe.as_raw_fd())
 }

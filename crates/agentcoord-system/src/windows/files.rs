@@ -3,7 +3,7 @@
 //! A new file inherits its directory's permissions, so files in the user's own folders are only readable by that user.
 
 use std::fs::{File, Metadata, OpenOptions, Permissions};
-use std::io::{Error, ErrorKind, Result};
+use std::io::{Error, ErrorKind, PipeReader, Result};
 use std::os::windows::fs::OpenOptionsExt;
 use std::path::{Component, Path, PathBuf, Prefix};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -306,6 +306,12 @@ pub fn set_modified(path: &Path, time: std::time::SystemTime) -> Result<()> {
         .access_mode(FILE_WRITE_ATTRIBUTES)
         .open(path)?
         .set_modified(time)
+}
+
+/// Returns `None`, because an event loop can't watch an anonymous pipe on Windows.
+#[must_use]
+pub fn raw_descriptor(_pipe: &PipeReader) -> Option<i32> {
+    None
 }
 
 #[cfg(test)]

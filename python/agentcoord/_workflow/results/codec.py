@@ -18,6 +18,7 @@ from ... import _json, _native
 from ..._typed import providers
 from ..._typed.classes import get_label
 from ..._typed.decoding import check_type
+from ..._typed.plain import SCALARS
 from ..._typed.restoring import read_with_shape
 from ..._typed.trailer import find_shape
 from ...errors import InvalidInput
@@ -49,6 +50,8 @@ class ResultCodec:
     function: object
     args: Sequence[object]
     kwargs: Mapping[str, object]
+    is_simple: bool = False
+    """Whether the result that `encode` was given is sure to come back as it is."""
 
     def check_call(self) -> None:
         """Refuses a call whose result is sure to be unusable, before it's paid for."""
@@ -71,10 +74,13 @@ class ResultCodec:
             return self.step.lose_result(result.problem, self._is_optional())
 
         try:
-            text = _json.encode("its result", result, label=get_label(type(result))) or "null"
+            simple = _json.encode_simple(result)
+            text = simple or _json.encode("its result", result, label=get_label(type(result))) or "null"
             self.step.check_size(text)
         except Exception as error:
             return self.step.lose_result(str(error), self._is_optional())
+
+        self.is_simple = simple is not None
         return text
 
     def decode(self, text: str) -> Any:
@@ -97,6 +103,10 @@ class ResultCodec:
 
     def read_back(self, text: str, original: object) -> Any:
         """Decodes a result that has just been saved, so that the first run gets the same value as a replay."""
+        if self.is_simple and self.cls is None:
+            # A list or a dict is copied, since the function may still be using it.
+            return original if type(original) in SCALARS else _json.decode(text)
+
         result = self.decode(text)
         # `step_as` is meant to convert plain values, such as a dict to a model.
         if self.cls is None or _json.has_label(text):
