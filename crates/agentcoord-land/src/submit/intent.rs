@@ -22,6 +22,9 @@ use crate::history::{Lineage, Series};
 use crate::queue::Contents;
 use crate::submission::{LandingFailure, Seen, State, Submission, Withdrawal};
 
+/// How many finished tasks are searched for the one that a branch's commits were made for.
+const RECENT_TASKS: usize = 100;
+
 /// Which task a submission completes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TaskChoice {
@@ -258,7 +261,9 @@ impl Candidate<'_> {
             }
         }
 
-        if let Some(task) = self.choose_claim(&claims) {
+        if let Some(task) = self.choose_claim(&claims)
+            && !self.is_for_earlier_task(task).await?
+        {
             return Ok(Some(task.key.clone()));
         }
         if !claims.is_empty() {
@@ -281,6 +286,30 @@ impl Candidate<'_> {
             ([], [task]) if self.is_retry_of(task) => Some(task),
             _ => None,
         }
+    }
+
+    /// Returns whether the agent made its last commit, marked another task as done, and only then claimed this one.
+    async fn is_for_earlier_task(&self, claim: &Task) -> Result<bool> {
+        let tip = self.context.checkout.git.read_commit(&self.series.tip)?;
+        let Some(committed_at) = tip.committed_at().map(|seconds| seconds.saturating_mul(1_000)) else {
+            return Ok(false);
+        };
+        // Git only records whole seconds.
+        if claim.claimed_at < Some(committed_at.saturating_add(1_000)) {
+            return Ok(false);
+        }
+
+        let store = self.context.invocation.store().await?;
+        let finished = store.latest_finished(committed_at, None, RECENT_TASKS).await?;
+        let was_submitted = |key: &String| self.contents.submissions.iter().any(|one| one.is_for(key));
+        let keys: Vec<String> = finished
+            .into_iter()
+            .map(|(_, key)| key)
+            .filter(|key| !was_submitted(key))
+            .collect();
+
+        let mut tasks = store.task_records(&keys).await?.into_iter().flatten();
+        Ok(tasks.any(|task| task.status == TaskStatus::Completed && task.agent == claim.agent))
     }
 
     /// Returns whether a task has never been submitted, and was claimed since the branch was last submitted for one.

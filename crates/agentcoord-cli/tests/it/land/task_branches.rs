@@ -353,3 +353,21 @@ fn people_hear_of_a_task_that_was_cancelled_during_its_push() {
     let inbox = project.person("repo").data(&["inbox"]).to_string();
     assert!(inbox.contains("was cancelled too late"), "{inbox}");
 }
+
+#[test]
+fn commits_for_a_task_that_is_already_done_do_not_complete_the_next_one() {
+    let project = with_tasks("true");
+    let commit_earlier = |file| {
+        format!("GIT_COMMITTER_DATE=\"$(($(date +%s) - 60)) +0000\"; export GIT_COMMITTER_DATE; change {file} x")
+    };
+
+    project.sh("ann", "agentcoord tasks claim $ONE");
+    project.sh("ann", &commit_earlier("one"));
+    project.sh("ann", "agentcoord tasks done; agentcoord tasks claim $TWO");
+    project.land("ann", 0).assert_mentions(&["completes no task", "--task"]);
+
+    // Claiming a task after doing its work is fine.
+    project.sh("bob", &commit_earlier("three"));
+    project.sh("bob", "agentcoord tasks claim $THREE; land");
+    assert_eq!(statuses(&project), "completed claimed completed");
+}
