@@ -150,7 +150,8 @@ class TaskInfo:
     id: str
     title: str
     status: TaskStatus
-    """`failed` means that the task failed and won't be retried. `dead` means that it ran out of attempts."""
+    """`blocked`, `scheduled`, `pending`, `claimed`, `in_progress`, `completed`, `cancelled`, `failed` if it won't be
+    retried, or `dead` if it ran out of attempts."""
     priority: int
     tags: list[str]
     requires: list[str]
@@ -173,7 +174,7 @@ class TaskInfo:
     error: str | None
     """Why the latest attempt failed, or why the task was cancelled."""
     waiting_for: Wait | None = field(default=None, kw_only=True)
-    """Set while the task is waiting. Its status is then `scheduled`."""
+    """What the task's handler is waiting for, if anything. A waiting task has the status `scheduled`."""
     parent_id: str | None = field(default=None, kw_only=True)
     """The task that this is a subtask of."""
     group: str | None = field(default=None, kw_only=True)
@@ -321,6 +322,7 @@ class ApprovalInfo:
     action_type: str
     description: str
     status: ApprovalStatus
+    """`pending`, `approved`, `rejected`, `expired` or `cancelled`."""
     requested_by: str
     requested_at: datetime
     expires_at: datetime

@@ -149,3 +149,17 @@ def test_a_wrong_expectation_is_explained():
             test.skip_wait()
         with pytest.raises(Refused, match="gpu"):
             test.start(NewTask("Train", requires="gpu"))
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_a_task_that_a_view_has_created_is_found_unless_there_are_several(count):
+    with WorkflowTest(lambda task: task.payload) as test:
+        for number in range(count):
+            test.coord.create_task("job", payload=number)
+        test.run()
+
+        if count == 1:
+            assert (test.task().status, test.result()) == ("completed", 0)
+        else:
+            with pytest.raises(AssertionError, match="set `task_id`"):
+                test.result()

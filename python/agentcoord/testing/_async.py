@@ -27,7 +27,7 @@ class WorkflowTest:
     coord: CoordinationClient
     """The worker's session."""
     task_id: str
-    """The ID of the task that was started last."""
+    """The ID of the task that was started last, or else of the one that your own code created before `run`."""
 
     def __init__(
         self, handler: Handler[Task] | Definitions, *, capabilities: Words = (), around: Around[Task] | None = None
@@ -60,16 +60,19 @@ class WorkflowTest:
 
     async def run(self) -> None:
         """Runs whatever is ready. You only need this after changing something through `coord`."""
+        if not hasattr(self, "task_id") and len(tasks := await self.coord.tasks.list(limit=2)) == 1:
+            self.task_id = tasks[0].id
+
         while await run(self._driver.has_work()):
             await self.coord.work(self._handler, limit=1, strict=True, around=self._around)
 
     async def task(self) -> TaskDetail:
         """Returns the task's current state, including what it's waiting for."""
-        return await self.coord.tasks.get(self.task_id)
+        return await self.coord.tasks.get(self._require_task_id())
 
     async def result(self) -> Any:
         """Returns the task's result. Raises `TaskFailed` if it has failed, or `AssertionError` if it's unfinished."""
-        outcome = await self.coord.wait_task(self.task_id, timeout=0)
+        outcome = await self.coord.wait_task(self._require_task_id(), timeout=0)
         if outcome.status == "unfinished":
             raise AssertionError(f"there's no result yet: {await self._describe()}")
         return outcome.result()
@@ -91,7 +94,7 @@ class WorkflowTest:
 
     async def send(self, message: object) -> None:
         """Sends the task a message."""
-        await self.coord.send_to_task(self.task_id, message)
+        await self.coord.send_to_task(self._require_task_id(), message)
         await self.run()
 
     async def skip_wait(self) -> None:
@@ -103,6 +106,14 @@ class WorkflowTest:
         """Lets some time pass for the workflow. The system's clock doesn't change."""
         await run(self._driver.allow(parse.seconds("duration", duration)))
         await self.run()
+
+    def _require_task_id(self) -> str:
+        if not hasattr(self, "task_id"):
+            raise AssertionError(
+                "the test doesn't know which task you mean; call `start`, call `run` after your code has created one "
+                "task, or set `task_id`"
+            )
+        return self.task_id
 
     async def _vote(self, verdict: Literal["approve", "reject"], note: str | None) -> None:
         request = await self.request()
