@@ -32,6 +32,12 @@ SEARCHES = {
     "release lock held by crashed agent": "guides/troubleshooting.md",
     "database is locked": "guides/troubleshooting.md",
     "how do I switch from sqlite to redis": "guides/redis.md",
+    "wait for result async timeout": "guides/python.md",
+    "get task status": "guides/python.md",
+    "approve from my own web page": "guides/workflows.md",
+    "two agents editing the same file": "guides/locks.md",
+    "release a stuck lock": "guides/troubleshooting.md",
+    "assign a task to an agent": "guides/tasks.md",
     # A question, a phrase, a synonym, a typo, an unfinished word and two things to look up.
     "how do I stream tokens to the browser?": "guides/workflows.md",
     "run a job every hour": "guides/flow-control.md",
