@@ -519,7 +519,7 @@ class CoordinationClient:
         return TaskStream(_native.TaskStream(self._session, task_id, after))
 
     def wait_task(self, task_id: str, *, timeout: Timeout = math.inf) -> TaskOutcome:
-        """Waits for a task to finish, and returns its outcome. `timeout` is the maximum wait.
+        """Waits for a task to finish, and returns its outcome. After `timeout`, its status is `unfinished`.
 
         ```python
         outcome = coord.wait_task(task_id, timeout=60)

@@ -248,7 +248,7 @@ function frame.with_tasks(answer)
     for i = 1, #claimed_tasks do
         local slot = cache.task[claimed_tasks[i]]
         pieces[#pieces + 1] = slot.bytes
-        keep_unpacked(slot)
+        unpacked.keep(slot)
     end
     pieces[#pieces + 1] = cmsgpack.pack(workflow.new_claims or {})
     return table.concat(pieces)
@@ -289,7 +289,7 @@ function frame.commit(reply, refusal)
             list[length + 1] = slot.name
             list[length + 2] = slot.bytes
             if slot.is_kept then
-                keep_unpacked(slot)
+                unpacked.keep(slot)
             end
         elseif was_stored then
             local list = HOT_TABLES[kind] and hot_deleted or cold_deleted

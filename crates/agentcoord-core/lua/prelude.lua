@@ -47,7 +47,8 @@ local empty_queues
 -- which are read when they finish. They outlive the call, because the library lives as long as the server. They're
 -- keyed by their packed bytes, so they can't go stale. `room` is how many more of those bytes fit.
 local kept_records = {room = 0}
-local MAX_KEPT_BYTES = 262144
+-- The functions that maintain them.
+local unpacked = {MAX_BYTES = 262144}
 
 -- What each table's records derive: entries(key, record, emit) and count(record, counts, sign). Set by the rules.
 local derive = {}
@@ -200,11 +201,11 @@ end
 
 -- Unpacks a table. `name` identifies it in errors.
 local function unpack_table(bytes, name)
-    local ok, unpacked = pcall(cmsgpack.unpack, bytes)
-    if not ok or type(unpacked) ~= 'table' then
+    local ok, value = pcall(cmsgpack.unpack, bytes)
+    if not ok or type(value) ~= 'table' then
         fail_corrupt(name)
     end
-    return unpacked
+    return value
 end
 
 local function read_fields(read, bytes, from)
@@ -233,12 +234,21 @@ local function unpack_record(kind, bytes, name)
 end
 
 -- Keeps a slot's record for later calls. When there's no room, all the others are dropped.
-local function keep_unpacked(slot)
+function unpacked.keep(slot)
     if kept_records.room < #slot.bytes then
-        kept_records = {room = MAX_KEPT_BYTES, session = {}, task = {}}
+        kept_records = {room = unpacked.MAX_BYTES, session = {}, task = {}}
     end
     kept_records[slot.kind][slot.bytes] = slot.record
     kept_records.room = kept_records.room - #slot.bytes
+end
+
+-- Stops keeping a slot's record, which is about to stop matching its bytes.
+function unpacked.forget(slot)
+    local records_by_bytes = kept_records[slot.kind]
+    if records_by_bytes and records_by_bytes[slot.bytes] then
+        records_by_bytes[slot.bytes] = nil
+        kept_records.room = kept_records.room + #slot.bytes
+    end
 end
 
 -- Returns the key of a record in Redis or, for a hot table, its field in the hot hash.
@@ -257,7 +267,7 @@ local function cache_record(kind, key, name, bytes)
         if not slot.record then
             slot.record = unpack_record(kind, bytes, HOT_TABLES[kind] and HOT or name)
             if kind == 'session' then
-                keep_unpacked(slot)
+                unpacked.keep(slot)
             end
         end
     end
@@ -386,22 +396,13 @@ local function delete(kind, key)
     write_record(load_record(kind, key), nil)
 end
 
--- Stops keeping a slot's record, which is about to stop matching its bytes.
-local function forget_unpacked(slot)
-    local records_by_bytes = kept_records[slot.kind]
-    if records_by_bytes and records_by_bytes[slot.bytes] then
-        records_by_bytes[slot.bytes] = nil
-        kept_records.room = kept_records.room + #slot.bytes
-    end
-end
-
 -- Like edit() for a record that exists, but faster, because it returns the record itself instead of a copy. The caller
 -- must put it back. Until then it appears to be deleted, and whatever get() returned earlier changes along with it.
 local function take(kind, key)
     local slot = load_record(kind, key)
     local record = slot.record
 
-    forget_unpacked(slot)
+    unpacked.forget(slot)
     clear_slot(slot)
     return record
 end
@@ -410,7 +411,7 @@ end
 -- The task is kept unpacked for its next call.
 local function amend_task(key)
     local slot = load_record('task', key)
-    forget_unpacked(slot)
+    unpacked.forget(slot)
     slot.is_kept = true
     if not slot.is_dirty then
         slot.is_dirty = true

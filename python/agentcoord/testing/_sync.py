@@ -28,7 +28,7 @@ class WorkflowTest:
     coord: CoordinationClient
     """The worker's session."""
     task_id: str
-    """The ID of the task that was started last."""
+    """The ID of the task that was started last, or else of the one that your own code created before `run`."""
 
     def __init__(
         self, handler: Handler[Task] | Definitions, *, capabilities: Words = (), around: Around[Task] | None = None
@@ -61,16 +61,19 @@ class WorkflowTest:
 
     def run(self) -> None:
         """Runs whatever is ready. You only need this after changing something through `coord`."""
+        if not hasattr(self, "task_id") and len(tasks := self.coord.tasks.list(limit=2)) == 1:
+            self.task_id = tasks[0].id
+
         while run(self._driver.has_work()):
             self.coord.work(self._handler, limit=1, strict=True, around=self._around)
 
     def task(self) -> TaskDetail:
         """Returns the task's current state, including what it's waiting for."""
-        return self.coord.tasks.get(self.task_id)
+        return self.coord.tasks.get(self._require_task_id())
 
     def result(self) -> Any:
         """Returns the task's result. Raises `TaskFailed` if it has failed, or `AssertionError` if it's unfinished."""
-        outcome = self.coord.wait_task(self.task_id, timeout=0)
+        outcome = self.coord.wait_task(self._require_task_id(), timeout=0)
         if outcome.status == "unfinished":
             raise AssertionError(f"there's no result yet: {self._describe()}")
         return outcome.result()
@@ -92,7 +95,7 @@ class WorkflowTest:
 
     def send(self, message: object) -> None:
         """Sends the task a message."""
-        self.coord.send_to_task(self.task_id, message)
+        self.coord.send_to_task(self._require_task_id(), message)
         self.run()
 
     def skip_wait(self) -> None:
@@ -104,6 +107,14 @@ class WorkflowTest:
         """Lets some time pass for the workflow. The system's clock doesn't change."""
         run(self._driver.allow(parse.seconds("duration", duration)))
         self.run()
+
+    def _require_task_id(self) -> str:
+        if not hasattr(self, "task_id"):
+            raise AssertionError(
+                "the test doesn't know which task you mean; call `start`, call `run` after your code has created one "
+                "task, or set `task_id`"
+            )
+        return self.task_id
 
     def _vote(self, verdict: Literal["approve", "reject"], note: str | None) -> None:
         request = self.request()

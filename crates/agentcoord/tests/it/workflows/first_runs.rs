@@ -75,7 +75,7 @@ async fn a_first_attempt_still_replays_what_an_interrupted_run_has_left(env: &Te
     let task = agent.claim_task([]).await.unwrap().unwrap();
     assert_eq!(task.attempt(), 1);
     assert!(task.step("plan", ask_model).await.is_err());
-    task.complete().await.unwrap();
+    task.complete(()).await.unwrap();
 
     agent.create_task("job").await.unwrap();
     let task = agent.claim_task([]).await.unwrap().unwrap();
