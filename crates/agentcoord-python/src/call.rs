@@ -78,6 +78,16 @@ impl Drop for Background {
     }
 }
 
+/// Waits until an inbox without a pipe may have something to take.
+#[pyfunction]
+pub(crate) fn wait_for_inbox(py: Python<'_>, inbox: &Inbox) -> PyResult<Call> {
+    let finished = inbox.share(py)?;
+    Ok(Call::new(async move {
+        finished.added.notified().await;
+        Ok(())
+    }))
+}
+
 /// An operation that hasn't started yet. Python receives it as a [`CallHandle`].
 pub(crate) struct Call {
     work: Work,

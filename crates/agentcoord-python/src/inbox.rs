@@ -8,7 +8,6 @@ use pyo3::prelude::*;
 use pyo3::types::PyList;
 use tokio::sync::Notify;
 
-use crate::call::Call;
 use crate::interpreter::{to_object, without_collector};
 use crate::runtime::{Owned, lock};
 
@@ -17,7 +16,8 @@ pub(crate) struct FinishedCalls {
     numbers: Mutex<Vec<u64>>,
     /// It holds one byte while there are numbers, so neither end ever blocks.
     pipe: Option<(PipeReader, PipeWriter)>,
-    added: Notify,
+    /// Takes the place of the pipe, if there's none.
+    pub(crate) added: Notify,
 }
 
 impl FinishedCalls {
@@ -44,7 +44,7 @@ impl FinishedCalls {
     }
 }
 
-/// Collects finished calls. An event loop watches its `descriptor`. If it has none, a thread has to `wait` instead.
+/// Collects finished calls. An event loop watches its `descriptor`. If it has none, a thread has to wait for it.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Inbox {
     finished: Owned<Arc<FinishedCalls>>,
@@ -70,15 +70,6 @@ impl Inbox {
             added: Notify::new(),
         }));
         to_object(py, Self { finished, descriptor })
-    }
-
-    /// Waits until an inbox without a pipe may have something to take.
-    fn wait(&self, py: Python<'_>) -> PyResult<Call> {
-        let finished = self.share(py)?;
-        Ok(Call::new(async move {
-            finished.added.notified().await;
-            Ok(())
-        }))
     }
 
     /// Removes the numbers of the finished calls. A forked child gets none, because they belong to its parent.

@@ -49,7 +49,7 @@ mod _native {
     #[pymodule_export]
     use super::bulk::{cancel_tasks, redrive_tasks};
     #[pymodule_export]
-    use super::call::CallHandle;
+    use super::call::{CallHandle, wait_for_inbox};
     #[pymodule_export]
     use super::closing::close_sessions;
     #[pymodule_export]

@@ -89,7 +89,7 @@ def _start_thread() -> _Dispatcher | None:
 
 def _dispatch(dispatcher: _Dispatcher) -> None:
     while True:
-        wait(dispatcher.inbox.wait())
+        wait(_native.wait_for_inbox(dispatcher.inbox))
         _wake(dispatcher.take_finished())
 
 

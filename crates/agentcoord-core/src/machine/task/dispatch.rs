@@ -17,16 +17,17 @@ use super::extras::record_claim;
 use super::paused::{find_pause, set_aside};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, RequestNo, Ticket};
+use crate::key_table::KeyKind;
 use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
-use crate::machine::workflow;
 use crate::op::{Answer, decode};
-use crate::record::{TaskRecord, TaskTicketRecord};
+use crate::record::{KeyRecord, TaskRecord, TaskTicketRecord};
 use crate::table::{Range, split_words};
 use crate::task::{
     Claim, ClaimRef, ClaimTask, ConfirmTask, Hold, NextTasks, SkippedGroup, TaskExtras, TaskStatus, WithdrawTask,
     Withdrawn,
 };
 use crate::time::NEVER;
+use crate::workflow::steps_of;
 
 /// Waiting claims take turns checking for due items, this many milliseconds apart. The more claims are waiting, the
 /// less often each one checks.
@@ -218,7 +219,7 @@ fn store_claim(
     task.deadline = lease.or(task.lease).or(fallback).map(|lease| txn.now + lease);
     txn.put(&key, &task)?;
     txn.claimed_tasks.push(key.clone());
-    if txn.new_claims.is_some() && !workflow::has_history(txn, &task.id)? {
+    if txn.new_claims.is_some() && !has_history(txn, &task.id)? {
         txn.new_claims.get_or_insert_default().extend(task.token);
     }
 
@@ -228,6 +229,12 @@ fn store_claim(
         token: task.token.unwrap_or_default(),
         claimed_task: None,
     })
+}
+
+/// Returns whether earlier runs of a task have left anything to replay.
+fn has_history(txn: &mut Transaction<'_>, task: &Id) -> TransactionResult<bool> {
+    let has_log = txn.get::<KeyRecord>(&KeyKind::CallLog.key(task))?.is_some();
+    Ok(has_log || !txn.scan(&steps_of(task), 1)?.is_empty())
 }
 
 /// Makes a task ready. It goes straight to the longest-waiting matching claim, or else waits in its queues.

@@ -18,11 +18,10 @@ pub(super) use waits::{find_deadline, park, recheck};
 use crate::approval::ApprovalRef;
 use crate::error::{Noun, Refusal};
 use crate::ids::Id;
-use crate::key_table::KeyKind;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::machine::{approval, task};
-use crate::record::{KeyRecord, TaskRecord};
+use crate::record::TaskRecord;
 use crate::task::{Created, CreatedTask, TaskChanged, TaskExtras};
 use crate::time::NEVER;
 use crate::workflow::{
@@ -52,12 +51,6 @@ pub(super) fn ask(txn: &mut Transaction<'_>, request: AskApproval) -> Transactio
     };
     steps::put_step(txn, &task.id, &record_key, record)?;
     Ok(reply)
-}
-
-/// Returns whether earlier runs of a task have left anything to replay.
-pub(super) fn has_history(txn: &mut Transaction<'_>, task: &Id) -> TransactionResult<bool> {
-    let has_log = txn.get::<KeyRecord>(&KeyKind::CallLog.key(task))?.is_some();
-    Ok(has_log || !txn.scan(&steps_of(task), 1)?.is_empty())
 }
 
 pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnBatch) -> TransactionResult<Created> {
