@@ -36,9 +36,10 @@ pub(crate) fn install_python() -> Outcome<PathBuf> {
     let python = dir.join("bin/python");
 
     run(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&dir))?;
-    run(Command::new(&python)
-        .args(["-m", "pip", "install", "--quiet"])
-        .args(PYTHON_PACKAGES))?;
+    // pip can't install them together, because BullMQ and DBOS need different versions of croniter. No row uses that.
+    for package in PYTHON_PACKAGES {
+        run(Command::new(&python).args(["-m", "pip", "install", "--quiet", package]))?;
+    }
     Ok(python)
 }
 
