@@ -9,7 +9,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-
 from agentcoord.aio import CoordinationClient
 
 PATIENCE = 60

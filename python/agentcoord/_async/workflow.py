@@ -192,7 +192,7 @@ class WorkflowMethods:
         quorum: int = 1,
         expires_in: Duration | None = None,
     ) -> ApprovalOutcome:
-        """Asks people to approve an action, and waits for their decision as `sleep` does. A replay doesn't ask again.
+        """Asks people to approve an action, and waits for their decision as `sleep` does. Replays reuse it.
 
         ```python
         async def handle(task: Task) -> str:
@@ -202,9 +202,9 @@ class WorkflowMethods:
         ```
 
         `name` is also the kind of action, and the options are the same as for `request_approval`. Make `payload` and
-        `diff` in a step, because the task fails if they differ on a later run. You can add a field to the payload's model
-        while tasks are waiting, if it has a constant default and nothing sets it. Concurrent approvals are requested
-        one at a time.
+        `diff` in a step, because the task fails if they differ on a later run. You can add a field to the payload's
+        model while tasks are waiting, if it has a constant default and nothing sets it. Concurrent approvals are
+        requested one at a time.
 
         Raises `Denied` unless the action is approved. If you don't catch that, the task fails without a retry.
         """
@@ -227,7 +227,7 @@ class WorkflowMethods:
     async def subtasks(
         self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None
     ) -> list[TaskOutcome]:
-        """Creates subtasks, and waits as `sleep` does until each has finished or can never run. A replay reuses them.
+        """Creates subtasks, and waits as `sleep` does until each has finished or can never run. Replays reuse them.
 
         ```python
         async def handle(task: Task) -> str:
