@@ -2,14 +2,16 @@
 
 import asyncio
 import itertools
+import os
+import select
 import subprocess
 import sys
-import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
 from agentcoord import Denied, LockHeld, aio
+from agentcoord._bridge import dispatcher
 from clients import PATIENCE, async_test
 
 # Some of these are races with the native threads, which a single round could win by luck.
@@ -25,18 +27,17 @@ ACQUIRE = {
 @pytest.mark.parametrize("is_delivered", [False, True])
 @pytest.mark.parametrize("what", ACQUIRE)
 @async_test
-async def test_a_request_that_is_cancelled_as_it_succeeds_holds_nothing(workspace, monkeypatch, what, is_delivered):
+async def test_a_request_that_is_cancelled_as_it_succeeds_holds_nothing(workspace, what, is_delivered):
     async with aio.CoordinationClient.session("amber") as coord:
         await coord.create_task("only one")
-        loop, succeeded = asyncio.get_running_loop(), threading.Event()
-        schedule = loop.call_soon_threadsafe
+        inbox = dispatcher._by_loop[os.getpid(), id(asyncio.get_running_loop())].inbox
 
-        with monkeypatch.context() as patch:
-            patch.setattr(loop, "call_soon_threadsafe", lambda *args: (schedule(*args), succeeded.set()))
-            request = asyncio.ensure_future(ACQUIRE[what](coord, 0))
-            await asyncio.sleep(0)
-            assert succeeded.wait(PATIENCE)
+        request = asyncio.ensure_future(ACQUIRE[what](coord, 0))
+        await asyncio.sleep(0)
+        assert select.select([inbox.descriptor], [], [], PATIENCE)[0]
         if is_delivered:
+            # The loop reads the pipe at the end of its next iteration.
+            await asyncio.sleep(0)
             await asyncio.sleep(0)
         request.cancel()
 
