@@ -19,7 +19,7 @@ fn commit_that_is_amended_away_during_the_check_stays_away() {
     project.sh("repo", AMEND);
     gate.open();
 
-    expect_exit(landing, 5).assert_mentions(&["taken off main", "feature", "git rebase --onto"]);
+    expect_exit(landing, 5).assert_mentions(&["removed from main", "feature", "git rebase --onto"]);
     assert_eq!(project.files(), "f feature");
 }
 
