@@ -252,8 +252,12 @@ fn reverting_the_latest_call_brings_back_every_earlier_version_and_can_be_undone
             let command = pick(&AGENTS_COMMANDS);
 
             let earlier_calls = scene.list_calls();
-            let uncommitted = scene.list_uncommitted_paths();
+            let mut uncommitted = scene.list_uncommitted_paths();
             let before = scene.read_working_files();
+            // Once a file has left both the index and the disk, git ignores it again, and a new one replaces nothing.
+            if !before.contains_key("gen/api.rs") && scene.sh("git ls-files gen/api.rs").trim().is_empty() {
+                uncommitted.retain(|file| file != "gen/api.rs");
+            }
             let agent = scene.claude(SESSIONS[random.below(3)]);
             match random.below(5) {
                 0 => {
