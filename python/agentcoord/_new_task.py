@@ -54,7 +54,7 @@ class NewTask:
     """Creates the task again if the one with this `key` has finished. With `"queue"`, this also updates that task if it
     hasn't started, or queues a single new task behind it if it has."""
     cleanup: str | None = None
-    """A tag such as `"review.cleanup"`, for a task to create each time that this one fails for good or is cancelled."""
+    """A tag such as `"review.cleanup"`, for a task to create whenever this one fails permanently or is cancelled."""
     _definition: str | None = field(default=None, repr=False)
     _cleanup_attempts: int | None = field(default=None, repr=False)
 

@@ -158,7 +158,7 @@ impl TaskSpec {
         self
     }
 
-    /// Asks for a cleanup task each time that this one fails for good or is cancelled. Its tag has to end in
+    /// Asks for a cleanup task whenever this one fails permanently or is cancelled. Its tag has to end in
     /// `.cleanup`, and only a worker that names the tag can claim it. It has this task's payload.
     ///
     /// A retry, a rerun and the next task in a one-at-a-time group all wait until the cleanup has finished.

@@ -34,7 +34,7 @@ pub(super) struct TaskFields {
     /// Cancel the group's unfinished tasks, so that this task replaces them
     #[arg(long, requires = "group")]
     replace: bool,
-    /// Add a task with this tag, such as review.cleanup, each time that this one fails for good or is cancelled. Only a
+    /// Add a task with this tag, such as review.cleanup, whenever this one fails permanently or is cancelled. Only a
     /// worker that asks for that tag can claim the new task
     #[arg(long, value_name = "TAG")]
     cleanup: Option<String>,
