@@ -1,6 +1,7 @@
 //! What clients ask of a Redis server, as a provider would meter it.
 
 use std::io::{BufRead, BufReader, Write};
+use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
 
 use crate::redis_server::RedisServer;
@@ -43,8 +44,18 @@ impl<'a> Traffic<'a> {
 /// Counts a server's TCP connections.
 #[must_use]
 pub fn count_connections(server: &RedisServer) -> usize {
+    list_connections(server).len()
+}
+
+/// Returns the client's address for each of a server's TCP connections.
+#[must_use]
+pub fn list_connections(server: &RedisServer) -> Vec<SocketAddr> {
+    let parse_address = |line: String| {
+        line.split(' ')
+            .find_map(|field| field.strip_prefix("addr=")?.parse().ok())
+    };
     let lines = send(server, "CLIENT LIST\r\nQUIT").lines().map_while(Result::ok);
-    lines.filter(|line| line.contains(" addr=127.")).count()
+    lines.filter_map(parse_address).collect()
 }
 
 fn send(server: &RedisServer, command: &str) -> BufReader<UnixStream> {

@@ -1,12 +1,13 @@
 //! A client's watchers share one follower of the event log, and its schedules share one check.
 
 use std::collections::HashSet;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use agentcoord::core::op::Actor;
 use agentcoord::{Scheduler, TaskStatus, TaskWatch};
 use agentcoord_testkit::redis_server::RedisServer;
-use agentcoord_testkit::traffic::{Traffic, count_connections};
+use agentcoord_testkit::traffic::{Traffic, count_connections, list_connections};
 use agentcoord_testkit::wait;
 use futures_util::future::join_all;
 
@@ -138,17 +139,27 @@ async fn a_sessions_waits_do_not_each_connect_to_redis() {
     let agent = env.session("caller").await.unwrap();
     let task = agent.create_task("job").await.unwrap();
     let wait_briefly = async || agent.wait_task(&task).timeout(Duration::from_millis(20)).await.unwrap();
-    let idle = count_connections(&server);
 
     let mut traffic = Traffic::record(&server);
-    for _ in 0..20 {
-        wait_briefly().await;
-    }
-    let commands = traffic.take();
-    let followers = commands.iter().filter(|command| command.contains("\"XREAD\""));
-    let addresses: HashSet<_> = followers.map(|command| command.split(' ').nth(2)).collect();
-    assert!((1..10).contains(&addresses.len()), "{addresses:?}");
+    let mut followers = HashSet::new();
+    // On a busy machine, all of these waits can end before the follower has connected.
+    wait::until_async("a follower", async || {
+        for _ in 0..20 {
+            wait_briefly().await;
+        }
+        let reads = traffic.take().into_iter().filter(|line| line.contains("\"XREAD\""));
+        // A line starts like `+1700000000.000000 [0 127.0.0.1:50000]`.
+        followers.extend(reads.map(|line| line.split([' ', ']']).nth(2).unwrap().parse::<SocketAddr>().unwrap()));
+        !followers.is_empty()
+    })
+    .await;
+    assert!(followers.len() < 10, "{followers:?}");
 
-    // An idle session doesn't keep the connection.
-    wait::until_async("the follower to stop", async || count_connections(&server) <= idle).await;
+    // An idle session doesn't keep the connection. A count can't show that, because the heartbeat may connect meanwhile.
+    wait::until_async("the follower to stop", async || {
+        !list_connections(&server)
+            .iter()
+            .any(|address| followers.contains(address))
+    })
+    .await;
 }
