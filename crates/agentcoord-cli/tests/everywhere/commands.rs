@@ -76,7 +76,7 @@ fn command_runs_under_a_lock_and_returns_its_exit_code() {
 
 #[test]
 fn hook_refuses_an_edit_of_a_locked_file() {
-    let repository = Repository::new();
+    let repository = Repository::new().without_snapshots();
     repository.run_ok("ann", &["init", "--host", "claude-code", "--yes"]);
     assert!(repository.root.join(".claude/settings.json").exists());
     assert_eq!(repository.send_event("claude-code", "claude-PreToolUse-Edit.json"), "");
@@ -93,6 +93,26 @@ fn hook_refuses_an_edit_of_a_locked_file() {
     ] {
         assert_refused(&repository.send_event("claude-code", event));
     }
+}
+
+#[test]
+fn without_git_an_edit_is_locked_and_the_hook_warns_once_that_it_has_no_copy() {
+    let repository = Repository::new();
+    let event = repository.recorded_event("claude-PreToolUse-Edit.json");
+    let hook = || {
+        run_with_input(
+            repository.agent("").env("PATH", "").args(["hook", "claude-code"]),
+            &event,
+        )
+    };
+
+    let response = hook();
+    assert!(
+        response.contains("needs git") && !response.contains("deny"),
+        "{response}"
+    );
+    assert!(repository.run_ok("bob", &["locks"]).contains("src/a.rs"));
+    assert_eq!(hook(), "");
 }
 
 #[test]

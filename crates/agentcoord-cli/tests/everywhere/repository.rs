@@ -34,7 +34,7 @@ impl Repository {
         repository
     }
 
-    /// Keeps a command's hook from warning that snapshots need git, which Wine doesn't have.
+    /// Keeps the hooks from warning that snapshots need git, which Wine doesn't have.
     pub(crate) fn without_snapshots(mut self) -> Self {
         self.takes_snapshots = false;
         self

@@ -66,21 +66,6 @@ fn each_coding_agents_tools_lock_free_files_and_are_refused_held_ones() {
 }
 
 #[test]
-fn file_that_an_edit_has_replaced_can_be_restored() {
-    let repository = Repository::new();
-    let event = repository.recorded_event("windows/claude-PreToolUse-Edit.json");
-    let hook = |event: &str| run_with_input(repository.agent("").args(["hook", "claude-code"]), event);
-
-    hook(&event);
-    repository.write("src/a.rs", "something else\r\n");
-    hook(&event.replace("PreToolUse", "PostToolUse"));
-
-    let id = repository.run_ok("", &["-o", "id", "restore"]);
-    repository.run_ok("", &["restore", id.trim(), r"src\a.rs"]);
-    assert_eq!(repository.read("src/a.rs"), "fn a() {}\n");
-}
-
-#[test]
 fn git_bash_paths_resolve_to_their_files() {
     let repository = Repository::new();
     repository.run_ok("bob", &["locks", "acquire", "src/a.rs"]);

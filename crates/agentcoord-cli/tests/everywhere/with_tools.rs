@@ -90,6 +90,26 @@ fn branches_land_if_they_pass_the_check() {
 }
 
 #[test]
+fn file_that_an_edit_has_replaced_can_be_restored() {
+    let (event, file) = if cfg!(windows) {
+        ("windows/claude-PreToolUse-Edit.json", r"src\a.rs")
+    } else {
+        ("claude-PreToolUse-Edit.json", "src/a.rs")
+    };
+    let repository = Repository::new();
+    let event = repository.recorded_event(event);
+    let hook = |event: &str| run_with_input(repository.agent("").args(["hook", "claude-code"]), event);
+
+    hook(&event);
+    repository.write("src/a.rs", "something else\r\n");
+    hook(&event.replace("PreToolUse", "PostToolUse"));
+
+    let id = repository.run_ok("", &["-o", "id", "restore"]);
+    repository.run_ok("", &["restore", id.trim(), file]);
+    assert_eq!(repository.read("src/a.rs"), "fn a() {}\n");
+}
+
+#[test]
 fn installed_hook_runs_in_the_default_shell_and_passes_if_the_command_is_missing() {
     let repository = Repository::new();
     repository.run_ok("bob", &["init", "--host", "claude-code", "--yes"]);
