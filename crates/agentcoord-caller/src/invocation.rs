@@ -14,7 +14,7 @@ use crate::conversation::Conversation;
 use crate::error::CallerError;
 use crate::notice::{Notice, Reporter};
 use crate::under_lock::{UnderLock, choose_lock};
-use crate::variables::SESSION;
+use crate::variables::{CONVERSATION, SESSION};
 
 /// One run of a command or hook. It connects to the workspace on first use.
 #[derive(Debug)]
@@ -69,6 +69,11 @@ impl Invocation {
 
     pub(crate) fn is_hook(&self) -> bool {
         self.hook_conversation.is_some()
+    }
+
+    /// Whether the MCP server is running this command for a tool call.
+    pub fn is_mcp_call(&self) -> bool {
+        self.environment().variable(CONVERSATION).is_some()
     }
 
     /// The coding agent's conversation that this belongs to, or `None` in a person's terminal.

@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use crate::error::CallerError;
 use crate::invocation::Invocation;
 use crate::notice::Notice;
-use crate::variables::CONVERSATION;
 
 const MAX_COUNTED_MESSAGES: usize = 20;
 
@@ -49,7 +48,7 @@ impl Invocation {
     #[boxed]
     pub async fn announce_new_messages(&self) {
         // The MCP server counts messages itself.
-        if self.environment().variable(CONVERSATION).is_some() {
+        if self.is_mcp_call() {
             return;
         }
 

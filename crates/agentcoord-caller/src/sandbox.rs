@@ -5,7 +5,6 @@ use agentcoord_system::files::check_writable;
 
 use crate::error::CallerError;
 use crate::invocation::Invocation;
-use crate::variables::CONVERSATION;
 
 impl Invocation {
     /// Replaces the usual advice for a state directory that can't be written, which is to choose another. An agent that
@@ -30,7 +29,7 @@ impl Invocation {
     /// Whether a coding agent's own command can't write to the state directory.
     fn is_in_sandbox(&self) -> bool {
         // Hooks and the MCP server run outside the sandbox, so they have another problem.
-        if self.is_hook() || self.environment().variable(CONVERSATION).is_some() || self.conversation().is_none() {
+        if self.is_hook() || self.is_mcp_call() || self.conversation().is_none() {
             return false;
         }
 

@@ -27,7 +27,7 @@ use crate::tools::{Entry, TOOLS};
 const INSTRUCTIONS: &str = "\
     Coordinates coding agents that share a repository. Use it to claim tasks, message other agents and ask people for \
     approval. Start with `status`, before any edit: it says how your files get locked. When a result suggests a command \
-    such as `agentcoord tasks claim`, call the matching tool.";
+    such as `agentcoord tasks claim`, call the matching tool, or use your shell if there is none.";
 
 /// The metadata field in which Codex says which conversation a call belongs to.
 const CODEX_METADATA_KEY: &str = "x-codex-turn-metadata";

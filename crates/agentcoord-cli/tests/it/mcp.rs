@@ -180,6 +180,23 @@ fn journey_landing_that_is_not_waited_for_is_reported_by_a_later_call() {
 }
 
 #[test]
+fn finished_landing_does_not_report_its_place_in_the_queue() {
+    let repository = Repository::init();
+    repository.commit("start");
+    repository.git(&["switch", "--create", "work"]);
+    repository.write("new", "");
+    repository.commit("new");
+
+    // In a shell, `land` reports its place after a second.
+    let terminal = repository.terminal().variable("AGENTCOORD_CHECK", "sleep 2");
+    let server = Server::start(&terminal, MCP_COMMAND, 256);
+
+    let reply = server.call("land", &json!({})).unwrap();
+    assert!(reply.starts_with("landed work"), "{reply}");
+    assert!(!reply.contains("in the merge queue"), "{reply}");
+}
+
+#[test]
 fn reference_lists_every_tool_and_parameter() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/mcp-tools.md");
     let page = std::fs::read_to_string(path).unwrap();

@@ -255,7 +255,8 @@ impl Progress<'_> {
                 None => true,
                 Some(previous) => is_eventful && *previous != standing,
             };
-            if is_news {
+            // An MCP client only gets the output once the landing is over, and by then the position is out of date.
+            if is_news && !self.context.invocation().is_mcp_call() {
                 self.context
                     .note(&describe_position(&position, &self.submission.target.branch));
                 shown = Some(standing);
