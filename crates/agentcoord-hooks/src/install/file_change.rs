@@ -133,6 +133,11 @@ impl FileChange {
         self.kind != ChangeKind::None
     }
 
+    /// Returns whether the file won't exist after the change.
+    pub fn is_deleted(&self) -> bool {
+        self.new_text.is_none()
+    }
+
     /// Records that this file makes `consumer` run `command`.
     pub(super) fn add_consumer(&mut self, consumer: Consumer, command: String) {
         if !self.consumers.contains(&consumer) {

@@ -96,7 +96,7 @@ impl<'a> Planner<'a> {
         let Some(change) = self.plan_edit(LOCAL_SETTINGS_FILE, Consumer::Permissions, &AllowRules) else {
             return;
         };
-        let is_deleted = change.new_text.is_none();
+        let is_deleted = change.is_deleted();
 
         let changes_exclusion = match self.action {
             // If git fails, there are no commits to keep the file out of.

@@ -363,7 +363,8 @@ fn describe_file(change: &FileChange) -> String {
     let verb = match change.kind {
         ChangeKind::Create => "create",
         ChangeKind::Extend => "change",
-        ChangeKind::Remove => "remove",
+        ChangeKind::Remove if change.is_deleted() => "remove",
+        ChangeKind::Remove => "remove from",
         ChangeKind::None => return format!("keep    {file}\n"),
     };
 

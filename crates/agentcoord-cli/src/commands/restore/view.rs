@@ -19,7 +19,7 @@ const MAX_OTHER_ROWS: usize = 15;
 #[derive(Debug, Serialize)]
 pub(super) struct Listing {
     pub(super) items: Vec<LossView>,
-    /// The calls that have removed or replaced uncommitted files, but don't seem to have lost any work.
+    /// The calls that have removed or replaced files, but don't seem to have lost any work.
     pub(super) other_calls: Vec<LossView>,
     /// The argument of `--history`.
     #[serde(skip)]
@@ -40,7 +40,7 @@ impl Render for Listing {
 
         if !self.other_calls.is_empty() {
             page.gap();
-            page.line("These calls also removed or replaced uncommitted files, and can be reverted:");
+            page.line("These calls changed files without any known loss, and can be reverted too:");
             page.grid(
                 tabulate(&self.other_calls),
                 MAX_OTHER_ROWS,

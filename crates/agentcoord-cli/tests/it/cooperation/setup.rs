@@ -93,7 +93,9 @@ fn allow_rules_stay_out_of_commits_and_leave_nothing_behind() {
     assert_says(&read(LOCAL_SETTINGS).unwrap(), "mcp__agentcoord__task_claim");
     assert!(is_ignored());
     assert_eq!(init()["written"], false);
-    remove();
+    let removal = terminal.run(&["init", "--remove", "--yes"]).expect_success();
+    assert_says(&removal, &format!("remove  {LOCAL_SETTINGS}"));
+    assert_says(&removal, "remove from  .git/info/exclude");
     assert_eq!([read(LOCAL_SETTINGS), read(".git/info/exclude")], [None, excluded]);
 
     for own in [
