@@ -70,12 +70,6 @@ impl Commit {
         Identity::parse(&self.committer).email
     }
 
-    /// Returns when it was committed, in seconds since the Unix epoch.
-    pub fn committed_at(&self) -> Option<u64> {
-        let date = str::from_utf8(Identity::parse(&self.committer).date).ok()?;
-        date.split(' ').next()?.parse().ok()
-    }
-
     /// Parses a commit object: header lines such as `tree ID`, an empty line, and the message.
     fn parse(object: &[u8]) -> Result<Self> {
         let headers_end = object

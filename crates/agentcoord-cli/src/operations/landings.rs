@@ -53,6 +53,11 @@ pub(crate) fn describe_switch(switched: &Switched, page: &mut Page) {
             "  The commits that you made on {left} after queuing it won't land. To return to them: agentcoord switch {left}"
         ));
     }
+    if let Some(left) = switched.unlanded.as_deref().map(escape_line) {
+        page.line(format!(
+            "  The commits on {left} haven't landed, although their task is done. To return to them: agentcoord switch {left}"
+        ));
+    }
     if let Some(left) = switched.set_aside.as_deref().map(escape_line) {
         page.line(format!(
             "  Your uncommitted work on {left} is set aside. To return to it: agentcoord switch {left}"

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::core::task::Task;
+use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord_git::{Checkout, CommitId, Git, RepoPath, branch_ref};
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
@@ -12,7 +12,7 @@ use super::binding::{Binding, create_branch, list_bindings};
 use crate::checkout_updates::CheckoutUpdate;
 use crate::context::LandContext;
 use crate::error::{LandError, Result};
-use crate::history::Lineage;
+use crate::history::{Lineage, has_landed};
 use crate::queue::Queue;
 use crate::shared_checkout::ensure_not_shared;
 use crate::submission::{State, Submission};
@@ -44,6 +44,8 @@ pub struct Switched {
     pub set_aside: Option<String>,
     /// The queued branch that was left, if it has newer commits than the ones that will land.
     pub unsubmitted: Option<String>,
+    /// The branch that was left, if its task is done although its commits haven't been landed or pushed.
+    pub unlanded: Option<String>,
     /// Whether work that had been set aside on this branch is back.
     pub restored: bool,
 }
@@ -138,6 +140,7 @@ impl LandContext<'_> {
             created_at: destination.start,
             set_aside: None,
             unsubmitted: None,
+            unlanded: None,
             restored,
         };
         if current.as_ref() == Some(&switched.branch) {
@@ -151,6 +154,13 @@ impl LandContext<'_> {
             && self.has_commits_since_submission(current)?
         {
             switched.unsubmitted = Some(current.clone());
+        }
+        if let Some(current) = &current {
+            // This is only a reminder, so it mustn't prevent the switch if, say, the task's target has been deleted.
+            match self.is_done_but_unlanded(current).await {
+                Ok(is_unlanded) => switched.unlanded = is_unlanded.then(|| current.clone()),
+                Err(error) => tracing::info!("could not find out whether {current} has landed: {error}"),
+            }
         }
 
         record_left_behind(checkout)?;
@@ -179,6 +189,38 @@ impl LandContext<'_> {
             return Ok(false);
         };
         Ok(self.checkout.git.resolve(&branch_ref(branch))? != queued.tip)
+    }
+
+    /// Returns whether a branch's task has been completed, while no other branch has its commits and none is queued.
+    async fn is_done_but_unlanded(self, branch: &str) -> Result<bool> {
+        let git = &self.checkout.git;
+        let Some(binding) = list_bindings(git)?.into_iter().find(|binding| binding.branch == branch) else {
+            return Ok(false);
+        };
+        let Some(task) = self.find_task(&binding.task).await? else {
+            return Ok(false);
+        };
+        let is_queued = |one: &Submission| one.branch == branch && one.state.is_open();
+        if task.status != TaskStatus::Completed || self.queue.submissions()?.iter().any(is_queued) {
+            return Ok(false);
+        }
+
+        let tip = git.resolve(&branch_ref(branch))?;
+        let search = [
+            "for-each-ref",
+            "--count=2",
+            "--contains",
+            tip.as_str(),
+            "refs/heads",
+            "refs/remotes",
+        ];
+        if git.command(search).text()?.lines().count() > 1 {
+            return Ok(false);
+        }
+
+        let onto = task.facts().target().or(self.onto);
+        let target = LandContext { onto, ..self }.target(false)?;
+        Ok(!has_landed(git, &tip, &target.state(git)?.base)?)
     }
 
     /// Chooses the branch to switch to.

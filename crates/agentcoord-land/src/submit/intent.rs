@@ -5,7 +5,8 @@
 //! 1. The task that the caller has named.
 //! 2. The task that the branch was started for, which is called its binding.
 //! 3. The task that the branch was submitted for before.
-//! 4. The task that the agent has claimed. If there are several candidates, the landing completes none of them.
+//! 4. The task that the agent has claimed. If there are several candidates, or the commits were made for an earlier
+//!    claim, the landing completes no task.
 
 use std::time::UNIX_EPOCH;
 
@@ -15,15 +16,13 @@ use agentcoord_caller::Caller;
 use agentcoord_git::{CommitId, branch_ref};
 use agentcoord_util::duration::millis;
 
+use super::claim_log::find_earlier_task;
 use crate::branch::Binding;
 use crate::context::LandContext;
 use crate::error::{LandError, Result};
 use crate::history::{Lineage, Series};
 use crate::queue::Contents;
 use crate::submission::{LandingFailure, Seen, State, Submission, Withdrawal};
-
-/// How many finished tasks are searched for the one that a branch's commits were made for.
-const RECENT_TASKS: usize = 100;
 
 /// Which task a submission completes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,6 +105,9 @@ impl Candidate<'_> {
         if let Some(key) = key {
             self.adopt_task(&key, choice, &mut intent).await?;
         }
+        if *choice == TaskChoice::Default && intent.task.is_none() {
+            self.note_open_claims(&mut intent).await?;
+        }
 
         intent.replaced = self.list_replaced(predecessor.as_ref(), choice, intent.task.as_ref());
         self.note_dropped_versions(&mut intent);
@@ -119,6 +121,17 @@ impl Candidate<'_> {
             self.ensure_base_is_submitted(own).await?;
         }
         Ok(intent)
+    }
+
+    /// Tells the agent how to complete each of its tasks that the landing leaves open.
+    async fn note_open_claims(&self, intent: &mut Intent) -> Result<()> {
+        for Task { key, .. } in self.list_unbound_claims().await? {
+            intent.notes.push(format!(
+                "this landing doesn't complete task {key}. If it has that task's work, run `agentcoord tasks done {key}` \
+                 once it has landed, and pass --task next time"
+            ));
+        }
+        Ok(())
     }
 
     /// Tells the agent about each older version that it may expect to land, although the branch no longer contains it.
@@ -261,19 +274,24 @@ impl Candidate<'_> {
             }
         }
 
-        if let Some(task) = self.choose_claim(&claims)
-            && !self.is_for_earlier_task(task).await?
-        {
-            return Ok(Some(task.key.clone()));
+        match self.choose_claim(&claims) {
+            Some(task) if !self.is_for_earlier_task(task, predecessor)? => Ok(Some(task.key.clone())),
+            _ => Ok(None),
         }
-        if !claims.is_empty() {
-            let flags: Vec<String> = claims.iter().map(|task| format!("--task {}", task.key)).collect();
-            notes.push(format!(
-                "this landing completes no task. To complete one, pass {}",
-                flags.join(" or ")
-            ));
-        }
-        Ok(None)
+    }
+
+    /// Returns whether the branch's work was done before `claim`, for another task that was never submitted.
+    fn is_for_earlier_task(&self, claim: &Task, predecessor: Option<&Predecessor<'_>>) -> Result<bool> {
+        // The commits that follow a failed landing are its fixes, so they're for the same task.
+        let failed = predecessor
+            .map(|one| one.submission)
+            .filter(|one| one.state.is_failed());
+        let tip = failed.map_or(&self.series.tip, |failed| &failed.tip);
+
+        let checkout = self.context.checkout;
+        let earlier = find_earlier_task(&checkout.git, &checkout.root, &claim.key, tip)?;
+        let was_submitted = |key: &str| self.contents.submissions.iter().any(|one| one.is_for(key));
+        Ok(earlier.is_some_and(|key| key != claim.key && !was_submitted(&key)))
     }
 
     /// Returns the claim that the branch is clearly for: the only fresh one, or else the agent's only claim if the
@@ -286,30 +304,6 @@ impl Candidate<'_> {
             ([], [task]) if self.is_retry_of(task) => Some(task),
             _ => None,
         }
-    }
-
-    /// Returns whether the agent made its last commit, marked another task as done, and only then claimed this one.
-    async fn is_for_earlier_task(&self, claim: &Task) -> Result<bool> {
-        let tip = self.context.checkout.git.read_commit(&self.series.tip)?;
-        let Some(committed_at) = tip.committed_at().map(|seconds| seconds.saturating_mul(1_000)) else {
-            return Ok(false);
-        };
-        // Git only records whole seconds.
-        if claim.claimed_at < Some(committed_at.saturating_add(1_000)) {
-            return Ok(false);
-        }
-
-        let store = self.context.invocation.store().await?;
-        let finished = store.latest_finished(committed_at, None, RECENT_TASKS).await?;
-        let was_submitted = |key: &String| self.contents.submissions.iter().any(|one| one.is_for(key));
-        let keys: Vec<String> = finished
-            .into_iter()
-            .map(|(_, key)| key)
-            .filter(|key| !was_submitted(key))
-            .collect();
-
-        let mut tasks = store.task_records(&keys).await?.into_iter().flatten();
-        Ok(tasks.any(|task| task.status == TaskStatus::Completed && task.agent == claim.agent))
     }
 
     /// Returns whether a task has never been submitted, and was claimed since the branch was last submitted for one.

@@ -3,6 +3,7 @@
 //! [`plan`] has the steps in order. Unless the request is a [`repeat`], it works out the branch's [`intent`] and gives
 //! the commits a [`trial`] on the target. The result is a [`Draft`], which the caller then submits.
 
+mod claim_log;
 mod committed;
 mod draft;
 mod intent;
@@ -13,6 +14,7 @@ mod request;
 mod settings;
 mod trial;
 
+pub use claim_log::record_claim;
 pub use draft::Draft;
 pub use intent::TaskChoice;
 pub use pull_requests::OpenPullRequest;

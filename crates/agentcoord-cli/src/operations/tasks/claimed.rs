@@ -144,7 +144,7 @@ impl ClaimedTask {
         }
 
         let message = "you have no claimed task to complete";
-        Err(CliError::new(Exit::NotFound, "NOT_FOUND", message))
+        Err(CliError::new(Exit::NotFound, "NOT_FOUND", message).next("claim one", "agentcoord tasks claim"))
     }
 
     /// Sends a request under the claim, and returns the task's new state. If the claim has ended, it fails with

@@ -7,6 +7,7 @@ use agentcoord::core::limits;
 use agentcoord::core::task::{ClaimTask, TaskDetail};
 use agentcoord_caller::Caller;
 use agentcoord_hooks::{TaskActivity, track_tasks};
+use agentcoord_land::record_claim;
 use agentcoord_util::duration;
 
 use super::overlap::{Overlap, find_overlaps};
@@ -133,6 +134,7 @@ pub(crate) async fn claim_task(
     let track = |activity| track_tasks(&context.settings().state_dir, &caller.session, activity);
     if let Some(task) = &claimed {
         track(TaskActivity::Claimed(&task.task.key));
+        record_claim(&context.settings().root, &task.task.key);
     } else if !is_queue_idle && track(miss) {
         context.note("you can end your turn: you'll be woken when a task is ready");
     }

@@ -355,19 +355,82 @@ fn people_hear_of_a_task_that_was_cancelled_during_its_push() {
 }
 
 #[test]
-fn commits_for_a_task_that_is_already_done_do_not_complete_the_next_one() {
+fn commits_for_an_earlier_task_do_not_complete_the_next_one() {
+    for script in [
+        "change one x; agentcoord tasks done --next",
+        "change one x; agentcoord tasks done --next; git rebase -q main",
+        "change one x; agentcoord tasks done --next; git commit -q --amend -m Reworded",
+        "change bad x; agentcoord tasks done --next; ! land; git rm -q bad; change one x",
+        "put one x; agentcoord tasks done; save one; agentcoord tasks claim",
+        "change one x; agentcoord tasks release $ONE; agentcoord tasks claim $TWO",
+        "change one x; agentcoord tasks claim $TWO; agentcoord tasks done $ONE",
+        "change one x; agentcoord tasks done; agentcoord tasks claim $THREE; agentcoord tasks done --next",
+    ] {
+        let project = with_tasks("test ! -e bad");
+        project.sh("repo", "change other x");
+
+        project.sh("ann", &format!("agentcoord tasks claim $ONE; {script}"));
+        project.land("ann", 0).assert_mentions(&["doesn't complete task"]);
+        assert_eq!(statuses(&project).split(' ').nth(1), Some("claimed"), "{script}");
+    }
+}
+
+#[test]
+fn an_earlier_task_does_not_keep_a_landing_from_completing_the_next_one() {
+    for script in [
+        // The first task needs no changes.
+        "agentcoord tasks done --next; change two x",
+        // One landing has the commits of both.
+        "change one x; agentcoord tasks done --next; change two x",
+        "agentcoord tasks claim $TWO; change both x; agentcoord tasks done $ONE",
+        // The second task is claimed after its work is done, or claimed again.
+        "change one x; land; change two x; agentcoord tasks claim",
+        "agentcoord tasks done --next; change two x; agentcoord tasks release $TWO; agentcoord tasks claim $TWO",
+    ] {
+        let project = with_tasks("true");
+
+        project.sh("ann", &format!("agentcoord tasks claim $ONE; {script}; land"));
+        assert_eq!(statuses(&project), "completed completed pending", "{script}");
+    }
+}
+
+#[test]
+fn landing_says_how_to_complete_a_task_that_it_leaves_open() {
     let project = with_tasks("true");
-    let commit_earlier = |file| {
-        format!("GIT_COMMITTER_DATE=\"$(($(date +%s) - 60)) +0000\"; export GIT_COMMITTER_DATE; change {file} x")
-    };
+    project.sh("ann", "agentcoord tasks claim --branch; change one x; land");
+    let id = project.sh("ann", "agentcoord tasks claim -o id; change two x");
 
-    project.sh("ann", "agentcoord tasks claim $ONE");
-    project.sh("ann", &commit_earlier("one"));
-    project.sh("ann", "agentcoord tasks done; agentcoord tasks claim $TWO");
-    project.land("ann", 0).assert_mentions(&["completes no task", "--task"]);
+    let advice = format!("agentcoord tasks done {id}");
+    project.land("ann", 0).assert_mentions(&[&advice]);
+    project.sh("ann", &advice);
+    assert_eq!(statuses(&project), "completed completed pending");
+}
 
-    // Claiming a task after doing its work is fine.
-    project.sh("bob", &commit_earlier("three"));
-    project.sh("bob", "agentcoord tasks claim $THREE; land");
-    assert_eq!(statuses(&project), "completed claimed completed");
+#[test]
+fn leaving_a_branch_says_if_its_task_is_done_but_its_commits_are_nowhere_else() {
+    for (script, is_warned) in [
+        ("change one x; agentcoord tasks done", true),
+        ("agentcoord tasks done", false),
+        ("change one x", false),
+        ("change one x; land --squash", false),
+        (
+            "change one x; git update-ref refs/remotes/origin/one HEAD; agentcoord tasks done",
+            false,
+        ),
+    ] {
+        let project = with_tasks("true");
+        project.sh("ann", "agentcoord tasks claim --branch one");
+        project.sh("repo", "change other x");
+        project.sh("ann", script);
+
+        let output = project.sh("ann", "agentcoord tasks claim --branch");
+        assert_eq!(
+            output.contains("on one haven't landed"),
+            is_warned,
+            "{script}: {output}"
+        );
+        if is_warned {
+            project.sh("ann", "agentcoord switch one; land; git cat-file -e main:one");
+        }
+    }
 }
