@@ -55,7 +55,7 @@ pub(crate) fn describe_switch(switched: &Switched, page: &mut Page) {
     }
     if let Some(left) = switched.unlanded.as_deref().map(escape_line) {
         page.line(format!(
-            "  The commits on {left} haven't landed, although their task is done. To return to them: agentcoord switch {left}"
+            "  The commits on {left} haven't landed. To return to them: agentcoord switch {left}"
         ));
     }
     if let Some(left) = switched.set_aside.as_deref().map(escape_line) {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord::core::task::Task;
 use agentcoord_git::{Checkout, CommitId, Git, RepoPath, branch_ref};
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
@@ -44,7 +44,7 @@ pub struct Switched {
     pub set_aside: Option<String>,
     /// The queued branch that was left, if it has newer commits than the ones that will land.
     pub unsubmitted: Option<String>,
-    /// The branch that was left, if its task is done although its commits haven't been landed or pushed.
+    /// The branch that was left, if it has commits that haven't been queued, landed or pushed.
     pub unlanded: Option<String>,
     /// Whether work that had been set aside on this branch is back.
     pub restored: bool,
@@ -150,16 +150,11 @@ impl LandContext<'_> {
         if let Some(start) = &switched.created_at {
             create_branch(git, &switched.branch, start, task)?;
         }
-        if let Some(current) = &current
-            && self.has_commits_since_submission(current)?
-        {
-            switched.unsubmitted = Some(current.clone());
-        }
         if let Some(current) = &current {
-            // This is only a reminder, so it mustn't prevent the switch if, say, the task's target has been deleted.
-            match self.is_done_but_unlanded(current).await {
-                Ok(is_unlanded) => switched.unlanded = is_unlanded.then(|| current.clone()),
-                Err(error) => tracing::info!("could not find out whether {current} has landed: {error}"),
+            if self.has_commits_since_submission(current)? {
+                switched.unsubmitted = Some(current.clone());
+            } else if self.has_stranded_commits(current)? {
+                switched.unlanded = Some(current.clone());
             }
         }
 
@@ -191,36 +186,23 @@ impl LandContext<'_> {
         Ok(self.checkout.git.resolve(&branch_ref(branch))? != queued.tip)
     }
 
-    /// Returns whether a branch's task has been completed, while no other branch has its commits and none is queued.
-    async fn is_done_but_unlanded(self, branch: &str) -> Result<bool> {
+    /// Returns whether a branch has commits that no other branch has, and that are neither queued nor landed.
+    fn has_stranded_commits(self, branch: &str) -> Result<bool> {
         let git = &self.checkout.git;
-        let Some(binding) = list_bindings(git)?.into_iter().find(|binding| binding.branch == branch) else {
+        let Some(tip) = git.find_commit(&branch_ref(branch))? else {
             return Ok(false);
         };
-        let Some(task) = self.find_task(&binding.task).await? else {
-            return Ok(false);
-        };
-        let is_queued = |one: &Submission| one.branch == branch && one.state.is_open();
-        if task.status != TaskStatus::Completed || self.queue.submissions()?.iter().any(is_queued) {
+        let is_on_its_way = |one: &Submission| one.tip == tip && (one.state.is_open() || one.state.is_landed());
+        if self.queue.submissions()?.iter().any(is_on_its_way) {
             return Ok(false);
         }
 
-        let tip = git.resolve(&branch_ref(branch))?;
-        let search = [
-            "for-each-ref",
-            "--count=2",
-            "--contains",
-            tip.as_str(),
-            "refs/heads",
-            "refs/remotes",
-        ];
-        if git.command(search).text()?.lines().count() > 1 {
+        let search = ["for-each-ref", "--count=2", "--contains", tip.as_str()];
+        let holders = git.command(search).args(["refs/heads", "refs/remotes"]).text()?;
+        if holders.lines().count() > 1 {
             return Ok(false);
         }
-
-        let onto = task.facts().target().or(self.onto);
-        let target = LandContext { onto, ..self }.target(false)?;
-        Ok(!has_landed(git, &tip, &target.state(git)?.base)?)
+        Ok(!has_landed(git, &tip, &self.target(false)?.state(git)?.base)?)
     }
 
     /// Chooses the branch to switch to.

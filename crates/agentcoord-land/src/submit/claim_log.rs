@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use agentcoord::state_file::CacheFile;
-use agentcoord_git::{CommitId, Git, git_dir_of, read_head};
+use agentcoord_git::{Checkout, CommitId, Git, git_dir_of, read_head};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Result;
@@ -31,17 +31,18 @@ pub fn record_claim(root: &Path, task: &str) {
     });
 }
 
-/// If the work at `tip` was already there when `task` was claimed, returns the task that was claimed before that work.
-pub(super) fn find_earlier_task(git: &Git, root: &Path, task: &str, tip: &CommitId) -> Result<Option<String>> {
-    let log = log_file(root).read_existing().unwrap_or_default();
+/// If one of the `commits` was the latest when `task` was claimed, returns the task that was claimed before that commit.
+pub(super) fn find_earlier_task(checkout: &Checkout, task: &str, commits: &[&CommitId]) -> Result<Option<String>> {
+    let log = log_file(&checkout.root).read_existing().unwrap_or_default();
     let mut entries = log.into_iter().rev().skip_while(|entry| entry.task != task);
+    let Some(claim) = entries.next() else { return Ok(None) };
 
-    match entries.next() {
-        Some(claim) if is_same_work(git, &claim.head, tip)? => {
-            Ok(entries.find(|entry| entry.head != claim.head).map(|entry| entry.task))
+    for commit in commits {
+        if is_same_work(&checkout.git, &claim.head, commit)? {
+            return Ok(entries.find(|entry| entry.head != claim.head).map(|entry| entry.task));
         }
-        _ => Ok(None),
     }
+    Ok(None)
 }
 
 /// Returns whether `new` is the commit `old`, possibly rebased, amended or squashed.

@@ -106,7 +106,8 @@ impl Candidate<'_> {
             self.adopt_task(&key, choice, &mut intent).await?;
         }
         if *choice == TaskChoice::Default && intent.task.is_none() {
-            self.note_open_claims(&mut intent).await?;
+            let claims = self.list_unbound_claims().await?;
+            intent.notes.extend(claims.iter().map(describe_open_claim));
         }
 
         intent.replaced = self.list_replaced(predecessor.as_ref(), choice, intent.task.as_ref());
@@ -121,17 +122,6 @@ impl Candidate<'_> {
             self.ensure_base_is_submitted(own).await?;
         }
         Ok(intent)
-    }
-
-    /// Tells the agent how to complete each of its tasks that the landing leaves open.
-    async fn note_open_claims(&self, intent: &mut Intent) -> Result<()> {
-        for Task { key, .. } in self.list_unbound_claims().await? {
-            intent.notes.push(format!(
-                "this landing doesn't complete task {key}. If it has that task's work, run `agentcoord tasks done {key}` \
-                 once it has landed, and pass --task next time"
-            ));
-        }
-        Ok(())
     }
 
     /// Tells the agent about each older version that it may expect to land, although the branch no longer contains it.
@@ -261,8 +251,7 @@ impl Candidate<'_> {
             if let Some(key) = &submission.options.task {
                 if has_other_claim {
                     notes.push(format!(
-                        "{} was submitted for task {key}, so these commits complete no other task unless you name it \
-                         with --task",
+                        "{} was submitted for task {key}, so these commits complete no other task",
                         self.branch
                     ));
                 }
@@ -270,6 +259,7 @@ impl Candidate<'_> {
                 if submission.state.is_landed() {
                     return Ok(None);
                 }
+                notes.extend(claims.iter().filter(|task| task.key != *key).map(describe_open_claim));
                 return Ok(Some(key.clone()));
             }
         }
@@ -282,14 +272,15 @@ impl Candidate<'_> {
 
     /// Returns whether the branch's work was done before `claim`, for another task that was never submitted.
     fn is_for_earlier_task(&self, claim: &Task, predecessor: Option<&Predecessor<'_>>) -> Result<bool> {
+        let mut latest = vec![&self.series.tip];
+        // Merging the target into the branch isn't work on a task.
+        let last_change = self.series.commits.iter().rfind(|commit| commit.parents.len() == 1);
+        latest.extend(last_change.map(|commit| &commit.id));
         // The commits that follow a failed landing are its fixes, so they're for the same task.
-        let failed = predecessor
-            .map(|one| one.submission)
-            .filter(|one| one.state.is_failed());
-        let tip = failed.map_or(&self.series.tip, |failed| &failed.tip);
+        let failed = predecessor.filter(|one| one.submission.state.is_failed());
+        latest.extend(failed.map(|one| &one.submission.tip));
 
-        let checkout = self.context.checkout;
-        let earlier = find_earlier_task(&checkout.git, &checkout.root, &claim.key, tip)?;
+        let earlier = find_earlier_task(self.context.checkout, &claim.key, &latest)?;
         let was_submitted = |key: &str| self.contents.submissions.iter().any(|one| one.is_for(key));
         Ok(earlier.is_some_and(|key| key != claim.key && !was_submitted(&key)))
     }
@@ -517,6 +508,14 @@ impl Candidate<'_> {
         }
         Ok(())
     }
+}
+
+/// Says how to complete a task that a landing leaves open. It's too late for `--task` by the time the agent reads this.
+fn describe_open_claim(Task { key, .. }: &Task) -> String {
+    format!(
+        "this landing doesn't complete task {key}. If it has that task's work, run `agentcoord tasks done {key}` once it \
+         has landed, and pass --task next time"
+    )
 }
 
 /// Lists the commits that a branch has landed as.

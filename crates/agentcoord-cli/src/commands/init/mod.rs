@@ -274,6 +274,9 @@ pub(crate) struct View {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         let report = &self.report;
+        if self.is_removal && report.files.is_empty() && report.edited.is_empty() && report.skipped.is_empty() {
+            page.line("nothing to remove");
+        }
         if !self.was_listed {
             for change in &report.files {
                 page.prose(describe_file(change), 0);

@@ -90,6 +90,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     if view.has_landed_or_is_queued() && context.invocation().agent_name().is_none() && !args.no_task {
         mention_claims_in_worktree(context).await;
     }
+    if view.had_nothing_to_land() && (args.next || args.task.is_some()) {
+        context.note(
+            "no task was completed or claimed. If yours needs no more changes, run `agentcoord tasks done`. For another \
+             one, run `agentcoord tasks claim`",
+        );
+    }
     if args.next && view.has_landed_or_is_queued() {
         match move_to_next_task(context, queue).await {
             // It's too late for Ctrl-C now, because the agent has to hear about its new task.

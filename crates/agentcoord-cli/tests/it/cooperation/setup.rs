@@ -96,6 +96,10 @@ fn allow_rules_stay_out_of_commits_and_leave_nothing_behind() {
     let removal = terminal.run(&["init", "--remove", "--yes"]).expect_success();
     assert_says(&removal, &format!("remove  {LOCAL_SETTINGS}"));
     assert_says(&removal, "remove from  .git/info/exclude");
+    assert_says(
+        &terminal.run(&["init", "--remove"]).expect_success(),
+        "nothing to remove",
+    );
     assert_eq!([read(LOCAL_SETTINGS), read(".git/info/exclude")], [None, excluded]);
 
     for own in [

@@ -359,6 +359,7 @@ fn commits_for_an_earlier_task_do_not_complete_the_next_one() {
     for script in [
         "change one x; agentcoord tasks done --next",
         "change one x; agentcoord tasks done --next; git rebase -q main",
+        "change one x; agentcoord tasks done --next; git merge -q --no-edit main",
         "change one x; agentcoord tasks done --next; git commit -q --amend -m Reworded",
         "change bad x; agentcoord tasks done --next; ! land; git rm -q bad; change one x",
         "put one x; agentcoord tasks done; save one; agentcoord tasks claim",
@@ -402,21 +403,24 @@ fn landing_says_how_to_complete_a_task_that_it_leaves_open() {
 
     let advice = format!("agentcoord tasks done {id}");
     project.land("ann", 0).assert_mentions(&[&advice]);
+    let again = project.sh("ann", &format!("land --task {id} 2>&1"));
+    assert!(again.contains("no task was completed"), "{again}");
     project.sh("ann", &advice);
     assert_eq!(statuses(&project), "completed completed pending");
 }
 
 #[test]
-fn leaving_a_branch_says_if_its_task_is_done_but_its_commits_are_nowhere_else() {
+fn leaving_a_branch_says_if_its_commits_are_nowhere_else() {
     for (script, is_warned) in [
         ("change one x; agentcoord tasks done", true),
-        ("agentcoord tasks done", false),
-        ("change one x", false),
-        ("change one x; land --squash", false),
         (
-            "change one x; git update-ref refs/remotes/origin/one HEAD; agentcoord tasks done",
-            false,
+            "git switch -q -c plain; git branch -q -D one; git branch -m one; change one x",
+            true,
         ),
+        ("agentcoord tasks done", false),
+        ("change one x; land --squash", false),
+        ("change one x; agentcoord land --no-wait", false),
+        ("change one x; git update-ref refs/remotes/origin/one HEAD", false),
     ] {
         let project = with_tasks("true");
         project.sh("ann", "agentcoord tasks claim --branch one");
@@ -432,5 +436,7 @@ fn leaving_a_branch_says_if_its_task_is_done_but_its_commits_are_nowhere_else() 
         if is_warned {
             project.sh("ann", "agentcoord switch one; land; git cat-file -e main:one");
         }
+        // This waits for any landing that's still in the queue.
+        project.sh("ann", "land");
     }
 }

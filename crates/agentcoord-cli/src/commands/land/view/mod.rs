@@ -284,6 +284,10 @@ impl View {
         matches!(self.status, Status::Landed { .. } | Status::Queued { .. })
     }
 
+    pub(super) fn had_nothing_to_land(&self) -> bool {
+        matches!(self.status, Status::Nothing)
+    }
+
     /// Says whether the branch has landed, for a command that has something else to show.
     pub(super) fn summarize(&self) -> Option<String> {
         let Status::Landed { commit, .. } = &self.status else {

@@ -154,7 +154,7 @@ fn more_commits_on_a_queued_branch_belong_to_its_task_and_can_repair_it() {
     let queued = scene.expect("ann", 0, &format!("{FIX_CHECK}; agentcoord land --no-wait"));
     scene.finish();
 
-    queued.assert_mentions(&["--task", &scene.id("one")]);
+    queued.assert_mentions(&["--task", "agentcoord tasks done", &scene.id("one")]);
     assert_eq!(scene.log(), "start, bad, fix");
     assert_eq!(scene.statuses(), ["completed", "claimed"]);
 }
