@@ -1,10 +1,10 @@
 //! Commands and hooks that need no other program.
 
-use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::path::MAIN_SEPARATOR_STR;
+use std::path::{MAIN_SEPARATOR_STR, PathBuf};
 use std::process::Stdio;
+use std::{env, fs};
 
 use crate::repository::{PROGRAM, Repository, assert_refused, run_with_input};
 
@@ -99,9 +99,13 @@ fn hook_refuses_an_edit_of_a_locked_file() {
 fn without_git_an_edit_is_locked_and_the_hook_warns_once_that_it_has_no_copy() {
     let repository = Repository::new();
     let event = repository.recorded_event("claude-PreToolUse-Edit.json");
+    // The rest of the PATH stays, because Wine finds a library through it.
+    let path = env::var_os("PATH").unwrap();
+    let has_git = |dir: &PathBuf| dir.join("git").with_extension(env::consts::EXE_EXTENSION).exists();
+    let path = env::join_paths(env::split_paths(&path).filter(|dir| !has_git(dir))).unwrap();
     let hook = || {
         run_with_input(
-            repository.agent("").env("PATH", "").args(["hook", "claude-code"]),
+            repository.agent("").env("PATH", &path).args(["hook", "claude-code"]),
             &event,
         )
     };
