@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from agentcoord import CoordinationClient
 from clients import PATIENCE
+from operations import eventually
 
 PRELUDE = """
 import asyncio, multiprocessing, os, signal, subprocess, sys, threading, time
@@ -100,6 +101,25 @@ def test_handlers_can_finish_within_a_finite_grace_period(lead, program):
         assert worker.wait(PATIENCE) == -signal.SIGTERM
 
     assert [lead.tasks.get(task).status for task in tasks] == ["completed"] * 2
+
+
+def test_no_handler_starts_after_the_signal_even_if_its_task_was_claimed_before(lead):
+    first = lead.create_task("first")
+    program = """
+async def block_until_told(task):
+    print("started", flush=True)
+    sys.stdin.read()
+    signal.raise_signal(signal.SIGTERM)
+asyncio.run(work(block_until_told, concurrency=2, grace=3600))"""
+
+    with running(program, handlers=1) as worker:
+        second = lead.create_task("second")
+        eventually(lambda: lead.tasks.get(second).status == "claimed")
+        worker.stdin.close()
+        assert (worker.wait(PATIENCE), worker.stdout.read()) == (-signal.SIGTERM, "")
+
+    assert lead.tasks.get(first).status == "completed"
+    assert_released(lead, [second])
 
 
 @pytest.mark.parametrize("is_killed", [False, True])

@@ -75,6 +75,12 @@ impl Job {
         self.is_abandoned.load(Ordering::Relaxed)
     }
 
+    /// Whether the worker has been asked to stop. Its slots hear of that a moment later, and can still claim a task.
+    #[getter]
+    fn is_worker_stopping(&self, py: Python<'_>) -> PyResult<bool> {
+        Ok(*self.phase.get(py)?.borrow() >= Phase::Stopping)
+    }
+
     /// Records that the handler is about to be cancelled, so that its running steps don't count as failed.
     fn interrupt(&self, py: Python<'_>) {
         if let Ok(claim) = self.claim.get(py) {

@@ -118,9 +118,9 @@ class Pool(Generic[T]):
             self._worker.stop()
 
     def _start(self, job: _native.Job) -> None:
-        # The worker can claim another task before it hears that it should stop.
         if self._until is not None and self._until.is_set():
             self._worker.stop()
+        if job.is_worker_stopping:
             job.finish(_native.Ending.release())
             return
 

@@ -154,13 +154,13 @@ class Pool(Generic[T]):
 
     def _serve(self) -> None:
         while job := run(self._worker.next_job()):
-            self._inbox.put(functools.partial(job.finish, self._handle(job.task())))
+            self._inbox.put(functools.partial(job.finish, self._handle(job)))
             if job.is_abandoned:
                 return
 
-    def _handle(self, task: _native.Task) -> _native.Ending:
-        # The worker can claim another task before it hears that it should stop.
-        if self._stop_if_asked() or task.is_lost:
+    def _handle(self, job: _native.Job) -> _native.Ending:
+        task = job.task()
+        if self._stop_if_asked() or job.is_worker_stopping or task.is_lost:
             return _native.Ending.release()
 
         # This keeps the end of the slot's last run ahead of this one's start in the log.
