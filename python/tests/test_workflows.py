@@ -283,7 +283,8 @@ def test_a_wait_in_a_task_group_lets_the_other_steps_save(coord):
     worked = work_async(handle, until_empty=True)
 
     assert (worked.completed, worked.released, sorted(calls)) == (2, 1, [0, 1, 2])
-    [part] = coord.tasks.steps(task_id)[-1].subtask_ids
+    saved = {step.name: step for step in coord.tasks.steps(task_id)}
+    [part] = saved["parts"].subtask_ids
     assert (coord.tasks.get(part).parent_id, coord.tasks.get(part).key) == (task_id, None)
 
 
