@@ -42,8 +42,12 @@ impl History {
     }
 
     fn may_be_settled(&self, index: usize) -> bool {
-        let is_saving = |entry: &Entry| matches!(entry, Entry::Started { name, .. } if self.saving.contains(name));
-        self.first_settling_call(index).is_some() || self.log.entries[index..].iter().any(is_saving)
+        let may_settle = |entry: &Entry| matches!(entry, Entry::Started { name, .. } if self.may_be_saved(name));
+        self.log.entries[index..].iter().any(may_settle)
+    }
+
+    fn may_be_saved(&self, name: &str) -> bool {
+        self.is_saved(name) || self.saving.contains(name)
     }
 
     fn is_before_answer(&self, index: usize) -> bool {
@@ -84,7 +88,8 @@ impl History {
 
     /// Logs a failure. For any steps inside the one that failed, this is the end of a try, with these `causes`.
     pub(in crate::workflow::replay) fn record_failure(&mut self, mut tried: FailedTry, causes: &[String]) {
-        if !self.saving.contains(&tried.step) {
+        // A saved result may depend on the failures before it, even if the handler has cancelled its step.
+        if !self.may_be_saved(&tried.step) {
             self.log.entries.retain(|entry| !entry.is_start_of(&tried.step));
         }
         let panic = match &tried.fault {

@@ -56,6 +56,7 @@ const ROWS: &[Row] = &[
     ("The same name is tried again", "a! a! a b | a a a b", "a! a! a b"),
     ("An error or a snooze ends", "a! b c! error | a b c", "a! b C"),
     ("An error or a snooze ends", "a! +b ^b -b~ error | a b", "a! b"),
+    ("An error or a snooze ends", "a! +b +c =b | a +b +c ?b -b~ -c! error:c | a", "a!"),
     ("An error or a snooze ends", "a! sleep:w error | a", "A"),
     ("An error or a snooze ends", "a! b snooze:a | a b", "A b"),
     ("An error or a snooze ends", "a! no:w error:a | a", "a!"),
