@@ -48,7 +48,8 @@ impl DeliveryGate {
     /// Waits until no other task is reacting to an outcome, and then keeps them waiting until this one yields.
     pub(super) async fn enter(&self) {
         let (mut awaited, mut ticks) = (Weak::new(), 0);
-        while let Err(current) = self.try_enter(ticks >= MAX_WAIT_TICKS) {
+        // Several tasks may give up on the same reaction at once. They still have to wait for each other.
+        while let Err(current) = self.try_enter(|current| ticks >= MAX_WAIT_TICKS && current.ptr_eq(&awaited)) {
             // A report that's being polled will get there, even if it has to wait out an outage.
             let report = current.upgrade().and_then(|reaction| reaction.report.clone());
             let is_reporting = report.is_some_and(|report| !report.is_unpolled());
@@ -72,7 +73,7 @@ impl DeliveryGate {
             return report.await;
         };
         let outcome = watch.run(report).await;
-        drop(self.try_enter(true));
+        drop(self.try_enter(|_| true));
         outcome
     }
 
@@ -88,12 +89,12 @@ impl DeliveryGate {
         Some(reaction)
     }
 
-    /// Returns the reaction that's in the way, if any.
-    fn try_enter(&self, is_forced: bool) -> Result<(), Weak<Reaction>> {
+    /// Returns the reaction that's in the way, unless there's none or the caller may pass it.
+    fn try_enter(&self, may_pass: impl FnOnce(&Weak<Reaction>) -> bool) -> Result<(), Weak<Reaction>> {
         let mut latest = self.latest.lock();
         let (current, owner) = &*latest;
         let is_in_the_way = |other: Arc<Reaction>| other.report.is_some() || *owner != task::try_id();
-        if current.upgrade().is_some_and(is_in_the_way) && !is_forced {
+        if current.upgrade().is_some_and(is_in_the_way) && !may_pass(current) {
             return Err(current.clone());
         }
 
@@ -107,5 +108,32 @@ impl DeliveryGate {
     fn create(&self, report: Option<Arc<PollWatch>>) -> Arc<Reaction> {
         let ended = Arc::clone(&self.ended);
         Arc::new(Reaction { ended, report })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::task::JoinSet;
+    use tokio::time::sleep;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn tasks_that_give_up_on_a_blocked_thread_still_react_one_at_a_time() {
+        let gate = Arc::new(DeliveryGate::default());
+        let blocked = gate.create(None);
+        gate.latest.lock().0 = Arc::downgrade(&blocked);
+
+        let events = Arc::new(Mutex::new(Vec::new()));
+        let react = |(gate, events): (Arc<DeliveryGate>, Arc<Mutex<Vec<&'static str>>>)| async move {
+            gate.enter().await;
+            events.lock().push("entered");
+            gate.report(pin!(sleep(TICK))).await;
+            events.lock().push("reported");
+        };
+        let tasks = std::iter::repeat_n((gate, Arc::clone(&events)), 2).map(react);
+        tasks.collect::<JoinSet<_>>().join_all().await;
+
+        assert_eq!(*events.lock(), ["entered", "reported", "entered", "reported"]);
     }
 }
