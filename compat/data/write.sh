@@ -46,7 +46,7 @@ help_mentions() {
 # Of the three pending tasks, only the last is free to work on: amber has locked the first one's path, and finch has
 # claimed a task that touches the second one's.
 add_tasks_with_paths() {
-    as finch tasks claim "$("$program" -o id tasks add "Add coupons" --tag paths --touches src/cart/ --lease 8h)"
+    as finch tasks claim "$("$program" -o id tasks add "Add coupons" --tag paths --touches src/cart/ --ttl 8h)"
     "$program" tasks add "Shorten the tokens" --tag paths --touches src/token.rs
     "$program" tasks add "Round the totals" --tag paths --touches src/cart/total.rs --touches CHANGELOG.md
     "$program" tasks add "Index the products" --tag paths --touches src/search.rs
@@ -80,7 +80,7 @@ scene() {
 
     local build deploy first failing
     build=$("$program" -o id tasks add "Build the release" --tag build --priority 5 --payload '{"target":"linux"}' \
-        --description "With all features." --lease 8h)
+        --description "With all features." --ttl 8h)
     deploy=$("$program" -o id tasks add "Deploy the release" --tag ops --depends-on "$build" --key deploy-1)
     "$program" tasks add "Write the notes" --tag docs --requires english
     "$program" tasks add "Rotate the logs" --tag ops --not-before 2099-01-01T00:00:00Z
@@ -103,8 +103,8 @@ scene() {
     as heron board reply "$thread" "Then I wait with the login."
     as wren -o id board post "Lunch" "At noon."
 
-    as amber approvals request deploy "Deploy release 2" --payload '{"command":"make deploy"}' --timeout 3650d --quorum 2 || true
-    approval=$(as heron -o id approvals request delete "Delete the old bucket" --timeout 8h || true)
+    as amber approvals request deploy "Deploy release 2" --payload '{"command":"make deploy"}' --ttl 3650d --quorum 2 || true
+    approval=$(as heron -o id approvals request delete "Delete the old bucket" --ttl 8h || true)
     "$program" approve "$approval" --by ada --note "it is empty"
     "$program" approve "$("$program" --json approvals | grep -o '"id":"[0-9a-f]*"' | head -n 1 | cut -d '"' -f 4)" --by ada
 
