@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Records an `agentcoord team` run as a release leaves it: half-finished, finished but not yet merged, and reviewed.
+# It also records a second run, in which one task is waiting for another.
 #
 # Usage: write-team.sh PROGRAM DIRECTORY, where PROGRAM is the binary of release 7 or later. It needs git and
-# sqlite3, and writes DIRECTORY/team, DIRECTORY/team-finished and DIRECTORY/team-reviewed, each with:
+# sqlite3, and writes team, team-finished, team-reviewed and team-waiting in DIRECTORY, each with:
 #
 #   history   main, team/plan, the tasks' branches and the merge queue's refs, as a `git fast-import` stream
 #   report    the output of `report --json`
@@ -17,6 +18,9 @@
 #
 # In the reviewed run, the taxes have a follow-up that has landed, the cart has one that's waiting, and the filters have
 # been dropped.
+#
+# In the second run, the cart's agent has done half of the work and is waiting for the search, which has been parked.
+# The taxes have landed.
 #
 # Absolute paths are kept as the release wrote them, always under the fixed path below. The tests in `released/team.rs`
 # move everything to a temporary directory.
@@ -36,7 +40,9 @@ export HOME="$work/home" LOGNAME=eve AGENTCOORD_BACKEND=files AGENTCOORD_CHECK=t
 umask 022
 
 create_repository() {
-    mkdir "$HOME"
+    cd "$work"
+    rm -rf shop
+    mkdir -p "$HOME"
     git config --global user.name Ada
     git config --global user.email ada@example.com
     git init --quiet --initial-branch main "$work/shop"
@@ -102,6 +108,20 @@ review_run() {
     "$program" tell "$cart" "Keep the cart for a month" >/dev/null
 }
 
+leave_a_task_waiting() {
+    cat >"$work/agent" <<'AGENT'
+cat >/dev/null
+case $AGENTCOORD_TASK in
+*'Add a cart'*) echo half >cart && echo "WAIT FOR: T3" ;;
+*'Add taxes'*) echo whole >taxes ;;
+*'Add search'*) echo half >search && exit 77 ;;
+*) exit 1 ;;
+esac
+AGENT
+    "$program" team PLAN.md --yes -- sh "$work/agent" >/dev/null </dev/null || [ $? = 1 ]
+    "$program" --json tasks list | grep 'its agent is waiting for other tasks' >/dev/null
+}
+
 save() {
     local out=$out/$1
     rm -rf "$out"
@@ -127,3 +147,7 @@ finish_run
 save team-finished
 review_run
 save team-reviewed
+
+create_repository
+leave_a_task_waiting
+save team-waiting

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Records what Python programs leave unfinished with a release, on each backend.
 #
-# Usage: write-workflows.sh PYTHON DIRECTORY, where PYTHON has the package of release 10 or later, anthropic and
-# both agent frameworks. It needs Redis and sqlite3. For each program that's listed at the end, it writes agentcoord.db
-# and dump.rdb in a folder of DIRECTORY. It also writes DIRECTORY/call-logs.json.
+# Usage: write-workflows.sh PYTHON DIRECTORY, where PYTHON has the package of release 11 or later, anthropic and
+# both agent frameworks. It needs Redis, git and sqlite3. For each program that's listed at the end, it writes
+# agentcoord.db and dump.rdb in a folder of DIRECTORY. It also writes DIRECTORY/call-logs.json.
 set -euo pipefail
 # A virtual environment's interpreter is a link, and has to be run as one.
 python=$(realpath --no-symlinks "$1")
@@ -67,6 +67,7 @@ record grouped_tasks.py groups
 record streamed_steps.py streams
 record chat_sections.py sections
 record shaped_values.py shapes
+record task_states.py states
 record waiting_agents.py agents
 record finished_agents.py agent-outputs
 record_call_logs

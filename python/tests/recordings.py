@@ -13,11 +13,12 @@ from clients import PATIENCE
 
 COMPAT = Path(__file__).parents[2] / "compat"
 BACKENDS = ["sqlite", "redis"]
-RELEASES = ["6c188831", "16cd14c2", "0e3c8a75"]
+RELEASES = ["6c188831", "16cd14c2", "0e3c8a75", "6d425f0a"]
 # These also have `typed-workflows`, `flow-control` and `agents`. The first release only has `workflows`.
 RELEASES_SINCE_FLOW_CONTROL = RELEASES[1:]
-# These have every sample.
+# These have every sample except `states`.
 RELEASES_SINCE_DEFINITIONS = RELEASES[2:]
+RELEASES_SINCE_STATES = RELEASES[3:]
 
 
 @contextmanager

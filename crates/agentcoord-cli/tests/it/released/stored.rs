@@ -1,6 +1,7 @@
 //! Data stored by earlier releases opens intact. For each release, `compat/data` has a small workspace that it wrote,
 //! and the output of its list commands.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
@@ -12,13 +13,13 @@ use serde_json::Value;
 use crate::terminal::{Repository, Terminal};
 
 /// The commit of each release.
-const RELEASES: [&str; 10] = [
+const RELEASES: [&str; 11] = [
     "9d94254", "1863788", "45eb191e", "a40972fd", "27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2",
-    "0e3c8a75",
+    "0e3c8a75", "6d425f0a",
 ];
 
 /// The releases that have groups and pauses.
-const RELEASES_WITH_HELD_TASKS: [&str; 2] = ["16cd14c2", "0e3c8a75"];
+const RELEASES_WITH_HELD_TASKS: [&str; 3] = ["16cd14c2", "0e3c8a75", "6d425f0a"];
 
 /// Fields that are computed rather than stored. The times come from the lease clock, which stands still while no program
 /// runs. An agent's branch is read from its checkout, which no longer exists.
@@ -196,6 +197,15 @@ pub(super) fn advance_epoch(repository: &Repository) {
 }
 
 #[test]
+fn every_recorded_release_is_tested() {
+    let entries = fs::read_dir(fixture_dir("", "")).unwrap().map(Result::unwrap);
+    let folders = entries.filter(|entry| entry.path().join("files").is_dir());
+    let recorded: BTreeSet<String> = folders.map(|entry| entry.file_name().into_string().unwrap()).collect();
+
+    assert_eq!(recorded, BTreeSet::from(RELEASES.map(str::to_owned)));
+}
+
+#[test]
 fn journey_sqlite_database_of_every_release_opens_intact() {
     for release in RELEASES {
         let repository = Repository::new();
@@ -281,7 +291,7 @@ fn sqlite_fallback_of_every_release_takes_over_when_redis_is_down() {
 
 #[test]
 fn unnamed_workspace_outside_git_stays_where_it_is() {
-    for release in ["868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75"] {
+    for release in ["868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a"] {
         open_unnamed_workspace(release);
     }
 }

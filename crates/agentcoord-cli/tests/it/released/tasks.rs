@@ -1,4 +1,4 @@
-//! Tasks stored by release 3 keep the paths they touch and their links to GitHub issues, on every backend.
+//! Stored tasks keep the paths they touch and their links to GitHub issues, on every backend.
 //!
 //! The listings in [`super::stored`] show that these fields can still be read. These tests show that they still take effect.
 
@@ -10,22 +10,29 @@ use serde_json::{Value, json};
 use super::stored::{advance_epoch, fixture_dir, redis_terminal, restore_state_dir};
 use crate::terminal::{Repository, Terminal};
 
-const RELEASE: &str = "45eb191e";
+/// The first and the last release with these fields.
+const RELEASES: [&str; 2] = ["45eb191e", "6d425f0a"];
 
 /// Runs a test on each stored workspace: SQLite, a shared Redis, and Redis with SQLite as its fallback.
 fn on_every_backend(test: impl Fn(&Terminal)) {
+    for release in RELEASES {
+        on_every_backend_of(release, &test);
+    }
+}
+
+fn on_every_backend_of(release: &str, test: &impl Fn(&Terminal)) {
     let repository = Repository::new();
-    restore_state_dir(&fixture_dir(RELEASE, "files").join("state"), &repository);
+    restore_state_dir(&fixture_dir(release, "files").join("state"), &repository);
     advance_epoch(&repository);
     test(&repository.terminal().variable("AGENTCOORD_NAMESPACE", "shop"));
 
     let repository = Repository::new();
-    let server = RedisServer::start_from_dump(&fixture_dir(RELEASE, "shared").join("dump.rdb"));
+    let server = RedisServer::start_from_dump(&fixture_dir(release, "shared").join("dump.rdb"));
     test(&redis_terminal(&repository, &server).variable("AGENTCOORD_BACKEND", "redis"));
 
     let repository = Repository::new();
-    restore_state_dir(&fixture_dir(RELEASE, "fallback").join("state"), &repository);
-    let server = RedisServer::start_from_dump(&fixture_dir(RELEASE, "fallback").join("dump.rdb"));
+    restore_state_dir(&fixture_dir(release, "fallback").join("state"), &repository);
+    let server = RedisServer::start_from_dump(&fixture_dir(release, "fallback").join("dump.rdb"));
     test(&redis_terminal(&repository, &server));
 }
 

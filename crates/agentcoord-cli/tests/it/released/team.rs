@@ -11,7 +11,9 @@ use super::repository::{RECORDED_DIR, RECORDED_ROOT, relocate_state, restore_his
 use super::stored::{advance_epoch, fixture_dir, restore_state_dir};
 use crate::terminal::{Repository, Terminal};
 
-const RELEASES: [&str; 6] = ["27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75"];
+const RELEASES: [&str; 7] = [
+    "27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a",
+];
 
 /// Appends a line to the task's file, so that the file shows whether saved work was lost or a task was done twice.
 /// It keeps its prompts and a list of its turns next to this script.
@@ -164,6 +166,17 @@ fn a_landed_task_is_not_repeated_after_it_has_been_pruned() {
     }
 }
 
+#[test]
+fn a_task_that_was_waiting_for_another_continues_after_it() {
+    let run = Run::restore_fixture("6d425f0a", "team-waiting");
+
+    run.resume(0);
+
+    assert!(run.read("turns").starts_with("search\n"));
+    assert_eq!(run.read("turns").lines().count(), 3);
+    assert_eq!(run.read_landed("cart"), "half\nwhole\n");
+}
+
 /// Returns whether `new` has every field of `old`, with the same value.
 pub(super) fn extends(new: &Value, old: &Value) -> bool {
     match (new, old) {
@@ -210,6 +223,10 @@ fn a_report_has_everything_that_the_release_reported() {
         ("0e3c8a75", "team"),
         ("0e3c8a75", "team-finished"),
         ("0e3c8a75", "team-reviewed"),
+        ("6d425f0a", "team"),
+        ("6d425f0a", "team-finished"),
+        ("6d425f0a", "team-reviewed"),
+        ("6d425f0a", "team-waiting"),
     ] {
         let run = Run::restore_fixture(release, name);
         let old = read_released_report(&run, release, name);
@@ -222,7 +239,7 @@ fn a_report_has_everything_that_the_release_reported() {
 
 #[test]
 fn a_finished_run_can_still_be_landed() {
-    for release in ["868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75"] {
+    for release in ["868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a"] {
         let run = Run::restore_fixture(release, "team-finished");
 
         run.terminal.data(&["land", "team/plan"]);
@@ -239,7 +256,7 @@ fn a_finished_run_can_still_be_landed() {
 
 #[test]
 fn a_waiting_follow_up_is_done_and_a_dropped_task_stays_dropped() {
-    for release in ["5c292506", "6c188831", "16cd14c2", "0e3c8a75"] {
+    for release in ["5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a"] {
         resume_reviewed_run(release);
     }
 }
