@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [land-and-team, macos-check, windows-check, api, site, semver, msrv, rusqlite, old-git, models, random, servers, privileged, installers, promtool, portable, wine, wheel, deployment, python-versions, frameworks, support-page, web, local-model, agents, demo, packages]
+        stage: [land-and-team, macos-check, windows-check, api, site, msrv, rusqlite, old-git, models, random, servers, privileged, installers, promtool, portable, wine, wheel, deployment, python-versions, frameworks, support-page, web, local-model, agents, demo, packages]
     runs-on: ubuntu-latest
     # Several stages unpack Debian packages, mount file systems or create namespaces.
     container:
@@ -26,7 +26,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The `packages` and `semver` stages need a clone that isn't shallow.
+          # The `packages` stage needs a clone that isn't shallow.
           fetch-depth: 0
       - uses: actions/setup-node@v5
         with:

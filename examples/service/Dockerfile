@@ -6,7 +6,6 @@ RUN apt-get update && apt-get install -y --no-install-recommends python3-pip
 WORKDIR /src
 COPY Cargo.toml Cargo.lock LICENSE README.md pyproject.toml ./
 COPY .cargo .cargo
-COPY compat/rust compat/rust
 COPY crates crates
 COPY examples/*.rs examples/
 COPY packaging packaging

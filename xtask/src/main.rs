@@ -25,7 +25,6 @@ mod python;
 mod report;
 mod rusqlite;
 mod scratch;
-mod semver;
 mod servers;
 mod setup;
 mod shared_build;

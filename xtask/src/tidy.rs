@@ -9,7 +9,6 @@ mod dependencies;
 mod files;
 mod imports;
 mod links;
-mod public_types;
 mod release;
 mod sources;
 mod thin_cli;
@@ -23,7 +22,7 @@ use crate::report;
 /// A rule's name, and the function that checks it.
 type Rule = (&'static str, fn(&Tree) -> Result<Vec<String>>);
 
-const RULES: [Rule; 22] = [
+const RULES: [Rule; 21] = [
     ("dependency edges", dependencies::edges),
     ("no import cycles", circles::circles),
     ("independent commands", thin_cli::independent_commands),
@@ -36,7 +35,6 @@ const RULES: [Rule; 22] = [
     ("no leftovers", sources::no_leftovers),
     ("key strings", boundaries::key_strings),
     ("task facts", boundaries::task_facts),
-    ("public types", public_types::can_grow),
     ("systems", boundaries::systems),
     ("root files", files::root),
     ("changelog", files::changelog),

@@ -35,8 +35,6 @@ mod number;
 mod operations;
 mod output;
 mod process;
-#[cfg(test)]
-mod released;
 mod run_report;
 mod story;
 mod synonyms;

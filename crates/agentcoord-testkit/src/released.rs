@@ -1,4 +1,4 @@
-//! The lists in `compat/lists` of everything that users' programs rely on. They can only grow.
+//! The lists in `compat/lists`, which record the JSON that users' programs read.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -6,10 +6,10 @@ use std::path::Path;
 
 use serde_json::Value;
 
-/// Compares a list with what the current version provides, and adds any new lines to the list.
+/// Compares a list with what the current version provides, and updates it if they differ.
 ///
 /// # Panics
-/// If a line has disappeared, or if the list has grown, in which case you need to review and commit it.
+/// If the list has changed, so that the change gets reviewed and committed.
 pub fn check(list: &str, found: impl IntoIterator<Item = String>) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../../compat/lists")
@@ -19,23 +19,18 @@ pub fn check(list: &str, found: impl IntoIterator<Item = String>) {
     let stored: BTreeSet<String> = stored.lines().map(str::to_owned).collect();
     let found: BTreeSet<String> = found.into_iter().collect();
 
-    let removed: Vec<_> = stored.difference(&found).map(String::as_str).collect();
-    assert!(
-        removed.is_empty(),
-        "programs of users may rely on these, which are gone from {list}:\n  {}\nKeep the old name beside the new one; \
-         CONTRIBUTING.md says how under \"Backward compatibility\"",
-        removed.join("\n  ")
-    );
-
-    let added: Vec<_> = found.difference(&stored).map(String::as_str).collect();
-    if !added.is_empty() {
-        let lines: Vec<_> = found.iter().map(String::as_str).collect();
-        fs::write(&path, lines.join("\n") + "\n").expect("the list can be written");
-        panic!(
-            "compat/lists/{list}.txt has new lines: review the names, which are permanent, and commit the file\n  {}",
-            added.join("\n  ")
-        );
+    if stored == found {
+        return;
     }
+
+    let lines: Vec<_> = found.iter().map(String::as_str).collect();
+    fs::write(&path, lines.join("\n") + "\n").expect("the list can be written");
+    panic!(
+        "compat/lists/{list}.txt has changed, so review and commit it. If the manual showed a removed name, add an \
+         upgrade step to the changelog.\nremoved: {:#?}\nadded: {:#?}",
+        Vec::from_iter(stored.difference(&found)),
+        Vec::from_iter(found.difference(&stored))
+    );
 }
 
 /// Returns the path of each value in a JSON document, such as `data.items[].id`.

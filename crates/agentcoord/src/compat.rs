@@ -3,7 +3,7 @@
 //!
 //! The published docs hide all of these. CI's `semver` stage reveals them, to check that they're still there.
 
-#[cfg_attr(not(document_internals), doc(hidden))]
+#[doc(hidden)]
 #[rustfmt::skip]
 pub use crate::{
     approval::approver::{self, Approvers},
@@ -28,13 +28,13 @@ pub use crate::{
 };
 
 // Old names. The enums are re-exported, because variants can't be imported through a deprecated type alias.
-#[cfg_attr(not(document_internals), doc(hidden))]
+#[doc(hidden)]
 #[allow(deprecated)]
 #[rustfmt::skip]
 pub use crate::{backend::ProcessLifetime as Style, messaging::StreamItem as Live, worker::Worked};
 
 // Internals that were once documented.
-#[cfg_attr(not(document_internals), doc(hidden))]
+#[doc(hidden)]
 #[rustfmt::skip]
 pub use {
     agentcoord_fs::{file_owner::accept_caller, is_disk_full, notes, process},
@@ -51,7 +51,7 @@ pub use {
 };
 
 /// Deletes a namespace and all of its data.
-#[cfg_attr(not(document_internals), doc(hidden))]
+#[doc(hidden)]
 pub mod purge {
     pub use crate::backend::engine::{Extent, Purge, Purged};
 }

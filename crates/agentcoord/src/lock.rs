@@ -76,7 +76,7 @@ impl CoordinationClient {
     ///
     /// # Cancel safety
     /// This method is cancel safe.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn standing_of(&self, lock: &Grant, known: Standing) -> Standing {
         // Standings are ordered from best to worst. A lock's standing can't be better than its session's.
         let mut session_watch = self.standing();

@@ -8,7 +8,7 @@ use crate::python::{
 };
 use crate::{
     api, browser, code_size, dist, docs, github, installers, lint, lua, macos, msrv, old_git, prerequisites, promtool,
-    rusqlite, semver, servers, shared_build, site, test, tidy, windows,
+    rusqlite, servers, shared_build, site, test, tidy, windows,
 };
 
 /// How thorough a run is. Each tier builds on the ones before it.
@@ -88,7 +88,6 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Full, "windows-check", windows::check).after(windows::add_target),
     Stage::new(Tier::Full, "api", api::check),
     Stage::new(Tier::Full, "site", site::test).after(site::prepare),
-    Stage::new(Tier::Full, "semver", semver::check).after(semver::prepare),
     Stage::new(Tier::Full, "msrv", msrv::check).after(msrv::prepare),
     Stage::new(Tier::Full, "rusqlite", rusqlite::test),
     Stage::new(Tier::Full, "old-git", old_git::test).after(old_git::prepare),

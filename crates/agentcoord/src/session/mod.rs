@@ -49,7 +49,7 @@ pub(crate) use lease_clock::StoppedLease;
 use parking_lot::Mutex;
 pub use reopening_client::ReopeningClient;
 use running_schedules::RunningSchedules;
-#[cfg_attr(not(document_internals), doc(hidden))]
+#[doc(hidden)]
 pub use standing::Standing;
 use tempfile::TempDir;
 use tokio::sync::watch;

@@ -39,7 +39,7 @@ pub use routes::Routes;
 use serde::Serialize;
 use slot::{SlotConfig, Slots, Until};
 use succession::Succession;
-#[cfg_attr(not(document_internals), doc(hidden))]
+#[doc(hidden)]
 #[allow(deprecated)]
 pub use summary::Worked;
 pub use summary::WorkerSummary;

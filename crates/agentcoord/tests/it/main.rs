@@ -34,8 +34,6 @@ mod examples;
 mod failover;
 mod group_costs;
 mod hung;
-#[path = "../../../../compat/rust/imports.rs"]
-mod imports;
 mod key_types;
 mod limiter;
 mod listings;

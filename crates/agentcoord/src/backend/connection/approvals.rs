@@ -134,7 +134,7 @@ impl Connection {
     ///
     /// # Errors
     /// The same as for [`Connection::run`].
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn request_approval(&self, actor: &Actor, mut body: RequestApproval) -> Result<Asked> {
         body.signed |= self.config().approvers.is_some();
         let mut body = body.seal();
@@ -282,7 +282,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Invalid` if the list of approvers can't be read.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub fn doubts(&self, approval: &Approval) -> Result<Option<Vec<Option<Doubt>>>> {
         let Some(approvers) = &self.config().approvers else {
             return Ok(None);
@@ -307,7 +307,7 @@ impl Connection {
     ///
     /// # Cancel safety
     /// This method is cancel safe. If a dropped call consumed the approval, the next call with the same `asked` says so.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn verdict(&self, actor: &Actor, asked: &Asked, deadline: Option<Instant>) -> Result<Consumed> {
         Ok(asked.report(self.unreported_verdict(actor, asked, deadline).await?))
     }

@@ -34,7 +34,7 @@ impl Connection {
     /// leader. Anything that fails is left for the next call.
     ///
     /// [`Connection::open`] does this too, and commands repeat it during long waits.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn housekeeping(&self) {
         self.resolve_in_doubt().await;
 
@@ -128,7 +128,7 @@ impl Connection {
 
     /// Evicts the agents whose process has died. Returns whether there were any, in which case anything that was read
     /// along with these agents is out of date.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn evict_ended(&self, agents: &[Agent]) -> bool {
         let mut has_evicted = false;
 

@@ -22,7 +22,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` if the state directory can't be read.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn condition(&self) -> Result<Option<Condition>> {
         if let Some(condition) = condition::read_condition(self.host()).await? {
             return Ok(Some(condition));
@@ -60,7 +60,7 @@ impl Connection {
     /// # Errors
     /// `Unavailable` if a backend is unreachable, in which case nothing has moved. `Refused` if Redis holds another
     /// workspace's state, or if the workspace is Redis-only and has a live session.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn switch(&self, to: EngineKind, by: &str) -> Result<Switched> {
         // A workspace that has never been used gets its first backend as usual, which may be the one that's wanted.
         if self.host().namespace().mode_row()?.is_none() {
@@ -84,7 +84,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Refused` if nothing was lost. `Unavailable` if Redis was last active and is unreachable.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn recover(&self, by: &str) -> Result<()> {
         let active = self.engine().clone();
         let by = by.to_owned();
@@ -95,7 +95,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` on failure, in which case some of the data may remain.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn forget_earlier(&self) -> Result<bool> {
         let host = self.host().clone();
         run_on_own_thread(move || async move { engine::delete_old_copies(&host).await }).await
@@ -106,7 +106,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` if Redis doesn't respond. `Invalid` if no Redis URL is set.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn of_clones(&self) -> Result<Option<(String, String)>> {
         let founder = clones::find_founder(self.host()).await?;
         Ok(founder.map(|founder| (founder.namespace, founder.host)))
@@ -117,7 +117,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` if Redis doesn't respond.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn other_repository(&self) -> Result<Option<String>> {
         clones::find_other_repository(self.host()).await
     }
@@ -126,7 +126,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Refused` if the current namespace has a live session.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn join(&self, namespace: &str) -> Result<()> {
         if let Some(row) = self.host().namespace().mode_row()? {
             engine::ensure_no_live_sessions(self.engine(), &row).await?;
@@ -139,7 +139,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Refused` if SQLite is active. `Unavailable` if Redis doesn't respond.
-    #[cfg_attr(not(document_internals), doc(hidden))]
+    #[doc(hidden)]
     pub async fn share(&self, by: &str) -> Result<()> {
         // A workspace that belongs to another host can't be opened, but it can be shared.
         if self.host().is_new() && self.opened().await.is_ok_and(|opened| opened.is_absent()) {
