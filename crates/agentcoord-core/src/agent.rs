@@ -534,13 +534,6 @@ impl Suspect {
         let evidence = format!("no progress for {} s", agent.progress_age / 1_000);
         Some(suspect(Suspicion::Stuck, evidence))
     }
-
-    /// The former name of [`Suspect::detect`].
-    #[deprecated(note = "renamed to `detect`")]
-    #[must_use]
-    pub fn of(agent: &Agent, threshold: u64) -> Option<Self> {
-        Self::detect(agent, threshold)
-    }
 }
 
 impl Agent {

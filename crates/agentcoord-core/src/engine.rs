@@ -123,26 +123,12 @@ impl Channel {
             None => Ticket::from(topic.to_owned()).client().parse().ok().map(Self::Client),
         }
     }
-
-    /// The former name of [`Channel::from_topic`].
-    #[deprecated(note = "renamed to `from_topic`")]
-    #[must_use]
-    pub fn of(topic: &str) -> Option<Self> {
-        Self::from_topic(topic)
-    }
 }
 
 /// Returns the topic that notifies a client when a session it registered ends.
 #[must_use]
 pub fn session_end_topic(session: &str, client: &Id) -> String {
     format!("{client}-{session}")
-}
-
-/// The former name of [`session_end_topic`].
-#[deprecated(note = "renamed to `session_end_topic`")]
-#[must_use]
-pub fn end_of(session: &str, client: &Id) -> String {
-    session_end_topic(session, client)
 }
 
 /// A callback that receives wake-ups. It must not block, because it's called from threads that have other work to do.

@@ -65,13 +65,6 @@ impl Gap {
     pub fn from_error(error: &Error) -> Option<Self> {
         std::error::Error::source(error)?.downcast_ref().copied()
     }
-
-    /// The former name of [`Gap::from_error`].
-    #[deprecated(note = "renamed to `from_error`")]
-    #[must_use]
-    pub fn behind(error: &Error) -> Option<Self> {
-        Self::from_error(error)
-    }
 }
 
 /// Returns the events in `found` that follow `last`, in order. Journals and logs overlap, so earlier events are

@@ -244,13 +244,6 @@ pub fn join_words(list: &[String]) -> String {
     list.join("\x1f")
 }
 
-/// The former name of [`join_words`].
-#[deprecated(note = "renamed to `join_words`")]
-#[must_use]
-pub fn words(list: &[String]) -> String {
-    join_words(list)
-}
-
 /// The inverse of [`join_words`].
 #[must_use]
 pub fn split_words(part: &str) -> Vec<&str> {
@@ -259,13 +252,6 @@ pub fn split_words(part: &str) -> Vec<&str> {
     } else {
         part.split('\x1f').collect()
     }
-}
-
-/// The former name of [`split_words`].
-#[deprecated(note = "renamed to `split_words`")]
-#[must_use]
-pub fn unwords(part: &str) -> Vec<&str> {
-    split_words(part)
 }
 
 #[cfg(test)]

@@ -146,13 +146,6 @@ impl SessionRecord {
         self.due = self.expires_at(beat, clock).unwrap_or(next_check);
         (self.due > clock.now).then_some(self)
     }
-
-    /// The former name of [`SessionRecord::check_heartbeat`].
-    #[deprecated(note = "renamed to `check_heartbeat`")]
-    #[must_use]
-    pub fn looked_at(self, beat: LeaseMs, clock: &LeaseClock) -> Option<Self> {
-        self.check_heartbeat(beat, clock)
-    }
 }
 
 impl Record for SessionRecord {

@@ -37,13 +37,6 @@ pub fn for_entry(entry: &str) -> String {
     time + &hash_author(&fields.agent) + &short_hash(&fields.decision_type)
 }
 
-/// The former name of [`for_entry`].
-#[deprecated(note = "renamed to `for_entry`")]
-#[must_use]
-pub fn of(entry: &str) -> String {
-    for_entry(entry)
-}
-
 /// A search filter. The default matches every entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sought {

@@ -321,12 +321,6 @@ impl Search {
         }
     }
 
-    /// The former name of [`Search::examine`].
-    #[deprecated(note = "renamed to `examine`")]
-    pub fn look(&mut self, places: Vec<Place>) {
-        self.examine(places);
-    }
-
     /// Determines what happened to the entry. Call this once every position has been examined.
     #[must_use]
     pub fn conclude(self) -> Finding {

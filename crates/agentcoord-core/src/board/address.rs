@@ -19,13 +19,6 @@ pub fn normalize(typed: &str) -> String {
     }
 }
 
-/// The former name of [`normalize`].
-#[deprecated(note = "renamed to `normalize`")]
-#[must_use]
-pub fn plain(typed: &str) -> String {
-    normalize(typed)
-}
-
 /// Splits an address into its kind and its name. A bare name has no kind.
 #[must_use]
 pub fn split(address: &str) -> (Option<&str>, &str) {

@@ -109,24 +109,10 @@ impl LockTicketRecord {
         self.look.is_none()
     }
 
-    /// The former name of [`LockTicketRecord::acquires`].
-    #[deprecated(note = "renamed to `acquires`")]
-    #[must_use]
-    pub fn takes(&self) -> bool {
-        self.acquires()
-    }
-
     /// Returns whether the request is still in the queue. It leaves the queue once it has an offer.
     #[must_use]
     pub fn is_queued(&self) -> bool {
         self.offered.is_none() && self.look != Some(Look::Free)
-    }
-
-    /// The former name of [`LockTicketRecord::is_queued`].
-    #[deprecated(note = "renamed to `is_queued`")]
-    #[must_use]
-    pub fn waits(&self) -> bool {
-        self.is_queued()
     }
 }
 

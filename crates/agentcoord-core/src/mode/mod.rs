@@ -156,13 +156,6 @@ impl ModeRow {
         })
     }
 
-    /// The former name of [`ModeRow::begin_failover`].
-    #[deprecated(note = "use `begin_failover`")]
-    #[must_use]
-    pub fn take_over(&self, reporter: &str, reason: &str) -> Option<Self> {
-        self.begin_failover(reporter, reason)
-    }
-
     /// Returns the epoch whose journals the current failover must read, or `None` if no failover is in progress.
     #[must_use]
     pub fn epoch_taken_over(&self) -> Option<Epoch> {
@@ -182,13 +175,6 @@ impl ModeRow {
             phase: Phase::Serving,
             ..self.clone()
         })
-    }
-
-    /// The former name of [`ModeRow::finish_failover`].
-    #[deprecated(note = "use `finish_failover`")]
-    #[must_use]
-    pub fn finish_take_over(&self) -> Option<Self> {
-        self.finish_failover()
     }
 
     /// Starts a failback. From this point on, no process writes to SQLite, so there's nothing left to drain.
@@ -456,16 +442,6 @@ mod tests {
         ] {
             assert_eq!(ineligible.begin_failover("p", "gone"), None, "{ineligible:?}");
         }
-    }
-
-    #[test]
-    #[expect(deprecated, reason = "programs may use the older names")]
-    fn deprecated_names_still_work() {
-        let row = on_redis();
-        let preparing = row.begin_failover("p", "gone").expect("failover is allowed");
-        assert_eq!(row.take_over("p", "gone").as_ref(), Some(&preparing));
-        assert_eq!(preparing.finish_take_over(), preparing.finish_failover());
-        assert!(preparing.finish_take_over().is_some());
     }
 
     #[test]

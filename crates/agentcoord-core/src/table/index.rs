@@ -71,24 +71,12 @@ pub fn owner_and_lanes(index: &str, owner: &str) -> Range {
     }
 }
 
-/// The former name of [`owner_and_lanes`].
-#[deprecated(note = "renamed to `owner_and_lanes`")]
-pub fn within(index: &str, owner: &str) -> Range {
-    owner_and_lanes(index, owner)
-}
-
 /// Range of [`held`] or [`waits`]: an owner with its guards, without its lanes or anything else below it.
 pub fn owner_and_guards(index: &str, owner: &str) -> Range {
     Range {
         from: Entry::of(&[index, owner]).0,
         to: Entry::of(&[index, &format!("{owner}.")]).0,
     }
-}
-
-/// The former name of [`owner_and_guards`].
-#[deprecated(note = "renamed to `owner_and_guards`")]
-pub fn guards(index: &str, owner: &str) -> Range {
-    owner_and_guards(index, owner)
 }
 
 /// Range of [`held`], [`waits`] or [`tree`]: an owner with everything below it.
@@ -99,12 +87,6 @@ pub fn owner_and_descendants(index: &str, owner: &str) -> Range {
         from: Entry::of(&[index, owner]).0,
         to: Entry::of(&[index, &end]).0,
     }
-}
-
-/// The former name of [`owner_and_descendants`].
-#[deprecated(note = "renamed to `owner_and_descendants`")]
-pub fn below(index: &str, owner: &str) -> Range {
-    owner_and_descendants(index, owner)
 }
 
 /// Range of [`path`].
@@ -163,12 +145,6 @@ pub fn by_address(address: &str, session: &str) -> Entry {
     Entry::of(&["here", address, session])
 }
 
-/// The former name of [`by_address`].
-#[deprecated(note = "renamed to `by_address`")]
-pub fn here(address: &str, session: &str) -> Entry {
-    by_address(address, session)
-}
-
 /// Agents by the name they go by.
 pub fn name(name: &str, key: &str) -> Entry {
     Entry::of(&["name", name, key])
@@ -187,12 +163,6 @@ pub fn thread(status: &str, urgency: u64, newest: u64, key: &str) -> Entry {
 /// A table's finished records, by when they finished.
 pub fn finished(table: Table, at: u64, key: &str) -> Entry {
     Entry::of(&["final", table.name(), &pad(at), key])
-}
-
-/// The former name of [`finished`].
-#[deprecated(note = "renamed to `finished`")]
-pub fn last(table: Table, at: u64, key: &str) -> Entry {
-    finished(table, at, key)
 }
 
 /// Range of [`finished`].

@@ -215,13 +215,6 @@ impl TaskTicketRecord {
     pub fn is_queued(&self) -> bool {
         self.offered.is_none() && self.away != Some(true)
     }
-
-    /// The former name of [`TaskTicketRecord::is_queued`].
-    #[deprecated(note = "renamed to `is_queued`")]
-    #[must_use]
-    pub fn is_in_line(&self) -> bool {
-        self.is_queued()
-    }
 }
 
 impl Record for TaskTicketRecord {

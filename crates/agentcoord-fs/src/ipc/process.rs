@@ -73,13 +73,6 @@ pub fn identify(pid: u32) -> Option<ProcessIdentity> {
     })
 }
 
-/// An alias for [`identify`].
-#[deprecated(note = "renamed to `identify`")]
-#[must_use]
-pub fn of(pid: u32) -> Option<ProcessIdentity> {
-    identify(pid)
-}
-
 /// Returns the current process's ancestors, starting with its parent, each with its command-line arguments.
 pub fn ancestors() -> impl Iterator<Item = (u32, Vec<String>)> {
     let parent = |pid: &u32| Stat::read(*pid).map(|stat| stat.parent).filter(|parent| *parent > 0);

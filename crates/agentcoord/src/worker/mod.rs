@@ -39,9 +39,6 @@ pub use routes::Routes;
 use serde::Serialize;
 use slot::{SlotConfig, Slots, Until};
 use succession::Succession;
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use summary::Worked;
 pub use summary::WorkerSummary;
 use tokio::sync::watch;
 use tokio::task::JoinSet;

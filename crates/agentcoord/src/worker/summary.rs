@@ -20,10 +20,6 @@ pub struct WorkerSummary {
     pub lost: u64,
 }
 
-/// The old name of [`WorkerSummary`].
-#[deprecated(note = "renamed to `WorkerSummary`")]
-pub type Worked = WorkerSummary;
-
 impl WorkerSummary {
     pub(super) fn record(&mut self, fate: &Fate) {
         match fate {
