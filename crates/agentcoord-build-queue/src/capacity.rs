@@ -2,7 +2,7 @@
 
 use std::thread::available_parallelism;
 
-use agentcoord::process;
+use agentcoord::internal::process;
 
 use crate::names::BUILD;
 use crate::queue::BuildQueue;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use agentcoord::Permit;
 use agentcoord::core::ids::Token;
+use agentcoord::flow::Permit;
 
 use crate::names::BUILD;
 use crate::queue::BuildQueue;

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use agentcoord::CoordinationClient;
+use agentcoord::backend::Store;
 use agentcoord::core::boxed;
-use agentcoord::{CoordinationClient, Semaphore, Store};
+use agentcoord::flow::Semaphore;
 use agentcoord_caller::{Invocation, NoticeLog};
 
 use crate::error::BuildQueueError;

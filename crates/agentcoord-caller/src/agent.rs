@@ -8,12 +8,13 @@
 //! A name belongs to one conversation. Callers without a conversation can't be told apart, so they share a name and
 //! get a notice about it.
 
+use agentcoord::backend::Store;
 use agentcoord::core::agent::{Identity, Register, RegisterAgent, UpdateAgent};
 use agentcoord::core::boxed;
 use agentcoord::core::ids::{Id, SHORT_ID};
 use agentcoord::core::op::Actor;
 use agentcoord::settings::keys;
-use agentcoord::{Error, Noun, Store};
+use agentcoord::{Error, Noun};
 use agentcoord_util::suggest;
 
 use crate::conversation::{Conversation, is_generated_name};

@@ -1,7 +1,7 @@
 //! Recognises coding agents and shells among this process's ancestors.
 
 use agentcoord::core::agent::ProcessIdentity;
-use agentcoord::process;
+use agentcoord::internal::process;
 use agentcoord_system::programs;
 
 const CODING_AGENTS: [&str; 11] = [

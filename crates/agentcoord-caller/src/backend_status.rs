@@ -1,7 +1,8 @@
 //! Inspects the workspace's backend, even when it can't be reached.
 
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::boxed;
-use agentcoord::{Condition, Connection, ProcessLifetime, RedisNow};
+use agentcoord::internal::{Condition, RedisNow};
 
 use crate::error::CallerError;
 use crate::invocation::Invocation;

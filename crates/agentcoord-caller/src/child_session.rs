@@ -1,11 +1,12 @@
 //! Sessions that last as long as one command, and the variables through which that command's children act as them.
 
+use agentcoord::CoordinationClient;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::owner::Owner;
+use agentcoord::session::SessionBuilder;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::{BACKEND, REDIS_URL};
-use agentcoord::{CoordinationClient, SessionBuilder};
 
 use crate::agent::IfUnknown;
 use crate::error::CallerError;

@@ -5,11 +5,11 @@
 
 use std::cell::LazyCell;
 
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::agent::{ProcessIdentity, Register, RegisterAgent};
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
-use agentcoord::process::{self, Liveness};
-use agentcoord::state_file::CacheFile;
+use agentcoord::internal::process::{self, Liveness};
 use agentcoord_util::environment::Environment;
 use serde::{Deserialize, Serialize};
 

@@ -1,12 +1,12 @@
 //! Remembers which agent a caller was last time. With a remote Redis, checking that agent takes one round trip, while
 //! searching by name takes three.
 
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::agent::Identity;
 use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
-use agentcoord::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use crate::error::CallerError;

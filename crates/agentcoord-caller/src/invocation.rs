@@ -3,9 +3,9 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use agentcoord::backend::{Connection, ProcessLifetime, Store};
 use agentcoord::core::boxed;
 use agentcoord::settings::Settings;
-use agentcoord::{Connection, ProcessLifetime, Store};
 use agentcoord_util::environment::Environment;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;

@@ -9,12 +9,13 @@
 
 use std::cmp::Reverse;
 
+use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::Actor;
 use agentcoord::core::owner::{Lane, Owner};
-use agentcoord::{Error, Noun, Store};
+use agentcoord::{Error, Noun};
 
 use crate::agent::IfUnknown;
 use crate::error::CallerError;

@@ -1,12 +1,12 @@
 //! Tells an agent about new messages in the output of its next command, because a model won't check on its own.
 
-use agentcoord::Connection;
+use agentcoord::backend::Connection;
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::board::{Mail, ThreadPriority};
 use agentcoord::core::boxed;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::sha256;
 use agentcoord::core::principal::Principal;
-use agentcoord::state_file::CacheFile;
 use agentcoord_util::duration::now_millis;
 use serde::{Deserialize, Serialize};
 

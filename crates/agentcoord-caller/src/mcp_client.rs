@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 
 use agentcoord::core::agent::{ProcessIdentity, Register};
 use agentcoord::core::boxed;
-use agentcoord::process;
+use agentcoord::internal::process;
 use tokio::sync::Mutex;
 
 use crate::ancestry::nearest_coding_agent;

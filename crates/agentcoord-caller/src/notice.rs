@@ -5,9 +5,9 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use agentcoord::outage::describe_outage;
+use agentcoord::backend::outage::describe_outage;
+use agentcoord::internal::{Advisory, Risk, Serving};
 use agentcoord::settings::{AdoptedRedis, Channel};
-use agentcoord::{Advisory, Risk, Serving};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration::format_ago;
 use agentcoord_util::escape::{mention, mention_author, quote, quote_excerpt};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::lock::{Conflict, Lock, LockPath};
-use agentcoord::outcome::Refusal;
+use agentcoord::monitoring::outcome::Refusal;
 
 /// Keeps one conflict for each path and agent, since an agent can hold a file both explicitly and through a hook.
 pub fn merge_conflicts(conflicts: &mut Vec<Conflict>) {

@@ -6,7 +6,7 @@ use agentcoord::core::agent::{Identity, Register, RegisterAgent, SessionKind};
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
 use agentcoord::core::{boxed, limits};
-use agentcoord::location::AgentLocation;
+use agentcoord::monitoring::location::AgentLocation;
 use agentcoord_system::files::has_dot_git;
 use agentcoord_util::environment::Environment;
 
@@ -64,7 +64,7 @@ impl Invocation {
             role: role.to_owned(),
             working_on: None,
             capabilities: Vec::new(),
-            host: agentcoord::machine_name(),
+            host: agentcoord::internal::machine_name(),
             process: coding_agent.map(|agent| agent.process),
             kind: SessionKind::Shell,
             ttl: limits::SHELL_SESSION_TTL,

@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use agentcoord::Connection;
+use agentcoord::backend::Connection;
 use agentcoord::core::agent::SendHeartbeat;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord::state_file::StateFileError;
+use agentcoord::backend::state_file::StateFileError;
 use agentcoord_git::{GitError, RepoPath};
 
 /// The result of preparing or running a check.

@@ -1,6 +1,6 @@
 //! Backend names. People type `sqlite` for the backend that stored data and JSON output call `files`.
 
-use agentcoord::BackendChoice;
+use agentcoord::backend::BackendChoice;
 
 /// Whether a word names the SQLite backend, in either spelling.
 pub(crate) fn is_sqlite(word: &str) -> bool {

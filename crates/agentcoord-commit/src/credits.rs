@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::op::sha256;
-use agentcoord::state_file::CacheFile;
 use agentcoord_git::{CommitId, LogEntry, TreeId};
 use serde::{Deserialize, Serialize};
 

@@ -1,9 +1,10 @@
 //! A position in the event log, for readers that come back for the new events.
 
+use agentcoord::Result;
+use agentcoord::backend::Store;
 use agentcoord::core::ids::{Csn, Id, RequestNo};
 use agentcoord::core::record::Event;
 use agentcoord::core::time::WallMs;
-use agentcoord::{Result, Store};
 
 /// How many events are read at a time.
 const PAGE: usize = 1_000;

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use agentcoord::Result;
+use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord::core::time::WallMs;
-use agentcoord::{Result, Store};
 
 use crate::cursor::Cursor;
 use crate::timeline::{Timeline, TimelineBuilder};

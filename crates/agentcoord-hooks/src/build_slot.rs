@@ -7,10 +7,10 @@ use std::path::Path;
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use agentcoord::activity::Activity;
 use agentcoord::core::agent::UpdateAgent;
 use agentcoord::core::redact;
-use agentcoord::outcome::Outcome;
+use agentcoord::monitoring::activity::Activity;
+use agentcoord::monitoring::outcome::Outcome;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::HOOKS_HEAVY;
 use agentcoord_build_queue::{

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use agentcoord::TaskOutcome;
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::ids::Id;
-use agentcoord::process::{self, Liveness};
+use agentcoord::internal::process::{self, Liveness};
+use agentcoord::task::TaskOutcome;
 
 use crate::state::session::session_file;
 

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord::Workspace;
+use agentcoord::internal::Workspace;
 use agentcoord::settings::{HookMode, Settings};
 
 use crate::state::conversation::StateFile;

@@ -5,7 +5,7 @@
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use agentcoord::state_file::CacheFile;
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord_git::git_dir_of;
 use agentcoord_system::machine;
 use agentcoord_util::duration::{millis, now_millis};

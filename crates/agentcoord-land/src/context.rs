@@ -1,10 +1,11 @@
 //! What every step of a landing works with.
 
+use agentcoord::Error;
+use agentcoord::backend::Connection;
 use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::task::{Issue, Task};
 use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord::settings::{CommittedSettings, REPOSITORY_FILE, Settings};
-use agentcoord::{Connection, Error};
 use agentcoord_caller::Invocation;
 use agentcoord_caller::variables::{AGENT, TEAM};
 use agentcoord_check::Recipe;

@@ -8,14 +8,16 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use agentcoord::backend::Connection;
 use agentcoord::core::agent::{Deregister, Heartbeat, Register, SessionKind};
 use agentcoord::core::ids::Id;
 use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::facts::landing::write_landing_note;
 use agentcoord::core::task::{CompleteTask, DelegateTask, FailTask, SnoozeTask, Task, TaskStatus};
-use agentcoord::task_state::MERGE_QUEUE_AGENT;
-use agentcoord::{Connection, CoordinationClient, Error, OutcomeKind, audit};
+use agentcoord::monitoring::task_state::MERGE_QUEUE_AGENT;
+use agentcoord::task::OutcomeKind;
+use agentcoord::{CoordinationClient, Error, audit};
 use agentcoord_git::CommitId;
 use agentcoord_util::escape::excerpt;
 use serde_json::json;
@@ -58,7 +60,7 @@ impl Custody<'_> {
             role: ROLE.to_owned(),
             working_on: None,
             capabilities: Vec::new(),
-            host: agentcoord::machine_name(),
+            host: agentcoord::internal::machine_name(),
             process: None,
             kind: SessionKind::Shell,
             ttl: if self.context.team.is_some() {

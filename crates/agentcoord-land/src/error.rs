@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
+use agentcoord::backend::state_file::StateFileError;
 use agentcoord::core::task::Task;
 use agentcoord::settings::SettingsError;
-use agentcoord::state_file::StateFileError;
 use agentcoord_caller::CallerError;
 use agentcoord_check::CheckError;
 use agentcoord_commit::CommitError;

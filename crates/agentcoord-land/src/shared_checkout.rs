@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use agentcoord::location::AgentLocation;
+use agentcoord::monitoring::location::AgentLocation;
 use agentcoord_caller::{CallerError, IfUnknown};
 use agentcoord_commit::{EndangeredFile, list_endangered_files};
 use agentcoord_git::{Checkout, RepoPath};
@@ -85,7 +85,7 @@ pub(crate) async fn ensure_not_shared(context: LandContext<'_>) -> Result<()> {
 /// Lists the files in the checkout at `root` that are locked by agents other than the one at `own_path`.
 async fn list_edited_files(context: LandContext<'_>, root: &Path, own_path: &str) -> Result<Vec<EndangeredFile>> {
     let store = context.invocation.store().await?;
-    let checkout = agentcoord::checkout(root, &context.settings().state_dir)?;
+    let checkout = agentcoord::internal::checkout(root, &context.settings().state_dir)?;
     let mut files = list_endangered_files(&store, own_path, &checkout).await?;
 
     // An explicit lock names no checkout, because it applies in all of them. It only counts if its agent works here.

@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use agentcoord::{ApprovalStatus, Approvers, Decision, Error};
+use agentcoord::Error;
+use agentcoord::approval::approver::Approvers;
+use agentcoord::approval::{ApprovalStatus, Decision};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 
@@ -44,14 +46,14 @@ pub(crate) fn cancel(writer: Writer, id: String) -> Call {
 /// A requested approval. It outlives the session.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Approval {
-    approval: Owned<Arc<agentcoord::Approval>>,
+    approval: Owned<Arc<agentcoord::approval::Approval>>,
     open: Owned<Arc<OpenSession>>,
     #[pyo3(get)]
     id: String,
 }
 
 impl Approval {
-    pub(crate) fn new(approval: agentcoord::Approval, open: Arc<OpenSession>) -> Self {
+    pub(crate) fn new(approval: agentcoord::approval::Approval, open: Arc<OpenSession>) -> Self {
         Self {
             id: approval.id().to_owned(),
             approval: Owned::new(Arc::new(approval)),

@@ -3,7 +3,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
-use agentcoord::{CoordinationClient, ReopeningClient};
+use agentcoord::CoordinationClient;
+use agentcoord::session::ReopeningClient;
 use agentcoord_system::fork::PerProcess;
 use pyo3::prelude::*;
 use tokio::sync::watch;

@@ -5,7 +5,8 @@ use std::ops::RangeInclusive;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use agentcoord::core::time::WallMs;
-use agentcoord::{Error, Result, TaskScope};
+use agentcoord::flow::TaskScope;
+use agentcoord::{Error, Result};
 
 /// Converts a `wait` argument, where infinity means no limit.
 pub(crate) fn patience(wait: f64) -> Result<Duration> {

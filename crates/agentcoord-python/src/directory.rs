@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord::Workspace;
+use agentcoord::internal::Workspace;
 use agentcoord_system::files::real;
 
 /// Makes relative paths follow the current directory, as they do in `open()`, while it's in the session's worktree.

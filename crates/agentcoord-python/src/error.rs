@@ -3,7 +3,9 @@
 use std::error::Error as _;
 
 use agentcoord::core::lock::Lock;
-use agentcoord::{CoordinationClient, Error, Noun, WorkflowError, lock_path};
+use agentcoord::internal::lock_path;
+use agentcoord::workflow::WorkflowError;
+use agentcoord::{CoordinationClient, Error, Noun};
 use pyo3::prelude::*;
 use pyo3::types::IntoPyDict;
 

@@ -8,7 +8,9 @@ use agentcoord::core::op::{Actor, decode};
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::{Event, Image, SessionRecord};
 use agentcoord::core::table::Table;
-use agentcoord::{CoordinationClient, Error, ReopeningClient, Result, StreamItem, Updates};
+use agentcoord::messaging::{StreamItem, Updates};
+use agentcoord::session::ReopeningClient;
+use agentcoord::{CoordinationClient, Error, Result};
 use pyo3::prelude::*;
 use tokio::sync::Mutex;
 

@@ -16,7 +16,7 @@ use crate::session::Session;
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Limiter {
     session: Py<Session>,
-    limiter: Owned<agentcoord::Limiter>,
+    limiter: Owned<agentcoord::flow::Limiter>,
 }
 
 #[pymethods]
@@ -75,7 +75,7 @@ impl Limiter {
 
 /// The quota that was taken for one call.
 #[pyclass(frozen, module = "agentcoord._native")]
-pub(crate) struct Reservation(Owned<Arc<Mutex<agentcoord::Reservation>>>);
+pub(crate) struct Reservation(Owned<Arc<Mutex<agentcoord::flow::Reservation>>>);
 
 #[pymethods]
 impl Reservation {

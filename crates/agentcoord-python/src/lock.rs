@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
-use agentcoord::{CoordinationClient, Error, FileLock, LockBuilder, Noun};
+use agentcoord::lock::{FileLock, LockBuilder};
+use agentcoord::{CoordinationClient, Error, Noun};
 use pyo3::prelude::*;
 use pyo3::types::PyList;
 use tokio::sync::Mutex;

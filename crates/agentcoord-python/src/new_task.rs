@@ -6,7 +6,8 @@ use agentcoord::core::limits;
 use agentcoord::core::op::Verb;
 use agentcoord::core::task::{Backoff, CreateTaskBatch, CreateTasks};
 use agentcoord::core::time::{WallMs, millis};
-use agentcoord::{Error, NewTask, Result, TaskSpec};
+use agentcoord::task::TaskSpec;
+use agentcoord::{Error, NewTask, Result};
 use pyo3::prelude::*;
 
 use crate::convert::{in_range, priority, seconds};

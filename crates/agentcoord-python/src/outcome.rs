@@ -1,6 +1,6 @@
 //! What became of the tasks that a program waited for or depends on.
 
-use agentcoord::{OutcomeKind, TaskOutcome};
+use agentcoord::task::{OutcomeKind, TaskOutcome};
 use pyo3::prelude::*;
 
 use crate::record::{Object, fields, list_of, record};

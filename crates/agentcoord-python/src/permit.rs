@@ -18,7 +18,7 @@ use crate::writer::Writer;
 struct Held {
     client: CoordinationClient,
     /// Empty once the permit has been released.
-    permit: Mutex<Option<agentcoord::Permit>>,
+    permit: Mutex<Option<agentcoord::flow::Permit>>,
     hold: std::sync::Mutex<Option<Hold>>,
 }
 

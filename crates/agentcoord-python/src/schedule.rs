@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use agentcoord::Schedule;
+use agentcoord::flow::Schedule;
 use pyo3::prelude::*;
 
 use crate::call::Call;

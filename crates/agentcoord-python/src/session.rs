@@ -5,10 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use agentcoord::backend::{BackendChoice, Durability};
 use agentcoord::core::board::{Mail, ThreadPriority};
 use agentcoord::core::{json, limits};
+use agentcoord::session::SessionBuilder;
 use agentcoord::settings::{AdoptedRedis, GENERIC_REDIS_VARIABLE, keys};
-use agentcoord::{BackendChoice, CoordinationClient, Durability, Error, SessionBuilder, TaskSpec};
+use agentcoord::task::TaskSpec;
+use agentcoord::{CoordinationClient, Error};
 use agentcoord_system::files::real;
 use agentcoord_util::environment::Environment;
 use pyo3::prelude::*;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Mutex;
 
-use agentcoord::Connection;
+use agentcoord::backend::Connection;
 use agentcoord::settings::{Key, find_ignored_settings};
 use agentcoord_system::fork::PerProcess;
 use agentcoord_util::environment::Environment;

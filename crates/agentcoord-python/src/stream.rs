@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use agentcoord::session::ReopeningClient;
 use agentcoord::task::Chunk;
-use agentcoord::{CoordinationClient, Error, ReopeningClient};
+use agentcoord::{CoordinationClient, Error};
 use pyo3::prelude::*;
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;

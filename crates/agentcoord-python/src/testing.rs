@@ -12,7 +12,7 @@ use crate::runtime::Owned;
 use crate::session::Session;
 
 #[pyclass(frozen, module = "agentcoord._native")]
-pub(crate) struct TestDriver(Owned<Arc<Mutex<agentcoord::TestDriver>>>);
+pub(crate) struct TestDriver(Owned<Arc<Mutex<agentcoord::testing::TestDriver>>>);
 
 #[pymethods]
 impl TestDriver {
@@ -22,7 +22,7 @@ impl TestDriver {
         session: &Session,
         #[pyo3(from_py_with = from_list)] tags: Vec<String>,
     ) -> PyResult<Py<Self>> {
-        let driver = agentcoord::TestDriver::for_tags(session.client(py)?, tags);
+        let driver = agentcoord::testing::TestDriver::for_tags(session.client(py)?, tags);
         to_object(py, Self(Owned::new(Arc::new(Mutex::new(driver)))))
     }
 

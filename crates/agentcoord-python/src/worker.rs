@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use agentcoord::{ClaimLost, CoordinationClient, Error, Failure, HandlerResult, WorkerSummary};
+use agentcoord::worker::{ClaimLost, HandlerResult, WorkerSummary};
+use agentcoord::{CoordinationClient, Error, Failure};
 use pyo3::prelude::*;
 use pyo3::types::PyList;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -234,7 +235,7 @@ impl Options {
         self,
         client: &CoordinationClient,
         phase: &watch::Sender<Phase>,
-    ) -> agentcoord::Result<agentcoord::Worker> {
+    ) -> agentcoord::Result<agentcoord::worker::Worker> {
         let grace = time_limit("grace", self.grace)?;
         let releasing = reach(phase.subscribe(), Phase::Releasing);
 
@@ -270,7 +271,11 @@ impl Options {
 }
 
 /// Lets a worker continue in later sessions, unless it runs inside a lock or claim that's lost along with this one.
-fn outlive_session(py: Python<'_>, worker: agentcoord::Worker, writer: &Writer) -> PyResult<agentcoord::Worker> {
+fn outlive_session(
+    py: Python<'_>,
+    worker: agentcoord::worker::Worker,
+    writer: &Writer,
+) -> PyResult<agentcoord::worker::Worker> {
     if writer.handler_claim.is_some() {
         return Ok(worker);
     }

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use agentcoord::backend::state_file::StateFileError;
 use agentcoord::settings::SettingsError;
-use agentcoord::state_file::StateFileError;
 use agentcoord_caller::CallerError;
 use agentcoord_check::CheckError;
 use agentcoord_git::{CommitId, GitError, RepoPath};

@@ -1,6 +1,6 @@
 //! Reads tasks from the queue, tells what they're waiting for, and fits text into their fields and prompts.
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::redact;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use agentcoord_util::escape::{escape_block, excerpt};

@@ -2,8 +2,9 @@
 
 use std::io;
 
+use agentcoord::Task;
 use agentcoord::core::task::TaskDetail;
-use agentcoord::{Task, TaskOutcome};
+use agentcoord::task::TaskOutcome;
 
 /// One of the worker's output streams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use agentcoord::core::ids::Id;
 use agentcoord::core::task::TaskDetail;
-use agentcoord::{ClaimLost, Failure, HandlerResult, Task};
+use agentcoord::worker::{ClaimLost, HandlerResult};
+use agentcoord::{Failure, Task};
 use agentcoord_caller::variables::{
     AGENT, FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, SESSION, TASK_ID, TASK_TOKEN,
 };

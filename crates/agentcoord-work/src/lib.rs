@@ -1,4 +1,4 @@
-//! Runs a command for each task that a [`Worker`](agentcoord::Worker) claims, for `agentcoord tasks work`.
+//! Runs a command for each task that a [`Worker`](agentcoord::worker::Worker) claims, for `agentcoord tasks work`.
 //!
 //! This crate is internal to AgentCoord, and its API may change in any release.
 

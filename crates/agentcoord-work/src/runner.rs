@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::{Failure, Worker, WorkerSummary};
+use agentcoord::Failure;
+use agentcoord::worker::{Worker, WorkerSummary};
 use tokio::sync::watch;
 
 use crate::front_end::FrontEnd;

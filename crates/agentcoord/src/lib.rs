@@ -102,21 +102,20 @@
 //! | choose between SQLite and Redis | [`backend`] |
 //! | test your program | [`testing`] |
 //!
-//! You make changes through the session. To list and search, get the [`Store`] from [`CoordinationClient::store`]. Its
-//! methods, such as [`tasks`](Store::tasks), return the [`TaskQueue`] and each module's other views.
+//! You make changes through the session. To list and search, get the [`Store`](backend::Store) from [`CoordinationClient::store`]. Its
+//! methods, such as [`tasks`](backend::Store::tasks), return the [`TaskQueue`](task::TaskQueue) and
+//! each module's other views.
 //!
 //! Records hold their dates in milliseconds. Most also have a method of the same name that returns a `SystemTime`, such
-//! as `created_at()` on a [`TaskInfo`].
+//! as `created_at()` on a [`TaskInfo`](task::TaskInfo).
 //!
-//! For a longer guide, see `docs/guides/rust.md` in the repository. The [`core`] crate has the raw requests and
-//! records, which most programs never need.
+//! For a longer guide, see `docs/guides/rust.md` in the repository.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 pub mod approval;
 pub mod audit;
 pub mod backend;
-mod compat;
 pub mod flow;
 pub mod lock;
 pub mod messaging;
@@ -130,14 +129,16 @@ pub mod workflow;
 
 // Shared with the CLI and the Python package, which depend on this exact version. They aren't part of the stable API.
 #[doc(hidden)]
+pub mod internal;
+#[doc(hidden)]
 pub mod monitoring;
 #[doc(hidden)]
 pub mod settings;
-
+#[doc(hidden)]
 pub use agentcoord_core as core;
+
 pub use agentcoord_core::{Disposition, Error, Noun, Result};
 
-pub use self::compat::*;
 #[doc(no_inline)]
 pub use self::{
     session::CoordinationClient,

@@ -52,7 +52,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let lock = coord.lock_file("src/api.rs").intent("Add /health").await?;
     /// assert!(matches!(coord.lock_file("src/").await, Err(Error::Held { .. })));
     /// lock.release().await?;

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use agentcoord::process::Running;
+use agentcoord::internal::process::Running;
 use agentcoord_system::processes::cpu_times;
 use agentcoord_system::programs;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use agentcoord::state_file::CacheFile;
+use agentcoord::backend::state_file::CacheFile;
 
 use crate::queue::BuildQueue;
 

@@ -1,10 +1,10 @@
 //! The state file that lists the running keepers, with their slots and the commands they hold them for.
 
-use agentcoord::Permit;
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::ids::Token;
-use agentcoord::process::{self, Liveness};
-use agentcoord::state_file::CacheFile;
+use agentcoord::flow::Permit;
+use agentcoord::internal::process::{self, Liveness};
 use serde::{Deserialize, Serialize};
 
 use super::watch::WatchedCommand;

@@ -3,8 +3,10 @@
 use std::io::{self, BufRead, Write};
 use std::time::{Duration, Instant};
 
+use agentcoord::Error;
 use agentcoord::core::agent::ProcessIdentity;
-use agentcoord::{Error, Permit, PermitBuilder, process};
+use agentcoord::flow::{Permit, PermitBuilder};
+use agentcoord::internal::process;
 use agentcoord_util::duration;
 use tokio::task::spawn_blocking;
 

@@ -5,7 +5,7 @@ use std::path::is_separator;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::ProcessIdentity;
-use agentcoord::process::{self, Liveness, Running};
+use agentcoord::internal::process::{self, Liveness, Running};
 use agentcoord_system::{processes, programs};
 use serde::{Deserialize, Serialize};
 

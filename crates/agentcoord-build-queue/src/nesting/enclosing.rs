@@ -3,7 +3,7 @@
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
-use agentcoord::process;
+use agentcoord::internal::process;
 
 use crate::error::BuildQueueError;
 use crate::names::SLOT_PREFIX;

@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::LockPath;
-use agentcoord::process::{self, Liveness};
-use agentcoord::state_file::CacheFile;
+use agentcoord::internal::process::{self, Liveness};
 use agentcoord_caller::Invocation;
 use agentcoord_caller::variables::LOCK;
 use agentcoord_util::environment::Environment;

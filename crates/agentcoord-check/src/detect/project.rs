@@ -79,7 +79,7 @@ impl Project {
         if !self.has(name) {
             return String::new();
         }
-        let bytes = agentcoord::read_named("project", &self.path.join(name)).unwrap_or_default();
+        let bytes = agentcoord::approval::approver::read_named("project", &self.path.join(name)).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
     }
 

@@ -7,7 +7,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use agentcoord::state_file::DurableFile;
+use agentcoord::backend::state_file::DurableFile;
 use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, ScratchWorktree};
 use agentcoord_system::files;
 use serde::{Deserialize, Serialize};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use agentcoord::BackendChoice;
+use agentcoord::backend::BackendChoice;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use crate::peers::start_node;

@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use agentcoord::CoordinationClient;
+use agentcoord::backend::BackendChoice;
 use agentcoord::core::limits::PATHS;
-use agentcoord::{BackendChoice, CoordinationClient};
 use agentcoord_testkit::redis_server::RedisServer;
 use futures_util::StreamExt;
 use redis::aio::{MultiplexedConnection, PubSub};

@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use agentcoord::{BackendChoice, CoordinationClient, SessionBuilder};
+use agentcoord::CoordinationClient;
+use agentcoord::backend::BackendChoice;
+use agentcoord::session::SessionBuilder;
 use agentcoord_testkit::redis_server::RedisServer;
 use tempfile::TempDir;
 

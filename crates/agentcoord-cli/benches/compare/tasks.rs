@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use agentcoord::{BackendChoice, CoordinationClient, NewTask};
+use agentcoord::backend::BackendChoice;
+use agentcoord::{CoordinationClient, NewTask};
 use futures_util::future::try_join_all;
 use redis::{Client, InfoDict};
 

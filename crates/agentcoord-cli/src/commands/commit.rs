@@ -2,10 +2,10 @@
 //!
 //! With `--check`, it acts as a git hook, for commits that are made with git itself.
 
-use agentcoord::Spelling;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::task::CompleteTask;
-use agentcoord::outcome::{self, Refusal};
+use agentcoord::internal::Spelling;
+use agentcoord::monitoring::outcome::{self, Refusal};
 use agentcoord::settings::keys::COMMIT_TRAILER;
 use agentcoord_caller::{CallerError, IfUnknown, LockOwner, workspace_variables};
 use agentcoord_commit::{

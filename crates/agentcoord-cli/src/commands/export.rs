@@ -3,7 +3,7 @@
 use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::board::{Board, ThreadFilter, ThreadStatus};
 use agentcoord::core::task::{TaskFilter, TaskStatus};

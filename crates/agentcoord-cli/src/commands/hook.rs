@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use agentcoord::Workspace;
+use agentcoord::internal::Workspace;
 use agentcoord::settings::keys::MAX_PROMPT_WAIT;
 use agentcoord_build_queue::MAX_HOOK_WAIT;
 use agentcoord_hooks::integrations::{EventKind, HookCall, Integration, Response};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use agentcoord::activity::WaitingFor;
 use agentcoord::core::agent::{HungTask, Suspect, Suspicion};
-use agentcoord::expired::list_expired;
+use agentcoord::monitoring::activity::WaitingFor;
+use agentcoord::session::expired::list_expired;
 use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord_util::duration;
 use serde::Serialize;

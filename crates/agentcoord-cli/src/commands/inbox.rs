@@ -1,6 +1,6 @@
 //! `inbox`: lists what needs a person.
 
-use agentcoord::attention::Omitted;
+use agentcoord::monitoring::attention::Omitted;
 use agentcoord_caller::is_agent;
 use serde::Serialize;
 

@@ -1,7 +1,8 @@
 //! `run`: registers an agent that lives as long as a command.
 
+use agentcoord::CoordinationClient;
+use agentcoord::backend::Connection;
 use agentcoord::core::ids::Id;
-use agentcoord::{Connection, CoordinationClient};
 use agentcoord_caller::session_variables;
 
 use crate::context::Context;

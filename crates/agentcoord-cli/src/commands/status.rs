@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use agentcoord::attention::{BacklogReader, Omitted};
+use agentcoord::backend::EngineKind;
+use agentcoord::backend::outage::name_server;
 use agentcoord::core::agent::Agent;
 use agentcoord::core::task::TaskStatus;
+use agentcoord::internal::Serving;
+use agentcoord::monitoring::attention::{BacklogReader, Omitted};
 use agentcoord::monitoring::backlog::ReadyBacklog;
-use agentcoord::outage::name_server;
 use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord::settings::{GENERIC_REDIS_VARIABLE, Settings};
-use agentcoord::{EngineKind, Serving};
 use agentcoord_build_queue::{BUILD, BuildQueue, SlotUsage, describe_busy_slots};
 use agentcoord_caller::is_agent;
 use agentcoord_history::is_internal_lock;

@@ -10,11 +10,11 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::attention::BacklogReader;
+use agentcoord::backend::{Connection, Store};
 use agentcoord::core::boxed;
+use agentcoord::monitoring::attention::BacklogReader;
 use agentcoord::settings::keys::{RETAINED, RETENTION};
 use agentcoord::settings::{REPOSITORY_FILE, Settings};
-use agentcoord::{Connection, Store};
 use agentcoord_caller::{Invocation, describe_fallback};
 use agentcoord_util::duration;
 use agentcoord_util::environment::Environment;

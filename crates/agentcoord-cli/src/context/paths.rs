@@ -1,7 +1,8 @@
 //! Turns path arguments into lock paths.
 
+use agentcoord::Error;
 use agentcoord::core::lock::LockPath;
-use agentcoord::{Error, Spelling};
+use agentcoord::internal::Spelling;
 use agentcoord_build_queue::SLOT_PREFIX;
 
 use super::Context;
@@ -15,7 +16,7 @@ impl Context {
         let mut paths = Vec::new();
         for argument in arguments {
             self.reject_machine_slot(argument)?;
-            let matches = agentcoord::lock_paths(&settings.root, &settings.cwd, &[argument]);
+            let matches = agentcoord::internal::lock_paths(&settings.root, &settings.cwd, &[argument]);
             paths.extend(matches.map_err(|error| quote_argument(error, argument))?);
         }
         Ok(paths)
@@ -26,7 +27,8 @@ impl Context {
         self.reject_machine_slot(argument)?;
 
         let settings = self.settings();
-        agentcoord::lock_path(&settings.root, &settings.cwd, argument).map_err(|error| quote_argument(error, argument))
+        agentcoord::internal::lock_path(&settings.root, &settings.cwd, argument)
+            .map_err(|error| quote_argument(error, argument))
     }
 
     /// Returns the path that identifies a plan. It's relative to the root, so that it's the same in every worktree. A

@@ -1,8 +1,8 @@
 //! Converts errors from git, checks and the merge queue. [`super::advice`] has the next steps for a landing.
 
+use agentcoord::backend::state_file::StateFileError;
 use agentcoord::core::task::Task;
-use agentcoord::state_file::StateFileError;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_check::{CheckError, detect_commands};
 use agentcoord_git::GitError;
 use agentcoord_land::{LandError, WorkerError};

@@ -171,7 +171,9 @@ impl From<&Error> for CliError {
         };
         match find_list_command(error) {
             Some((label, command)) => failure.next(label, command),
-            None if agentcoord::is_out_of_memory(error) => failure.next("see what you can do", "agentcoord doctor"),
+            None if agentcoord::internal::is_out_of_memory(error) => {
+                failure.next("see what you can do", "agentcoord doctor")
+            }
             None => failure,
         }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::{EventStream, StreamItem};
+use agentcoord::messaging::{EventStream, StreamItem};
 use agentcoord_history::narration::Detail;
 
 use super::formatter::EventFormatter;

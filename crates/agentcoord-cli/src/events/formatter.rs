@@ -2,11 +2,11 @@
 
 use std::collections::HashSet;
 
-use agentcoord::StreamItem;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::record::Event;
 use agentcoord::core::table::Table;
-use agentcoord::outcome::{Outcome, Record};
+use agentcoord::messaging::StreamItem;
+use agentcoord::monitoring::outcome::{Outcome, Record};
 use agentcoord_history::narration::{Description, Detail, Narrator, Repeats, find_task_key};
 use agentcoord_util::escape::escape_line;
 use anyhow::Context as _;

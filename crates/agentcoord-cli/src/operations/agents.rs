@@ -1,7 +1,7 @@
 //! Lists agents for the commands that show them, leaving out any whose process has died.
 
 use agentcoord::core::agent::Agent;
-use agentcoord::task_state::is_holder_name;
+use agentcoord::monitoring::task_state::is_holder_name;
 use agentcoord_history::narration::COMMAND_ROLE;
 
 use crate::context::Context;

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentcoord::Store;
-use agentcoord::attention::Need;
+use agentcoord::backend::Store;
 use agentcoord::core::agent::{Agent, AgentState, SessionKind};
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Csn;
@@ -11,7 +10,8 @@ use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::Actor;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::{Event, LockRecord, SessionRecord, TaskRecord};
-use agentcoord::outcome::{self, Outcome, Record, Refusal};
+use agentcoord::monitoring::attention::Need;
+use agentcoord::monitoring::outcome::{self, Outcome, Record, Refusal};
 use agentcoord_history::is_internal_lock;
 use agentcoord_history::records::written_records;
 use serde::Serialize;

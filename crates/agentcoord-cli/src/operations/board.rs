@@ -1,10 +1,11 @@
 //! Posts to the board as the calling agent or person.
 
-use agentcoord::attention::{Need, QUESTION_TAG};
+use agentcoord::backend::Store;
 use agentcoord::core::board::{Board, Mail, Posted, Thread, address};
 use agentcoord::core::ids::{IdPrefix, SHORT_ID};
 use agentcoord::core::op::Verb;
-use agentcoord::{Error, Noun, Store};
+use agentcoord::monitoring::attention::{Need, QUESTION_TAG};
+use agentcoord::{Error, Noun};
 use agentcoord_caller::{IfUnknown, is_agent};
 use agentcoord_plan::TaskLabel;
 use agentcoord_system::quote::shell_quote;

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::redact;
-use agentcoord::outcome::Outcome;
+use agentcoord::monitoring::outcome::Outcome;
 use agentcoord::settings::Settings;
 use agentcoord_build_queue::{BuildQueue, Slot};
 use agentcoord_check::{CheckFailure, Recipe, detect_commands, last_lines};

@@ -1,9 +1,9 @@
 //! Tells a message's author when coding agents will read it, and how to wait for a reply.
 
-use agentcoord::activity::Activity;
 use agentcoord::core::agent::Agent;
 use agentcoord::core::board::Board;
 use agentcoord::core::principal::Principal;
+use agentcoord::monitoring::activity::Activity;
 use agentcoord_hooks::{MAX_WAKES, Reach};
 use agentcoord_util::escape::mention;
 

@@ -1,9 +1,9 @@
 //! Reads what needs a person.
 
-use agentcoord::attention::{BacklogReader, FailureGroup, Need, NeedKind, read_health};
 use agentcoord::core::agent::Agent;
 use agentcoord::core::boxed;
-use agentcoord::expired::ExpiredProcess;
+use agentcoord::monitoring::attention::{BacklogReader, FailureGroup, Need, NeedKind, read_health};
+use agentcoord::session::expired::ExpiredProcess;
 use agentcoord::settings::keys::STUCK_AFTER;
 
 use super::blocked::{Blocks, find_blocks, view_needs};

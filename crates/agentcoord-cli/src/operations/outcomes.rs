@@ -9,7 +9,7 @@ use agentcoord::core::boxed;
 use agentcoord::core::lock::{Conflict, LockPath};
 use agentcoord::core::op::Actor;
 use agentcoord::core::principal::Principal;
-use agentcoord::outcome::{self, Outcome};
+use agentcoord::monitoring::outcome::{self, Outcome};
 use agentcoord_build_queue::BuildOwner;
 use agentcoord_caller::{
     CallerError, IfUnknown, Invocation, Requester, refusal_from_conflicts, refusal_from_locks, shell_principal,

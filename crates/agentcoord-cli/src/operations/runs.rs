@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use agentcoord::attention::{Need, NeedKind};
 use agentcoord::core::board::Mail;
 use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord::monitoring::attention::{Need, NeedKind};
 use agentcoord_git::Checkout;
 use agentcoord_plan::TrackedPart;
 use agentcoord_system::quote::shell_quote;

@@ -1,8 +1,8 @@
 //! Tells the tags that people have chosen from those that a team's run has added.
 
-use agentcoord::attention::QUESTION_TAG;
 use agentcoord::core::task::facts::landing::is_target_tag;
 use agentcoord::core::task::facts::run::{is_mark_tag, is_plan_tag};
+use agentcoord::monitoring::attention::QUESTION_TAG;
 use agentcoord_team::is_notice_tag;
 
 /// Joins the tags of a task or a thread, except for those that only mean something to the run that it belongs to.

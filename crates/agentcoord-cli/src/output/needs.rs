@@ -1,7 +1,7 @@
 //! Describes one thing that needs a person, as sentences and JSON.
 
-use agentcoord::attention::{BlockedTask, HungAgent, Need, NeedKind, Reason, UnfinishedTask};
 use agentcoord::core::lock::LockPath;
+use agentcoord::monitoring::attention::{BlockedTask, HungAgent, Need, NeedKind, Reason, UnfinishedTask};
 use serde::{Serialize, Serializer};
 
 use super::page::Page;

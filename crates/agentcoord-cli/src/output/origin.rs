@@ -1,6 +1,6 @@
 //! Names the task that an approval or a subtask belongs to.
 
-use agentcoord::Connection;
+use agentcoord::backend::Connection;
 use agentcoord::core::workflow::Origin;
 use agentcoord_util::text::shorten_title;
 use serde::Serialize;

@@ -1,6 +1,6 @@
 //! How pauses appear in output.
 
-use agentcoord::{Pause, TaskScope};
+use agentcoord::flow::{Pause, TaskScope};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::escape::{escape_line, shorten_principal};
 use serde::Serialize;

@@ -2,7 +2,7 @@
 //!
 //! It knows Anthropic's messages, OpenAI's chat completions and responses, and what the adapters save.
 
-use agentcoord::{SavedStep, StepKind};
+use agentcoord::workflow::{SavedStep, StepKind};
 use serde::Serialize;
 use serde_json::Value;
 

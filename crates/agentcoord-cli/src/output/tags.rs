@@ -1,7 +1,7 @@
 //! How each tag is doing, as `status`, the dashboard and the metrics show it.
 
-use agentcoord::attention::{Concern, TagHealth};
 use agentcoord::core::agent::{ANY_TAG, RunEnding};
+use agentcoord::monitoring::attention::{Concern, TagHealth};
 use agentcoord_util::duration::format_short;
 use indexmap::IndexMap;
 use serde::Serialize;

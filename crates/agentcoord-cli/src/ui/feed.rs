@@ -3,8 +3,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use agentcoord::Disposition;
 use agentcoord::core::ids::Csn;
-use agentcoord::{Disposition, EventStream};
+use agentcoord::messaging::EventStream;
 use agentcoord_history::narration::Detail;
 use tokio::sync::watch;
 

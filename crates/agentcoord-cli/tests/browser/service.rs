@@ -1,6 +1,7 @@
 //! Watching and repairing a service.
 
-use agentcoord::{BackendChoice, CoordinationClient};
+use agentcoord::CoordinationClient;
+use agentcoord::backend::BackendChoice;
 
 use crate::chromium::Chromium;
 use crate::http::Server;

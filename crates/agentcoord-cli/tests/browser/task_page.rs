@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use agentcoord::BackendChoice;
+use agentcoord::backend::BackendChoice;
 use agentcoord::prelude::*;
 use serde_json::{Value, json};
 use tokio::sync::Notify;

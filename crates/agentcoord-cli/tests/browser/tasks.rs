@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use agentcoord::{BackendChoice, CoordinationClient};
+use agentcoord::CoordinationClient;
+use agentcoord::backend::BackendChoice;
 
 use crate::chromium::Chromium;
 use crate::http::Server;

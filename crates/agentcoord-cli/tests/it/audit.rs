@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+use agentcoord::CoordinationClient;
+use agentcoord::backend::BackendChoice;
 use agentcoord::core::limits::SEAL_RUN;
-use agentcoord::{BackendChoice, CoordinationClient};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 

@@ -1,10 +1,10 @@
 //! Output stays readable with two hundred agents and five hundred locks.
 
+use agentcoord::backend::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord::core::agent::{Register, SessionKind, UpdateAgent};
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{AcquireLock, LockPath};
 use agentcoord::core::op::Actor;
-use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
 
 use crate::terminal::{Repository, Transcript};
 

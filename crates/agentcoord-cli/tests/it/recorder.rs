@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use agentcoord::backend::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord::core::op::Actor;
-use agentcoord::outcome::{self, Outcome};
-use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
+use agentcoord::monitoring::outcome::{self, Outcome};
 use tokio::runtime::{Builder, Runtime};
 
 pub(crate) struct Recorder {

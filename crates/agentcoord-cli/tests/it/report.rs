@@ -1,8 +1,9 @@
 //! `report`: its three formats, and its history on real backends, across failovers and pruning.
 
+use agentcoord::CoordinationClient;
+use agentcoord::backend::BackendChoice;
 use agentcoord::core::op::Actor;
-use agentcoord::outcome::{self, Landing, LandingResult, Outcome, Refusal};
-use agentcoord::{BackendChoice, CoordinationClient};
+use agentcoord::monitoring::outcome::{self, Landing, LandingResult, Outcome, Refusal};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::size;
 use pulldown_cmark::{Event, Options, Parser, Tag};
@@ -45,7 +46,7 @@ async fn record_outcomes(repository: &Repository, who: &str, task: &str, text: i
         },
         result,
         millis: 0,
-        evidence: agentcoord::outcome::Evidence::default(),
+        evidence: agentcoord::monitoring::outcome::Evidence::default(),
     };
     let refusal = Outcome::Refused(Refusal {
         paths: vec![text("src/a.rs")],

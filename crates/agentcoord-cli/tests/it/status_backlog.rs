@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use agentcoord::{BackendChoice, CoordinationClient, Failure, NewTask};
+use agentcoord::backend::BackendChoice;
+use agentcoord::{CoordinationClient, Failure, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::Traffic;
 

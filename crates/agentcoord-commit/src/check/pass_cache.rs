@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use agentcoord::state_file::CacheFile;
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord_check::Recipe;
 use agentcoord_git::TreeId;
 

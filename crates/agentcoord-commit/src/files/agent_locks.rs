@@ -6,7 +6,8 @@ use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath, ReleaseLock};
 use agentcoord::core::owner::Owner;
-use agentcoord::{Error, Noun, Spelling};
+use agentcoord::internal::Spelling;
+use agentcoord::{Error, Noun};
 use agentcoord_caller::{Invocation, LockOwner};
 use agentcoord_git::{Checkout, RepoPath};
 
@@ -96,7 +97,7 @@ impl<'a> AgentLocks<'a> {
     #[boxed]
     pub(super) async fn list(&self) -> Result<Vec<Lock>> {
         let settings = self.invocation.settings();
-        let checkout_id = agentcoord::checkout(&settings.root, &settings.state_dir)?;
+        let checkout_id = agentcoord::internal::checkout(&settings.root, &settings.state_dir)?;
         let store = self.invocation.store().await?;
 
         let mut locks = store.locks().of_session(&self.owner.owner.session).await?;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord_util::escape::mention;

@@ -1,8 +1,8 @@
 //! Finds the agents that have finished their turn. A person may commit their work, although its files are still locked.
 
-use agentcoord::Store;
-use agentcoord::activity::Activity;
+use agentcoord::backend::Store;
 use agentcoord::core::lock::Lock;
+use agentcoord::monitoring::activity::Activity;
 use agentcoord_caller::{SUBAGENT_ROLE, is_in_owner_chain};
 
 use super::agent_locks::is_automatic;

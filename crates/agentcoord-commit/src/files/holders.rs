@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use agentcoord::Spelling;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{LockMode, LockPath};
+use agentcoord::internal::Spelling;
 use agentcoord_caller::{Invocation, LockOwner, is_agent, is_in_owner_chain};
 
 use super::agent_locks::applies_in_checkout;
@@ -38,7 +38,7 @@ impl Holders {
             Some(owner) => Some(owner.usable_locks(&store).await?.0),
             None => None,
         };
-        let checkout_id = agentcoord::checkout(&settings.root, &settings.state_dir)?;
+        let checkout_id = agentcoord::internal::checkout(&settings.root, &settings.state_dir)?;
 
         let finished_turns = if is_agent(settings) {
             FinishedTurns::default()

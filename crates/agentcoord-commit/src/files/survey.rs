@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentcoord::Spelling;
 use agentcoord::core::lock::LockPath;
+use agentcoord::internal::Spelling;
 use agentcoord_caller::{Invocation, LockOwner};
 use agentcoord_git::{Checkout, RepoPath};
 

@@ -1,10 +1,10 @@
 //! Tells AgentCoord's own bookkeeping apart from what agents and people did.
 
-use agentcoord::attention::FAILED_LANDING_TAG;
 use agentcoord::core::agent::SessionKind;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::Actor;
 use agentcoord::core::record::{Event, SessionRecord, ThreadRecord};
+use agentcoord::monitoring::attention::FAILED_LANDING_TAG;
 
 use crate::is_internal_lock;
 use crate::records::written_records;

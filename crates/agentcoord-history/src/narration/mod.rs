@@ -6,11 +6,12 @@ mod outcomes;
 mod sentences;
 mod subjects;
 
+use agentcoord::Result;
+use agentcoord::backend::Connection;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::Event;
-use agentcoord::outcome::Record;
-use agentcoord::task_state::is_holder_name;
-use agentcoord::{Connection, Result};
+use agentcoord::monitoring::outcome::Record;
+use agentcoord::monitoring::task_state::is_holder_name;
 use agentcoord_util::escape::shorten_principal;
 
 pub use self::detail::{COMMAND_ROLE, Detail};

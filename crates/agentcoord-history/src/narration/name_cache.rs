@@ -2,13 +2,14 @@
 
 use std::collections::HashMap;
 
+use agentcoord::Result;
+use agentcoord::backend::Connection;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{LockPath, PathState};
 use agentcoord::core::op::{Actor, decode};
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::{Event, LockRecord, LockTicketRecord, SessionRecord};
 use agentcoord::core::table::{Record, Table};
-use agentcoord::{Connection, Result};
 
 use crate::records::{deleted_keys, written_records};
 

@@ -5,7 +5,7 @@ use std::fmt;
 use agentcoord::core::history::StoredOutcome;
 use agentcoord::core::limits::OUTCOME_REPEATS;
 use agentcoord::core::record::Event;
-use agentcoord::outcome::{AgentTurn, Evidence, Landing, LandingResult, Outcome, Refusal};
+use agentcoord::monitoring::outcome::{AgentTurn, Evidence, Landing, LandingResult, Outcome, Refusal};
 use agentcoord_util::duration::format_short;
 
 /// How many characters of a commit ID are shown.

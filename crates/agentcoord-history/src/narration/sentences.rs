@@ -1,8 +1,7 @@
 //! Describes an event in one line, for people. The line may contain untrusted text, which callers must escape.
 
-use agentcoord::EngineKind;
-use agentcoord::activity::Activity;
 use agentcoord::audit::{BackendChange, Entry};
+use agentcoord::backend::EngineKind;
 use agentcoord::core::agent::SessionKind;
 use agentcoord::core::lock::{ReleaseLock, RevokeLock};
 use agentcoord::core::record::{
@@ -12,8 +11,9 @@ use agentcoord::core::record::{
 use agentcoord::core::schedule::SetSchedule;
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{CancelTasks, Pause, TaskStatus, TurnTasks};
-use agentcoord::outcome::{Outcome, Record};
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::activity::Activity;
+use agentcoord::monitoring::outcome::{Outcome, Record};
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_util::escape::shorten_principal;
 use agentcoord_util::text::shorten_title;
 

@@ -13,7 +13,7 @@ use agentcoord::core::record::{
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{CancelTask, Claim, ClaimTask, CreateTasks, WithdrawTask};
 use agentcoord::core::workflow::{Origin, SendToTask, SpawnSubtasks};
-use agentcoord::outcome::{Outcome, Record};
+use agentcoord::monitoring::outcome::{Outcome, Record};
 
 use crate::records::{reply, written_records};
 

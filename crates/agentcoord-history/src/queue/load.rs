@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord::core::time::WallMs;
 use agentcoord::core::{Result, Store};
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 
 use super::tally::{OpenTasks, StateCounts, TagTally, is_open};
 

@@ -7,7 +7,7 @@ use agentcoord::core::agent::ANY_TAG;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::{TaskScope, TaskStatus};
 use agentcoord::core::time::WallMs;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 
 /// A number of tasks for each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use agentcoord::core::time::WallMs;
-use agentcoord::outcome::LandingResult;
+use agentcoord::monitoring::outcome::LandingResult;
 
 use super::results::{TaskName, Titles};
 use crate::timeline::{Span, SpanKind, TaskOutcome, TaskResult, Timeline};

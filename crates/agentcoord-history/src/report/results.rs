@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use agentcoord::core::time::WallMs;
-use agentcoord::outcome::LandingResult;
+use agentcoord::monitoring::outcome::LandingResult;
 
 use crate::timeline::{SpanKind, TaskResult, Timeline};
 

@@ -1,11 +1,12 @@
 //! Works out which requests for approval belong to a task, and describes what became of them.
 
+use agentcoord::Result;
+use agentcoord::backend::Connection;
 use agentcoord::core::agent::SessionKind;
 use agentcoord::core::approval::{ApprovalStatus, Verdict};
 use agentcoord::core::op::Actor;
 use agentcoord::core::record::{ApprovalRecord, Event, TaskRecord};
 use agentcoord::core::workflow::Origin;
-use agentcoord::{Connection, Result};
 
 use super::entry::{Entry, Kind};
 use crate::narration::{fetch_session, find_subject_approval};

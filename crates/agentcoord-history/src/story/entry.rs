@@ -1,7 +1,7 @@
 //! One thing that has happened to a task or an agent.
 
 use agentcoord::core::time::WallMs;
-use agentcoord::outcome::{LandingResult, Outcome};
+use agentcoord::monitoring::outcome::{LandingResult, Outcome};
 
 use crate::narration::{describe_outcome, describe_turn};
 

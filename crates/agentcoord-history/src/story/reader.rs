@@ -2,13 +2,14 @@
 
 use std::collections::VecDeque;
 
-use agentcoord::attention::QUESTION_TAG;
+use agentcoord::Result;
+use agentcoord::backend::{Connection, Store};
 use agentcoord::core::record::{Event, MessageRecord, TaskRecord, ThreadRecord};
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::core::time::WallMs;
-use agentcoord::outcome::{Outcome, Record};
-use agentcoord::task_state::TaskState;
-use agentcoord::{Connection, Result, Store};
+use agentcoord::monitoring::attention::QUESTION_TAG;
+use agentcoord::monitoring::outcome::{Outcome, Record};
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_util::escape::shorten_principal;
 
 use super::approvals::{describe_own_request, is_request_for_task};

@@ -4,7 +4,7 @@
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::{Event, FailedAttemptRecord, TaskRecord};
 use agentcoord::core::task::TaskStatus;
-use agentcoord::task_state::{TaskState, is_holder_name};
+use agentcoord::monitoring::task_state::{TaskState, is_holder_name};
 
 use super::entry::{Entry, Kind};
 use crate::narration::find_task_key;

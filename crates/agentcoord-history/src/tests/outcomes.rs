@@ -1,6 +1,6 @@
 //! What the report lists as finished, landed, failed and prevented.
 
-use agentcoord::outcome::{LandingResult, Outcome};
+use agentcoord::monitoring::outcome::{LandingResult, Outcome};
 use agentcoord_testkit::actor::{expect_queued, strings};
 
 use super::team::{MINUTE, Team, assert_time, landed, landing, landing_result, record, refusal};

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentcoord::activity::Activity;
 use agentcoord::core::ids::{Ticket, Token};
 use agentcoord::core::lock::Acquire;
 use agentcoord::core::task::ClaimRef;
 use agentcoord::core::time::WallMs;
-use agentcoord::outcome::LandingResult;
+use agentcoord::monitoring::activity::Activity;
+use agentcoord::monitoring::outcome::LandingResult;
 use agentcoord_testkit::actor::{TestClient, expect_claimed, expect_granted, strings};
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::size;

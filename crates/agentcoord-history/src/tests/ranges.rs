@@ -1,6 +1,6 @@
 //! Where a range begins, and what it costs to read one.
 
-use agentcoord::activity::Activity;
+use agentcoord::monitoring::activity::Activity;
 use agentcoord_testkit::actor::{expect_granted, expect_queued};
 use agentcoord_testkit::size;
 

@@ -2,13 +2,13 @@
 
 use std::ops::Deref;
 
-use agentcoord::activity::Activity;
 use agentcoord::core::agent::{Register, SessionKind, UpdateAgent};
 use agentcoord::core::history::RecordOutcome;
 use agentcoord::core::ids::Token;
 use agentcoord::core::limits;
 use agentcoord::core::time::{Clock, WallMs};
-use agentcoord::outcome::{Landing, LandingResult, Outcome, Record, Refusal};
+use agentcoord::monitoring::activity::Activity;
+use agentcoord::monitoring::outcome::{Landing, LandingResult, Outcome, Record, Refusal};
 use agentcoord_testkit::actor::{Scene, TestClient, registration, strings};
 use agentcoord_testkit::harness::{Harness, MemoryHarness};
 
@@ -123,7 +123,7 @@ pub(super) fn landing_result(landing: Landing, result: LandingResult, millis: u6
         landing,
         result,
         millis,
-        evidence: agentcoord::outcome::Evidence::default(),
+        evidence: agentcoord::monitoring::outcome::Evidence::default(),
     }
 }
 

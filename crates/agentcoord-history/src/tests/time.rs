@@ -1,11 +1,11 @@
 //! Working and waiting time, in the situations that could make it wrong.
 
-use agentcoord::activity::Activity;
 use agentcoord::core::agent::Register;
 use agentcoord::core::approval::RequestApproval;
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::task::DelegateTask;
-use agentcoord::outcome::Outcome;
+use agentcoord::monitoring::activity::Activity;
+use agentcoord::monitoring::outcome::Outcome;
 use agentcoord_testkit::actor::{TestClient, expect_queued, expect_waiting, registration};
 
 use super::team::{MINUTE, Team, assert_time, landed, landing, landing_result, record, refusal, set_activity, shell};

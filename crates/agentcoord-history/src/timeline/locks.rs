@@ -5,7 +5,7 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::record::{Event, LockRecord, LockTicketRecord};
 use agentcoord::core::table::Keyed;
 use agentcoord::core::time::WallMs;
-use agentcoord::outcome::Refusal;
+use agentcoord::monitoring::outcome::Refusal;
 
 use super::model::{SpanKind, Wait};
 use super::spans::{Cause, OpenSpan, Spans, agent_lane};

@@ -1,8 +1,8 @@
 //! The types that make up a timeline. All the text in them comes from agents, so escape it before showing it.
 
-use agentcoord::EngineKind;
+use agentcoord::backend::EngineKind;
 use agentcoord::core::time::WallMs;
-use agentcoord::outcome::{Landing, LandingResult, Refusal};
+use agentcoord::monitoring::outcome::{Landing, LandingResult, Refusal};
 
 /// What happened in a range of time.
 #[derive(Clone, Debug, PartialEq, Eq)]

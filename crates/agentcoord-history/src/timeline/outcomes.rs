@@ -3,7 +3,7 @@
 use agentcoord::core::op::Actor;
 use agentcoord::core::record::Event;
 use agentcoord::core::time::WallMs;
-use agentcoord::outcome::{Outcome, Record, Refusal};
+use agentcoord::monitoring::outcome::{Outcome, Record, Refusal};
 
 use super::model::{SpanKind, Wait};
 use super::spans::{Cause, OpenSpan, Spans};

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use agentcoord::activity::Activity;
 use agentcoord::core::agent::SessionKind;
 use agentcoord::core::op::Actor;
 use agentcoord::core::record::{Event, SessionRecord};
 use agentcoord::core::time::WallMs;
+use agentcoord::monitoring::activity::Activity;
 
 use super::model::{SpanKind, Wait};
 use super::spans::{Cause, OpenSpan, Spans, agent_lane};

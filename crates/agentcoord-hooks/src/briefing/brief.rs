@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::agent::Agent as AgentRecord;
 use agentcoord::settings::Settings;
 use agentcoord_util::escape::{escape_line, mention, quote_excerpt};

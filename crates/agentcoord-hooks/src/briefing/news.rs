@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use agentcoord::TaskOutcome;
 use agentcoord::core::approval::Approval;
 use agentcoord::core::board::{OpenThread, ThreadStatus, UpdateThread};
 use agentcoord::core::boxed;
 use agentcoord::core::principal::Principal;
+use agentcoord::task::TaskOutcome;
 use agentcoord_caller::Invocation;
 use agentcoord_util::duration::now_millis;
 use agentcoord_util::escape::mention;

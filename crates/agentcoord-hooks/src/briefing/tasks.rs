@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
-use agentcoord::state_file::CacheFile;
-use agentcoord::{OutcomeKind, TaskOutcome};
+use agentcoord::task::{OutcomeKind, TaskOutcome};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration::now_millis;
 use agentcoord_util::escape::quote_excerpt;

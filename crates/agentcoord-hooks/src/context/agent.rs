@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use agentcoord::Error;
+use agentcoord::backend::{Connection, Store};
 use agentcoord::core::agent::{Register, RegisterAgent};
 use agentcoord::core::boxed;
 use agentcoord::core::lock::Lock;
@@ -9,7 +11,6 @@ use agentcoord::core::op::{Actor, sha256};
 use agentcoord::core::owner::{Lane, Owner};
 use agentcoord::core::principal::Principal;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
-use agentcoord::{Connection, Error, Store};
 use agentcoord_caller::variables::{OWNER, SESSION, TEAM};
 use agentcoord_caller::{CallerError, Conversation, IfUnknown, Invocation, SUBAGENT_ROLE};
 use agentcoord_util::environment::Environment;

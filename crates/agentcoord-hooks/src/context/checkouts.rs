@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use agentcoord::Workspace;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath};
+use agentcoord::internal::Workspace;
 use agentcoord::settings::Settings;
 use agentcoord_git::checkout_roots;
 use agentcoord_util::escape::mention;
@@ -30,7 +30,7 @@ pub(crate) struct Checkouts<'a> {
 
 impl Checkouts<'_> {
     pub(crate) fn id(&self, root: &Path) -> Result<Id> {
-        Ok(agentcoord::checkout(root, self.state_dir)?)
+        Ok(agentcoord::internal::checkout(root, self.state_dir)?)
     }
 
     /// Maps the id of each of the repository's checkouts on this host to its root.

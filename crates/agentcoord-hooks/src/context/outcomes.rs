@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::outcome::{self, Outcome};
+use agentcoord::monitoring::outcome::{self, Outcome};
 
 use super::agent::Agent;
 

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use agentcoord::activity::Activity;
 use agentcoord::core::agent::{Heartbeat, UpdateAgent};
 use agentcoord::core::boxed;
 use agentcoord::core::redact::{self, Redacted};
+use agentcoord::monitoring::activity::Activity;
 
 use super::agent::Agent;
 use super::error::Result;

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use agentcoord::outcome::Refusal;
+use agentcoord::monitoring::outcome::Refusal;
 use agentcoord::settings::Settings;
 use agentcoord_caller::{Conversation, Invocation, NoticeLog};
 

@@ -1,9 +1,10 @@
 //! Registers agents when a session or subagent starts, and deregisters them when it ends, which releases their locks.
 
+use agentcoord::Error;
+use agentcoord::backend::state_file;
 use agentcoord::core::agent::Deregister;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
-use agentcoord::{Error, state_file};
 use agentcoord_caller::{CodingAgent, IfUnknown, Invocation, nearest_coding_agent, session_id_from_process};
 
 use super::event_handler::EventHandler;

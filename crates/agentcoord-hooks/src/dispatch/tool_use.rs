@@ -1,10 +1,10 @@
 //! Handles the events before and after a tool runs, and the permission prompt in between.
 
-use agentcoord::Store;
-use agentcoord::activity::Activity;
+use agentcoord::backend::Store;
 use agentcoord::core::lock::Lock;
 use agentcoord::core::redact;
-use agentcoord::outcome::{Outcome, Refusal};
+use agentcoord::monitoring::activity::Activity;
+use agentcoord::monitoring::outcome::{Outcome, Refusal};
 use agentcoord::settings::HookMode;
 
 use super::event_handler::EventHandler;

@@ -1,7 +1,7 @@
 //! Handles the start and the end of a model's turn.
 
-use agentcoord::activity::Activity;
 use agentcoord::core::lock::Lock;
+use agentcoord::monitoring::activity::Activity;
 use agentcoord::settings::Settings;
 
 use super::event_handler::EventHandler;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::boxed;
-use agentcoord::process::{self, Liveness};
-use agentcoord::{EventStream, StreamItem};
+use agentcoord::internal::process::{self, Liveness};
+use agentcoord::messaging::{EventStream, StreamItem};
 use agentcoord_caller::nearest_coding_agent;
 use agentcoord_git::CommitId;
 use tokio::time::{Instant, sleep, sleep_until, timeout};

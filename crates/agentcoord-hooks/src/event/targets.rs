@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
-use agentcoord::Workspace;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::redact;
+use agentcoord::internal::Workspace;
 use agentcoord_git::checkout_roots;
 use agentcoord_shell::{
     Discard, Doubt, Effects, Extent, HistoryRewrite, RepoCommand, ShellEnv, StashUse, TreeWideCommand,
@@ -301,5 +301,5 @@ fn discover_workspace(directory: &Path, home: Option<&Workspace>) -> Option<Work
 
 /// Returns `None` for a path that can't be locked, such as one that isn't Unicode.
 fn to_lock_path(root: &Path, path: &Path) -> Option<LockPath> {
-    agentcoord::lock_path(root, root, path.to_str()?).ok()
+    agentcoord::internal::lock_path(root, root, path.to_str()?).ok()
 }

@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath, PathState};

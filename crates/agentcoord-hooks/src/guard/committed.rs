@@ -11,10 +11,12 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use agentcoord::backend::Connection;
 use agentcoord::core::boxed;
 use agentcoord::core::lock::{Lock, LockPath, PathState, ReleaseLock};
 use agentcoord::core::op::Actor;
-use agentcoord::{Connection, Error, Noun, Spelling};
+use agentcoord::internal::Spelling;
+use agentcoord::{Error, Noun};
 use agentcoord_git::{Checkout, CommitId, Git, GitError, RepoPath, find_root, read_head};
 
 use crate::state::conversation::FileKey;

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use agentcoord::outcome::Refusal;
+use agentcoord::monitoring::outcome::Refusal;
 use agentcoord_commit::{Author, Journal};
 use agentcoord_git::{Git, GitError, RepoPath, find_root};
 use agentcoord_shell::{Discard, Loss};

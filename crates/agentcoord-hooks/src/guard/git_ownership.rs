@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use agentcoord::outcome::Refusal;
-use agentcoord::state_file::CacheFile;
+use agentcoord::backend::state_file::CacheFile;
+use agentcoord::monitoring::outcome::Refusal;
 use agentcoord_commit::CommitCredits;
 use agentcoord_git::{Checkout, CommitId, DatedCommit, Git, Operation};
 use agentcoord_shell::{HistoryRewrite, RepoCommand, StashUse};

@@ -1,6 +1,6 @@
 //! Reasons not to run a tool.
 
-use agentcoord::outcome::Refusal;
+use agentcoord::monitoring::outcome::Refusal;
 
 /// The decision that a tool mustn't run.
 #[derive(Debug)]

@@ -4,9 +4,10 @@
 
 use std::time::Duration;
 
+use agentcoord::backend::Connection;
 use agentcoord::core::lock::{Lock, LockPath, ReleaseLock, RenewLock};
 use agentcoord::core::op::Actor;
-use agentcoord::{Connection, Error, Noun};
+use agentcoord::{Error, Noun};
 use agentcoord_util::duration::now_millis;
 
 use crate::context::agent::Agent;

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord::activity::Activity;
+use agentcoord::monitoring::activity::Activity;
 use agentcoord_commit::CommitCredits;
 use agentcoord_git::{CommitId, Git, LogEntry, find_root, read_head};
 use agentcoord_util::duration::now_millis;

@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use agentcoord::core::lock::LockPath;
-use agentcoord::outcome::Refusal;
+use agentcoord::monitoring::outcome::Refusal;
 use agentcoord_commit::EndangeredFile;
 use agentcoord_git::{Git, RepoPath};
 use agentcoord_shell::{Doubt, Extent, TreeWideCommand};
@@ -104,7 +104,7 @@ fn find_subdirectory(root: &Path, tree_wide: &TreeWideCommand) -> Option<LockPat
     }
     // If the directory can't be resolved, assume the worst.
     let dir = real(&tree_wide.dir).ok().filter(|dir| dir != root)?;
-    agentcoord::lock_path(root, root, dir.to_str()?).ok()
+    agentcoord::internal::lock_path(root, root, dir.to_str()?).ok()
 }
 
 /// Drops the files that git doesn't ignore. If it can't tell, as for a path in a submodule, they all stay.

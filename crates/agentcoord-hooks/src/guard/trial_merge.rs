@@ -9,13 +9,13 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
+use agentcoord::backend::state_file::{self, CacheFile};
 use agentcoord::core::agent::Agent;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::sha256;
 use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord::settings::{Overrides, Settings};
-use agentcoord::state_file::{self, CacheFile};
 use agentcoord_caller::{Invocation, NoticeLog, is_team_worktree};
 use agentcoord_git::RepoPath;
 use agentcoord_git::trial_merge::{Conflict, find_conflicts};
@@ -135,8 +135,8 @@ pub fn run_trial_merge(pair_file: &Path, environment: &Environment) -> Result<()
     let settings = Settings::resolve(&Overrides::in_dir(&roots[0]), environment)?;
     let state_dir = settings.state_dir.clone();
     let checkouts = [
-        agentcoord::checkout(&roots[0], &state_dir)?,
-        agentcoord::checkout(&roots[1], &state_dir)?,
+        agentcoord::internal::checkout(&roots[0], &state_dir)?,
+        agentcoord::internal::checkout(&roots[1], &state_dir)?,
     ];
 
     let paths: Vec<LockPath> = files

@@ -175,8 +175,8 @@ impl FileChange {
 
 /// Reads a configuration file as text.
 pub(super) fn read_config(path: &Path) -> Result<String, ConfigError> {
-    let bytes =
-        agentcoord::read_named("configuration", path).map_err(|error| ConfigError::Unreadable(error.to_string()))?;
+    let bytes = agentcoord::approval::approver::read_named("configuration", path)
+        .map_err(|error| ConfigError::Unreadable(error.to_string()))?;
     String::from_utf8(bytes).map_err(|_| ConfigError::NotUtf8)
 }
 

@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::Path;
 
-use agentcoord::Workspace;
+use agentcoord::internal::Workspace;
 use agentcoord::settings::Settings;
 use agentcoord_git::checkout_roots;
 use agentcoord_system::files::free_space;

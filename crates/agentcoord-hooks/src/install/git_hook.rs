@@ -6,7 +6,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use agentcoord::Workspace;
+use agentcoord::internal::Workspace;
 use agentcoord_git::Git;
 use agentcoord_system::files::is_executable;
 use agentcoord_system::quote::shell_quote;

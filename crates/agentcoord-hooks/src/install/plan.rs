@@ -1,6 +1,6 @@
 //! A set of planned changes, and the report on what became of them.
 
-use agentcoord::Workspace;
+use agentcoord::internal::Workspace;
 use agentcoord::settings::{REPOSITORY_FILE, Settings, approve_shown_commands};
 use agentcoord_caller::is_agent;
 use serde::Serialize;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use agentcoord::Connection;
+use agentcoord::backend::Connection;
 use agentcoord::core::approval::{ApprovalStatus, CancelApproval, Consumed, RequestApproval, Verdict};
 use agentcoord::core::op::Actor;
 use agentcoord::core::principal::Principal;

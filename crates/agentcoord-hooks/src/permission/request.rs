@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use agentcoord::activity::PERMISSION_ACTION;
 use agentcoord::core::approval::RequestApproval;
+use agentcoord::monitoring::activity::PERMISSION_ACTION;
 use agentcoord_shell::APPLY_PATCH_HEADER;
 use agentcoord_util::escape::escape_line;
 use serde_json::{Map, Value, json};

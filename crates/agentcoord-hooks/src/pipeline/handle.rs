@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
-use agentcoord::Workspace;
 use agentcoord::core::boxed;
+use agentcoord::internal::Workspace;
 use agentcoord::settings::{HookMode, Overrides, Settings};
 use agentcoord_caller::Conversation;
 use agentcoord_util::environment::Environment;

@@ -6,9 +6,9 @@
 use std::fmt;
 use std::path::Path;
 
-use agentcoord::Workspace;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
+use agentcoord::internal::Workspace;
 use agentcoord::settings::HookMode;
 use agentcoord_caller::nearest_coding_agent;
 use agentcoord_caller::{Conversation, is_team_worktree};

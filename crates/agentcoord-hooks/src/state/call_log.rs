@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use agentcoord::state_file::CacheFile;
+use agentcoord::backend::state_file::CacheFile;
 use serde::{Deserialize, Serialize};
 
 use super::file_times::file_clock_now;

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
+use agentcoord::backend::state_file::{self, CacheFile, LockedFile};
 use agentcoord::core::ids::Id;
-use agentcoord::state_file::{self, CacheFile, LockedFile};
 use agentcoord_util::duration;
 
 use super::conversation::{self, ConversationState};

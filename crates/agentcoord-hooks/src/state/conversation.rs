@@ -9,10 +9,10 @@ use std::ops::Deref;
 use std::path::Path;
 use std::time::Duration;
 
+use agentcoord::backend::state_file::{self, CacheFile, LockedFile};
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::sha256;
-use agentcoord::state_file::{self, CacheFile, LockedFile};
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 

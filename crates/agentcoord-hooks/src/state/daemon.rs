@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::agent::ProcessIdentity;
-use agentcoord::process::{self, Liveness};
-use agentcoord::state_file::CacheFile;
+use agentcoord::internal::process::{self, Liveness};
 use agentcoord_caller::nearest_coding_agent;
 
 use crate::event::Event;

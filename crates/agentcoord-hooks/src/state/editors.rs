@@ -5,10 +5,10 @@
 
 use std::path::{Path, PathBuf};
 
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::sha256;
-use agentcoord::state_file::CacheFile;
 use agentcoord_git::{CommitId, raw_path};
 use serde::{Deserialize, Serialize};
 

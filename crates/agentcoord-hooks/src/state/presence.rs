@@ -4,12 +4,13 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use agentcoord::Error;
+use agentcoord::backend::Store;
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
-use agentcoord::process::{self, Liveness};
-use agentcoord::state_file::CacheFile;
-use agentcoord::{Error, Store};
+use agentcoord::internal::process::{self, Liveness};
 use agentcoord_caller::{CodingAgent, nearest_coding_agent};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

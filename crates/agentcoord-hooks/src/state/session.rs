@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::ids::{Id, Token};
 use agentcoord::core::lock::LockPath;
-use agentcoord::state_file::CacheFile;
 use agentcoord_git::raw_path;
 use serde::{Deserialize, Serialize};
 

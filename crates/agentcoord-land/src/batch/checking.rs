@@ -2,8 +2,8 @@
 
 use std::time::{Instant, SystemTime};
 
-use agentcoord::FileLock;
 use agentcoord::core::redact;
+use agentcoord::lock::FileLock;
 use agentcoord::settings::keys::LAND_TIMEOUT;
 use agentcoord_build_queue::Slot;
 use agentcoord_caller::lock_variables;

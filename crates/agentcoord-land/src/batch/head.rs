@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use agentcoord::FileLock;
+use agentcoord::lock::FileLock;
 use agentcoord_git::GitError;
 
 use super::checking::{Checker, Pass};

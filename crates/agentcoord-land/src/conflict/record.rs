@@ -1,6 +1,6 @@
 //! What we remember about a rebase or merge that we started, from one `land` to the next.
 
-use agentcoord::state_file::{self, DurableFile};
+use agentcoord::backend::state_file::{self, DurableFile};
 use agentcoord_git::{Checkout, CommitId, Operation, branch_ref};
 use agentcoord_system::files;
 use serde::{Deserialize, Serialize};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::ids::Id;
-use agentcoord::state_file::CacheFile;
 
 use crate::submission::{State, Submission};
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::SystemTime;
 
-use agentcoord::state_file::CacheFile;
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord_check::PreparedWorktree;
 use agentcoord_git::RepoPath;
 

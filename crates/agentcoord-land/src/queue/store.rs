@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use agentcoord::backend::state_file::MemoizedFile;
 use agentcoord::core::ids::Id;
-use agentcoord::state_file::MemoizedFile;
 use agentcoord_git::{Checkout, raw_path};
 use agentcoord_system::files;
 use agentcoord_system::locks::{self, LockFile};

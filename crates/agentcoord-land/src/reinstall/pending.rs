@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use agentcoord::state_file::CacheFile;
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord_git::{Checkout, CommitId, Git, checkout_roots, git_dir_of, read_head};
 use agentcoord_util::duration::now_millis;
 use serde::{Deserialize, Serialize};

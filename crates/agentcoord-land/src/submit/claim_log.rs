@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use agentcoord::state_file::CacheFile;
+use agentcoord::backend::state_file::CacheFile;
 use agentcoord_git::{Checkout, CommitId, Git, git_dir_of, read_head};
 use serde::{Deserialize, Serialize};
 

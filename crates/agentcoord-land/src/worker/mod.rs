@@ -126,7 +126,8 @@ impl<'a> LandingWorker<'a> {
         // check might otherwise wait for those very slots.
         let build_queue = BuildQueue::new(settings);
         let slots = build_queue.open_build_slots(submission.slot_tokens.clone()).await;
-        let queue_lock = agentcoord::lock_path(&settings.root, &settings.cwd, &submission.target.lock_name())?;
+        let queue_lock =
+            agentcoord::internal::lock_path(&settings.root, &settings.cwd, &submission.target.lock_name())?;
         let _loan = build_queue.lend_slots(submission.slot_tokens.clone(), &[queue_lock]);
 
         // The agent may remove its worktree while the branch waits.

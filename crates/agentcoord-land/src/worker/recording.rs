@@ -10,7 +10,7 @@ use agentcoord::CoordinationClient;
 use agentcoord::core::op::Actor;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::redact;
-use agentcoord::outcome::{self, Evidence, Landing, LandingResult, Outcome};
+use agentcoord::monitoring::outcome::{self, Evidence, Landing, LandingResult, Outcome};
 use agentcoord_caller::person_name;
 use agentcoord_check::{last_lines, read_log_end};
 use agentcoord_util::duration::millis;

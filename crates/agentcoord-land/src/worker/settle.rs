@@ -5,10 +5,10 @@
 use std::time::Duration;
 
 use agentcoord::Error;
-use agentcoord::attention::report_failed_landing;
 use agentcoord::core::board::{ThreadStatus, UpdateThread};
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
+use agentcoord::monitoring::attention::report_failed_landing;
 use agentcoord_caller::{CallerError, IfUnknown};
 use agentcoord_commit::{AgentLocks, CommitCredits};
 use agentcoord_git::{Checkout, CommitId, Git, Mode, RepoPath};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::ids::Id;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Keyed;

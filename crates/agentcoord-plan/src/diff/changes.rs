@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 
-use agentcoord::Connection;
+use agentcoord::backend::Connection;
 use agentcoord::core::boxed;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CancelTask, CreateTasks, EditTask, NewTask, RedriveTask, SettleTask};

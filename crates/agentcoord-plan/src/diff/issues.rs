@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{CancelTask, EditTask, Issue, RedriveTask, TaskStatus};

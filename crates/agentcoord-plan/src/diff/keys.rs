@@ -5,7 +5,7 @@
 
 use std::mem;
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::task::facts::import::replacement_key;
 

@@ -3,7 +3,7 @@
 //! Each import makes the queue match the plan, except that it leaves alone any task that an agent has started or
 //! finished.
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::task::NewTask;
 
 use super::builder::DiffBuilder;

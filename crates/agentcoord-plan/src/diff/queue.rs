@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::record::TaskRecord;

@@ -205,7 +205,7 @@ fn build_task(root: &Path, fields: TaskFields) -> Result<NewTask, LineError> {
         task.priority = parse_priority(priority)?;
     }
 
-    let touches = agentcoord::lock_paths(root, root, &fields.touches).map_err(LineError::Touches)?;
+    let touches = agentcoord::internal::lock_paths(root, root, &fields.touches).map_err(LineError::Touches)?;
     task.touches = touches.iter().map(ToString::to_string).collect();
 
     if let Some(max_attempts) = fields.max_attempts {

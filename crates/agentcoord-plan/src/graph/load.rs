@@ -4,13 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use agentcoord::Result;
+use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::op::decode;
 use agentcoord::core::record::{DependencyRecord, Event, TaskRecord};
 use agentcoord::core::table::{Entry, Keyed, Range, Table};
 use agentcoord::core::task::facts::dropped;
 use agentcoord::core::task::{DependencyState, Task, TaskFilter, TaskStatus, WaitCause};
-use agentcoord::{Result, Store};
 use futures_util::future::{try_join, try_join_all, try_join3};
 
 use super::model::{GraphProgress, TaskGraph};

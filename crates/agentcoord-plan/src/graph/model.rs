@@ -3,7 +3,7 @@
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::core::task::facts::dropped;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_util::escape::mention;
 use agentcoord_util::text::shorten_title;
 use serde::Serialize;

@@ -1,6 +1,6 @@
 //! Loads the tasks that earlier imports of a plan created.
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::{Id, IdPrefix};
 

@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use agentcoord::Error;
+use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::record::KeyRecord;
 use agentcoord::core::task::TaskSpec;
-use agentcoord::{Error, Store};
 
 use super::keys::{KeyIndex, LOOKUP_BATCH_KEYS};
 use crate::error::PlanError;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 
 use super::dependencies::References;
 use super::keys::KeyCollector;

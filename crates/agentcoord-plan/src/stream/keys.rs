@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::op::sha256;
 use agentcoord::core::record::KeyRecord;
 use agentcoord::core::task::NewTask;

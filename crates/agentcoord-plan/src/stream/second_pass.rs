@@ -3,9 +3,9 @@
 use std::fmt::Display;
 use std::path::PathBuf;
 
+use agentcoord::backend::{Connection, Store};
 use agentcoord::core::boxed;
 use agentcoord::core::op::Actor;
-use agentcoord::{Connection, Store};
 
 use super::dependencies::DependencyResolver;
 use super::keys::{LOOKUP_BATCH_KEYS, ReorderedLines, free_finished_keys};

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::mem;
 
-use agentcoord::Connection;
+use agentcoord::backend::Connection;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTaskBatch, CreateTasks, Created, TaskSpec};
 use agentcoord::core::{boxed, limits};

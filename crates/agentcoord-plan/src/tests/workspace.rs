@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use agentcoord::backend::{Config, Connection, ProcessLifetime, Store};
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::ids::{Csn, IdPrefix};
 use agentcoord::core::op::{Actor, Verb, decode};
 use agentcoord::core::record::{Image, TaskRecord};
 use agentcoord::core::table::{Keyed, Table};
 use agentcoord::core::task::{SettleTask, TaskStatus};
-use agentcoord::{Config, Connection, ProcessLifetime, Store};
 use tempfile::TempDir;
 
 use super::{Notes, read};

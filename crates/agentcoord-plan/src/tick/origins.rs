@@ -6,10 +6,11 @@
 use std::collections::BTreeMap;
 use std::path::{Component, Path};
 
+use agentcoord::Result;
+use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::op::Blob;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
-use agentcoord::{Result, Store};
 
 use crate::diff::ORIGIN_PREFIX;
 

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use serde::Serialize;
 
 use super::error::TickError;

@@ -1,10 +1,11 @@
 //! Reads approvals, and records votes.
 
-use agentcoord::approver::statement;
+use agentcoord::approval::Ballot;
+use agentcoord::approval::approver::statement;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::workflow::Origin;
-use agentcoord::{Ballot, CoordinationClient, Error};
+use agentcoord::{CoordinationClient, Error};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use agentcoord::ReopeningClient;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::record::FailedAttemptRecord;
 use agentcoord::core::task::{Task, TaskDetail, TaskFilter, TaskStatus};
-use agentcoord::core::workflow::{CallLogRecord, TaskMessage};
-use agentcoord::core::workflow::{SavedStep, StepKind};
-use agentcoord::{Pause, StepWait, TaskScope, WaitCause};
+use agentcoord::core::workflow::{CallLogRecord, SavedStep, StepKind, TaskMessage};
+use agentcoord::flow::{Pause, TaskScope};
+use agentcoord::session::ReopeningClient;
+use agentcoord::workflow::{StepWait, WaitCause};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use tokio::sync::Mutex;
@@ -132,7 +132,7 @@ impl Tasks {
 /// A stream of one task's states.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct TaskWatch {
-    stream: Owned<(ReopeningClient, Arc<Mutex<agentcoord::TaskWatch>>)>,
+    stream: Owned<(ReopeningClient, Arc<Mutex<agentcoord::task::TaskWatch>>)>,
 }
 
 #[pymethods]

@@ -1,6 +1,6 @@
 //! Takes a finished task's work off its run's branch. Git does that if it can, and an agent otherwise.
 
-use agentcoord::Connection;
+use agentcoord::backend::Connection;
 use agentcoord::core::op::Actor;
 use agentcoord::core::redact;
 use agentcoord::core::task::{CancelTask, RedriveTask, Task, TaskStatus};

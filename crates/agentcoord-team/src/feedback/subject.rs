@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::path::PathBuf;
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::task::Task;
 use agentcoord_git::CommitId;
 use agentcoord_land::LandContext;

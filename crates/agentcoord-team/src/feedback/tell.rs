@@ -3,7 +3,7 @@
 use agentcoord::core::board::PostMessage;
 use agentcoord::core::redact;
 use agentcoord::core::task::{RedriveTask, Task};
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_caller::IfUnknown;
 use agentcoord_land::LandContext;
 use serde::Serialize;

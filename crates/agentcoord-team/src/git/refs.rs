@@ -64,7 +64,7 @@ impl Refs {
     pub(crate) fn name_copy(&self) -> Result<String> {
         let branch = self.git().current_branch()?.unwrap_or_default();
         let root = self.checkout.root.to_string_lossy();
-        Ok(short_digest([&agentcoord::machine_name(), &*root, &branch]))
+        Ok(short_digest([&agentcoord::internal::machine_name(), &*root, &branch]))
     }
 
     /// Fails if the remote is a relative path. Git resolves that from each worktree, and the agents' are elsewhere.

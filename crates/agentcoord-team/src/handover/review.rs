@@ -1,6 +1,6 @@
 //! Keeps a run's branch in the inbox until that's merged or deleted.
 
-use agentcoord::Connection;
+use agentcoord::backend::Connection;
 use agentcoord::core::board::{Mail, OpenThread, Thread, ThreadStatus, UpdateThread};
 use agentcoord::core::op::Actor;
 use agentcoord::core::principal::Principal;

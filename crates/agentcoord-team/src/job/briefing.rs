@@ -1,7 +1,7 @@
 //! Gathers what an agent has to know for its next turn on a job.
 
 use agentcoord::core::task::TaskDetail;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_check::read_log_end;
 use agentcoord_git::CommitId;
 use agentcoord_util::escape::excerpt;

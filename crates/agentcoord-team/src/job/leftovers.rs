@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::core::agent::ProcessIdentity;
-use agentcoord::process::{Liveness, ends_within, identify, is_alive};
+use agentcoord::internal::process::{Liveness, ends_within, identify, is_alive};
 use agentcoord_caller::variables::TASK_ID;
 use agentcoord_git::{Checkout, CommitId};
 use agentcoord_system::processes::list_detached;

@@ -23,9 +23,9 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use agentcoord::CoordinationClient;
+use agentcoord::backend::state_file::{self, DurableFile};
 use agentcoord::core::ids::Id;
 use agentcoord::core::task::{Task, TaskDetail};
-use agentcoord::state_file::{self, DurableFile};
 use agentcoord_git::{Checkout, CommitId, TreeId, branch_ref};
 use agentcoord_land::{LandContext, Withdrawal};
 use tokio::sync::SemaphorePermit;

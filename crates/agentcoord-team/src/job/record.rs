@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use agentcoord::backend::state_file::DurableFile;
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::task::TaskDetail;
-use agentcoord::state_file::DurableFile;
 use agentcoord_git::{CommitId, RepoPath};
 use agentcoord_land::Queue;
 use agentcoord_util::digest::short_digest;

@@ -4,13 +4,14 @@ use std::convert::Infallible;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use agentcoord::CoordinationClient;
 use agentcoord::core::agent::Heartbeat;
 use agentcoord::core::op::Actor;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::task::TaskDetail;
-use agentcoord::outcome::{self, AgentTurn, Outcome};
+use agentcoord::internal::process;
+use agentcoord::monitoring::outcome::{self, AgentTurn, Outcome};
 use agentcoord::settings::keys::LAND_ONTO;
-use agentcoord::{CoordinationClient, process};
 use agentcoord_caller::session_variables;
 use agentcoord_caller::variables::{FENCING_TOKEN, TASK_ID, TEAM};
 use agentcoord_git::CommitId;

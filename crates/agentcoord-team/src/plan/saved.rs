@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use agentcoord::state_file::DurableFile;
+use agentcoord::backend::state_file::DurableFile;
 use agentcoord_git::CommitId;
 use agentcoord_plan::PlanFile;
 use serde::{Deserialize, Serialize};

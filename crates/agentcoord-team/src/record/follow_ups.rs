@@ -5,12 +5,13 @@
 
 use std::collections::HashMap;
 
+use agentcoord::Error;
+use agentcoord::backend::Connection;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::facts::dropped;
 use agentcoord::core::task::facts::run::{FOLLOW_UP, is_mark_tag};
 use agentcoord::core::task::{CancelTask, CreateTasks, EditTask, NewTask, Task};
-use agentcoord::{Connection, Error};
 
 use super::{Entry, RunRecord};
 use crate::error::Result;

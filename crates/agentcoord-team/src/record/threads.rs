@@ -2,11 +2,11 @@
 //!
 //! A question is a thread that's tagged with its task's mark, so any runner can pick up the answer.
 
-use agentcoord::Store;
-use agentcoord::attention::QUESTION_TAG;
+use agentcoord::backend::Store;
 use agentcoord::core::board::{Thread, ThreadFilter, ThreadStatus};
 use agentcoord::core::redact;
 use agentcoord::core::task::facts::run::is_mark_tag;
+use agentcoord::monitoring::attention::QUESTION_TAG;
 use agentcoord_util::escape::mention_author;
 
 use crate::error::Result;

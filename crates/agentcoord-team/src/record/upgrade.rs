@@ -7,10 +7,10 @@
 use std::collections::{HashMap, VecDeque};
 use std::path::Path;
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
+use agentcoord::backend::state_file::{self, DurableFile};
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::op::sha256;
-use agentcoord::state_file::{self, DurableFile};
 use agentcoord_git::{CommitId, Git};
 use agentcoord_plan::{Part, PartKey, PlanFile};
 use serde::Deserialize;

@@ -12,11 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use agentcoord::backend::Connection;
 use agentcoord::core::ids::{Id, IdPrefix, Token};
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CompleteTask, FailTask, ReleaseTask, SnoozeTask, Task, TaskDetail, TaskStatus};
 use agentcoord::settings::keys::LAND_TIMEOUT;
-use agentcoord::{Connection, CoordinationClient, audit};
+use agentcoord::{CoordinationClient, audit};
 use agentcoord_caller::Invocation;
 use agentcoord_git::{CommitId, Interrupt};
 use agentcoord_land::LandContext;

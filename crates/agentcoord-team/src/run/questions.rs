@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use agentcoord::CoordinationClient;
-use agentcoord::attention::QUESTION_TAG;
 use agentcoord::core::board::{ThreadStatus, UpdateThread};
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::facts::run::WAITING_FOR_ANSWER;
 use agentcoord::core::task::{TaskStatus, WakeTask};
+use agentcoord::monitoring::attention::QUESTION_TAG;
 
 use crate::error::Result;
 use crate::event::TaskName;

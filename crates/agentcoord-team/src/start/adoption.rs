@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord_plan::{Part, PartKey, PlanFile};

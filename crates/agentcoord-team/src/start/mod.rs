@@ -26,7 +26,8 @@ mod takeover;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use agentcoord::{CoordinationClient, FileLock};
+use agentcoord::CoordinationClient;
+use agentcoord::lock::FileLock;
 use agentcoord_git::{CommitId, TreeId};
 use agentcoord_land::LandContext;
 use agentcoord_system::locks::LockFile;

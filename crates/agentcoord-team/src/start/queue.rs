@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
+use agentcoord::backend::{Connection, Store};
 use agentcoord::core::board::{ThreadStatus, UpdateThread};
 use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::op::Actor;
@@ -10,7 +11,6 @@ use agentcoord::core::task::facts::run::is_mark_tag;
 use agentcoord::core::task::{
     CancelTask, CreateTasks, DependencyState, EditTask, NewTask, RedriveTask, SettleTask, Task,
 };
-use agentcoord::{Connection, Store};
 use agentcoord_caller::IfUnknown;
 use agentcoord_land::LandContext;
 use agentcoord_plan::PartKey;

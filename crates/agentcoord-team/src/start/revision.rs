@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::task::Task;
 use agentcoord_git::CommitId;
 use agentcoord_plan::Part;

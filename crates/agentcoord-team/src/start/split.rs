@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use agentcoord::state_file::{self, DurableFile};
+use agentcoord::backend::state_file::{self, DurableFile};
 use agentcoord_land::LandContext;
 use agentcoord_plan::{
     AgentSplit, EarlierRun, EarlierTask, LeftOut, MAX_SPLIT_BYTES, Part, PartKey, PlanFile, Ruling, Standing,

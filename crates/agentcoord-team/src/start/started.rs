@@ -1,6 +1,7 @@
 //! What a start hands over to the runner.
 
-use agentcoord::{CoordinationClient, FileLock};
+use agentcoord::CoordinationClient;
+use agentcoord::lock::FileLock;
 use agentcoord_system::locks::LockFile;
 
 use crate::record::RunRecord;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::task::Task;
 use agentcoord_land::{LandContext, find_free_name};
 use agentcoord_plan::{Part, PartKey};

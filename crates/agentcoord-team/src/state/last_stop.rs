@@ -5,7 +5,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use agentcoord::state_file::DurableFile;
+use agentcoord::backend::state_file::DurableFile;
 use serde::Deserialize;
 
 use super::run::RunState;

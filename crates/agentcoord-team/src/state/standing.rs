@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
+use agentcoord::backend::state_file::DurableFile;
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::lock::LockPath;
-use agentcoord::process::{self, Liveness};
-use agentcoord::state_file::DurableFile;
+use agentcoord::internal::process::{self, Liveness};
 use agentcoord_git::branch_ref;
 use agentcoord_land::LandContext;
 use agentcoord_system::quote::shell_quote;

@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use agentcoord::BackendChoice;
+use agentcoord::backend::BackendChoice;
 use agentcoord::core::task::Task;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT, NAMESPACE, REDIS_URL, RETENTION, TEAM_PROMPT};

@@ -66,7 +66,7 @@ impl CoordinationClient {
     ///
     /// Await the builder to submit the request, then call [`Approval::decision`] to wait for the outcome. People vote
     /// with the `agentcoord` command or on its dashboard. To record a vote from a test or from your own UI, call
-    /// [`Connection::vote`](crate::Connection::vote).
+    /// [`Connection::vote`](crate::backend::Connection::vote).
     ///
     /// ```
     /// use std::time::Duration;
@@ -75,14 +75,14 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let approval = coord
     ///     .request_approval("deploy", "Deploy v2 to production")
     ///     .payload(r#"{"version": 2}"#)
     ///     .expires_in(Duration::from_secs(600))
     ///     .await?;
     /// println!("To approve this, run `agentcoord approve {}`", approval.id());
-    /// # coord.connection().vote("ada", &approval.look().await?, agentcoord::Ballot::approve()).await?;
+    /// # coord.connection().vote("ada", &approval.look().await?, agentcoord::approval::Ballot::approve()).await?;
     ///
     /// match approval.decision().await? {
     ///     Decision::Approved => println!("Deploying"),

@@ -18,7 +18,7 @@ use crate::backend::host::{Host, missing_mode_error};
 
 impl Connection {
     /// Deletes the events that exceed the age or count limit, and returns how many there were. Streams that haven't
-    /// delivered them yet report a [gap](crate::StreamItem::Gap).
+    /// delivered them yet report a [gap](crate::messaging::StreamItem::Gap).
     ///
     /// If the workspace can fall back to SQLite, the events are applied there first. The audit log isn't affected.
     ///

@@ -20,7 +20,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// coord.create_task(NewTask::titled("Send the newsletter").group("acme")).await?;
     ///
     /// let cancelled = coord.cancel_tasks(TaskScope::group("acme"), Some("unsubscribed".into())).await?;
@@ -48,7 +48,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// coord.redrive_tasks(TaskSelection::new(TaskScope::tag("llm")).error("bad gateway")).await?;
     /// # Ok(coord.close().await?) }
     /// ```

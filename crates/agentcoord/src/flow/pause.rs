@@ -17,7 +17,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// coord.create_task(NewTask::titled("Summarize").tag("llm")).await?;
     /// coord.pause_tasks(TaskScope::tag("llm"), Some("the provider is down".into())).await?;
     /// assert!(coord.claim_task("llm").await?.is_none());

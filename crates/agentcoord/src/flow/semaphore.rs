@@ -27,7 +27,7 @@ impl CoordinationClient {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let permit = coord.semaphore("ollama", 4).acquire().await?;
     /// // At most four callers get here at the same time.
     /// permit.release().await?;

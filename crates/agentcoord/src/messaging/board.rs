@@ -24,7 +24,7 @@ impl CoordinationClient {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let posted = coord.post_thread("API changed", "I added /health").to("@human").tag("api").await?;
     /// let reply = coord.reply(posted.thread, "I also added /ready").await?;
     /// assert_eq!(reply.messages, 2);
@@ -51,7 +51,7 @@ impl CoordinationClient {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let workspace = agentcoord::TempWorkspace::new()?;
+    /// # let workspace = agentcoord::testing::TempWorkspace::new()?;
     /// # let amber = workspace.session("amber").await?;
     /// # let heron = workspace.session("heron").await?;
     /// amber.post_thread("API changed", "I added /health").to("@heron").await?;
@@ -101,7 +101,7 @@ impl CoordinationClient {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let workspace = agentcoord::TempWorkspace::new()?;
+    /// # let workspace = agentcoord::testing::TempWorkspace::new()?;
     /// # let amber = workspace.session("amber").await?;
     /// # let heron = workspace.session("heron").await?;
     /// amber.post_thread("API changed", "I added /health").to("@heron").await?;

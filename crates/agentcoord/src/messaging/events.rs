@@ -79,7 +79,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let mut events = coord.events(None).await?;
     /// coord.create_task("Build the site").await?;
     ///

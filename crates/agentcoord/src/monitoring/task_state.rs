@@ -21,7 +21,7 @@ pub enum TaskState {
     Active,
     /// Its branch is in the merge queue.
     Landing,
-    /// Its agent has asked a question, or its handler has stopped at a [wait](crate::TaskFacts::wait).
+    /// Its agent has asked a question, or its handler has stopped at a [wait](crate::task::TaskFacts::wait).
     Waiting,
     /// It can be claimed.
     Ready,

@@ -291,8 +291,8 @@ mod tests {
 
         let state = first.join(".git/agentcoord");
         assert_ne!(
-            crate::checkout(&first, &state).unwrap(),
-            crate::checkout(&second, &state).unwrap()
+            crate::internal::checkout(&first, &state).unwrap(),
+            crate::internal::checkout(&second, &state).unwrap()
         );
     }
 }

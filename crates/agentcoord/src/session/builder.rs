@@ -197,7 +197,7 @@ impl SessionBuilder {
         self
     }
 
-    /// Uses an existing connection instead of opening a new one. The connection's [`Config`](crate::Config) applies,
+    /// Uses an existing connection instead of opening a new one. The connection's [`Config`](crate::backend::Config) applies,
     /// including its approvers and all of its timeouts.
     pub fn on(mut self, connection: Connection) -> Self {
         self.connection = Some(connection);

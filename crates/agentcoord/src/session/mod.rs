@@ -140,7 +140,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let workspace = agentcoord::TempWorkspace::new()?;
+    /// # let workspace = agentcoord::testing::TempWorkspace::new()?;
     /// # let project = workspace.path();
     /// let coord = CoordinationClient::session("amber")
     ///     .role("reviewer")
@@ -168,7 +168,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// coord.create_task("Build the site").await?;
     ///
     /// let pending = TaskFilter { statuses: vec![TaskStatus::Pending], ..TaskFilter::default() };
@@ -262,7 +262,7 @@ impl CoordinationClient {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// coord.log_decision("dependency", "Switched to rustls", "OpenSSL doesn't cross-compile").await?;
     /// # Ok(coord.close().await?) }
     /// ```

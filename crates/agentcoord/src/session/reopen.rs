@@ -23,7 +23,7 @@ impl CoordinationClient {
     /// their writes keep failing. A service can leave all this to a [`ReopeningClient`](super::ReopeningClient).
     ///
     /// # Errors
-    /// `Stale` if the session was closed or evicted, or is a [child](crate::SessionBuilder::parent), whose work depends
+    /// `Stale` if the session was closed or evicted, or is a [child](crate::session::SessionBuilder::parent), whose work depends
     /// on what its parent held. Otherwise, the same as for opening a session.
     ///
     /// # Cancel safety

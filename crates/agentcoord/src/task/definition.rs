@@ -27,7 +27,7 @@ use super::TaskOutcome;
 ///
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+/// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
 /// let created = coord.create_task(SQUARE.task(7)?).await?;
 ///
 /// let routes = Routes::new().route(SQUARE, async |_task, n| anyhow::Ok(u64::from(n).pow(2)));
@@ -48,7 +48,7 @@ use super::TaskOutcome;
 ///
 /// ```compile_fail,E0308
 /// # const SQUARE: agentcoord::task::Definition<u32, u64> = agentcoord::task::Definition::new("square");
-/// fn read(outcome: &agentcoord::TaskOutcome) -> agentcoord::Result<String> {
+/// fn read(outcome: &agentcoord::task::TaskOutcome) -> agentcoord::Result<String> {
 ///     SQUARE.result(outcome)
 /// }
 /// ```

@@ -212,7 +212,7 @@ impl Task {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// # coord.create_task("Add /health").await?;
     /// # let task = coord.claim_task([]).await?.expect("a task");
     /// let lock = task.lock_file("src/api.rs").wait(Duration::from_secs(60)).await?;

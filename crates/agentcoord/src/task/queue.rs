@@ -24,7 +24,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let build = coord.create_task("Build the site").await?;
     /// let deploy = NewTask::titled("Deploy the site").tag("deploy").payload("staging")?;
     /// coord.create_task(deploy.depends_on(build.id())).await?;
@@ -50,7 +50,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let template = NewTask::titled("Resize an image").tag("images").max_attempts(5);
     /// let mut tasks = Vec::new();
     /// for file in ["logo.png", "banner.png"] {
@@ -109,7 +109,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let created = coord.create_task("Build the site").await?;
     ///
     /// let task = coord.task(created.id()).await?.task;
@@ -132,7 +132,7 @@ impl CoordinationClient {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// coord.create_task(agentcoord::NewTask::titled("Answer a ticket").key("ticket/7")).await?;
     ///
     /// let id = coord.find_task("ticket/7").await?;
@@ -151,7 +151,7 @@ impl CoordinationClient {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let created = coord.create_task("Fix it").await?;
     /// coord.edit_task(created.id(), |task| task.title("Fix the login").priority(5)).await?;
     /// # assert_eq!(coord.task(created.id()).await?.task.priority, 5);
@@ -174,7 +174,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let created = coord.create_task("Build the site").await?;
     /// coord.cancel_task(created.id(), Some("no longer needed".into())).await?;
     /// assert_eq!(coord.task(created.id()).await?.task.status, TaskStatus::Cancelled);
@@ -234,12 +234,12 @@ impl CoordinationClient {
     /// Await the builder to make the claim. If no task is ready, it returns `None` immediately, unless you set
     /// [`wait`](ClaimBuilder::wait).
     ///
-    /// This empties a queue. For concurrency and a graceful shutdown, use a [`Worker`](crate::Worker) instead.
+    /// This empties a queue. For concurrency and a graceful shutdown, use a [`Worker`](crate::worker::Worker) instead.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// # coord.create_task(agentcoord::NewTask::titled("Shout").tag("shout").payload("hello")?).await?;
     /// while let Some(task) = coord.claim_task("shout").await? {
     ///     let text: String = task.payload()?;

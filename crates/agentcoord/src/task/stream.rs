@@ -21,7 +21,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let created = coord.create_task("Say hello").await?;
     /// let mut stream = coord.stream(created.id(), None).await?;
     /// # let worker = coord.worker([]).until_empty();

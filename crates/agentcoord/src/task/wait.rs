@@ -14,8 +14,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
 use crate::backend::connection::{Blockers, Change, Connection, OpenLog, TaskState, ended_tasks};
 use crate::messaging::events::StreamItem;
-use crate::session::leader;
-use crate::session::{BuilderFuture, CloseSignal, CoordinationClient, Handler};
+use crate::session::{BuilderFuture, CloseSignal, CoordinationClient, Handler, leader};
 
 /// How long a session keeps following the event log after a wait. Starting again takes a new connection to Redis.
 const FOLLOWER_LINGER: Duration = Duration::from_secs(1);
@@ -33,7 +32,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// # let square = |n: u32| agentcoord::NewTask::titled("Square").payload(n);
     /// # let tasks = coord.create_tasks(vec![square(3)?, square(4)?]).await?;
     /// # coord.worker([]).until_empty().run(async |task| Ok(task.payload::<u32>()?.pow(2))).await?;
@@ -114,7 +113,7 @@ impl WaitTasksBuilder {
         self
     }
 
-    /// Stops waiting after this long, and returns the remaining tasks as [`Unfinished`](crate::OutcomeKind::Unfinished).
+    /// Stops waiting after this long, and returns the remaining tasks as [`Unfinished`](crate::task::OutcomeKind::Unfinished).
     /// Zero just reads the current outcomes. By default there's no timeout.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
@@ -246,7 +245,7 @@ pub(super) fn open_log(connection: &Connection) -> OpenLog {
 pub struct WaitTaskBuilder(WaitTasksBuilder);
 
 impl WaitTaskBuilder {
-    /// Stops waiting after this long, and returns the task as [`Unfinished`](crate::OutcomeKind::Unfinished). Zero just
+    /// Stops waiting after this long, and returns the task as [`Unfinished`](crate::task::OutcomeKind::Unfinished). Zero just
     /// reads the current outcome. By default there's no timeout.
     pub fn timeout(self, timeout: Duration) -> Self {
         Self(self.0.timeout(timeout))

@@ -29,7 +29,7 @@ impl CoordinationClient {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let created = coord.create_task("Build the site").await?;
     /// let mut watch = coord.watch_task(created.id()).await?;
     /// # coord.worker([]).until_empty().run(async |_| Ok(())).await?;

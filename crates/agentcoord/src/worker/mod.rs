@@ -59,7 +59,7 @@ impl CoordinationClient {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// coord.create_task(NewTask::titled("Square a number").tag("math").payload(7)?).await?;
     ///
     /// let worker = coord.worker("math").concurrency(4).until_empty();
@@ -255,7 +255,7 @@ impl Worker {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let (stop, stopped) = tokio::sync::oneshot::channel();
     /// let worker = coord
     ///     .worker("images")
@@ -323,7 +323,7 @@ impl Worker {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// # coord.create_task(agentcoord::NewTask::titled("Greet").tag("greet").payload("Ada")?).await?;
     /// let client = coord.clone();
     /// let worker = coord.worker("greet").until_empty().serve(async move |task| {

@@ -65,7 +65,7 @@ impl Task {
     /// # async fn ask_model(prompt: &str) -> std::io::Result<String> { Ok(format!("About {prompt}")) }
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// # coord.create_task("Tides").await?;
     /// let worker = coord.worker([]).until_empty().run(async |task| {
     ///     let outline = task.step("outline", || ask_model(task.title())).await?;

@@ -39,7 +39,7 @@ impl Task {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// # let sum = coord.create_task(NewTask::titled("Add up the squares").tag("sum")).await?;
     /// tokio::spawn(coord.worker("square").run(async |task| Ok(task.payload::<u32>()?.pow(2))));
     ///

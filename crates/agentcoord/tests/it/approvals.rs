@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use agentcoord::{Ballot, CoordinationClient, Decision, Error};
+use agentcoord::approval::{Ballot, Decision};
+use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::redis_server::RedisServer;
 
 use crate::test_env::TestEnv;

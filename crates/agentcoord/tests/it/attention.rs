@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use agentcoord::attention::{self, Backlog, BlockedTask, HungAgent, Need, NeedKind, Reason};
 use agentcoord::core::board::{ThreadStatus, UpdateThread};
 use agentcoord::core::limits;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::TaskStatus;
+use agentcoord::monitoring::attention::{self, Backlog, BlockedTask, HungAgent, Need, NeedKind, Reason};
 use agentcoord::{CoordinationClient, Error, Failure, NewTask};
 use agentcoord_testkit::wait;
 

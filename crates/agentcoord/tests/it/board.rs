@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use agentcoord::{Connection, CoordinationClient, ProcessLifetime};
+use agentcoord::CoordinationClient;
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;

@@ -5,7 +5,10 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
-use agentcoord::{Ballot, CoordinationClient, Decision, Error, NewTask, StreamItem, Task, TaskStatus};
+use agentcoord::approval::{Ballot, Decision};
+use agentcoord::messaging::StreamItem;
+use agentcoord::task::TaskStatus;
+use agentcoord::{CoordinationClient, Error, NewTask, Task};
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};

@@ -4,7 +4,8 @@ use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
-use agentcoord::{BackendChoice, CoordinationClient};
+use agentcoord::CoordinationClient;
+use agentcoord::backend::BackendChoice;
 use agentcoord_testkit::TEST_TIMEOUT;
 
 use crate::test_env::TestEnv;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use agentcoord::{CoordinationClient, Error, Failure, NewTask, Noun, Result, TaskStatus};
+use agentcoord::task::TaskStatus;
+use agentcoord::{CoordinationClient, Error, Failure, NewTask, Noun, Result};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use crate::test_env::TestEnv;

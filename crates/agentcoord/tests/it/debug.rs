@@ -6,9 +6,12 @@ use std::fmt::Debug;
 use std::path::Path;
 use std::time::Duration;
 
-use agentcoord::approver::{KeyList, Roll};
-use agentcoord::purge::Purge;
-use agentcoord::{Approvers, Asked, Config, NewTask, TempWorkspace};
+use agentcoord::NewTask;
+use agentcoord::approval::approver::{Approvers, KeyList, Roll};
+use agentcoord::backend::Config;
+use agentcoord::internal::Asked;
+use agentcoord::internal::Purge;
+use agentcoord::testing::TempWorkspace;
 use agentcoord_testkit::redis_server::RedisServer;
 use walkdir::{DirEntry, WalkDir};
 
@@ -127,7 +130,7 @@ async fn debug_is_short_and_hides_the_password() {
     check!(
         client.send_to_task("id", "hello"),
         task.receive::<String>("turn"),
-        agentcoord::TestDriver::new(client.clone())
+        agentcoord::testing::TestDriver::new(client.clone())
     );
     let handler = async |_| Ok::<_, agentcoord::Failure>(());
     check!(TempWorkspace::new().unwrap().test("Work", handler).await.unwrap());
@@ -139,7 +142,7 @@ async fn debug_is_short_and_hides_the_password() {
         task.open_call(
             agentcoord::workflow::Method::Step,
             "draft",
-            agentcoord::WorkflowCaller::default()
+            agentcoord::internal::WorkflowCaller::default()
         )
         .unwrap(),
         task.approval("publish", "Publish the draft"),

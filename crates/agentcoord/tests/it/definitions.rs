@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use agentcoord::Error;
 use agentcoord::prelude::*;
-use agentcoord::{Error, OutcomeKind, TempWorkspace};
+use agentcoord::task::OutcomeKind;
+use agentcoord::testing::TempWorkspace;
 use agentcoord_testkit::wait;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -97,7 +99,7 @@ async fn a_newer_push_replaces_a_running_review_once_that_is_cleaned_up(env: &Te
         let id = coord.find_task("newer").await.unwrap();
         let request = wait::until_ok_async("the request", async || match show_task(&coord, &id).await.task.wait() {
             Some(agentcoord::core::workflow::Wait {
-                awaited: agentcoord::Awaited::Approval(request),
+                awaited: agentcoord::workflow::Awaited::Approval(request),
                 ..
             }) => Ok(request),
             other => Err(format!("{other:?}")),
@@ -105,7 +107,7 @@ async fn a_newer_push_replaces_a_running_review_once_that_is_cleaned_up(env: &Te
         let request = coord.approval(request.await).look().await.unwrap();
         coord
             .connection()
-            .vote("ada", &request, agentcoord::Ballot::approve())
+            .vote("ada", &request, agentcoord::approval::Ballot::approve())
             .await
             .unwrap();
 

@@ -4,7 +4,9 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use agentcoord::{CoordinationClient, Failure, IntoFailure, NewTask, Task, TempWorkspace};
+use agentcoord::task::IntoFailure;
+use agentcoord::testing::TempWorkspace;
+use agentcoord::{CoordinationClient, Failure, NewTask, Task};
 use anyhow::Context;
 use tracing::Instrument;
 
@@ -139,7 +141,7 @@ async fn step_has_a_span_under_a_task_that_names_its_parent() {
             .await
         }
     };
-    let test = agentcoord::TempWorkspace::new()
+    let test = agentcoord::testing::TempWorkspace::new()
         .unwrap()
         .test("parent", handler)
         .await

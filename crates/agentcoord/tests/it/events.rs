@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use agentcoord::backend::Store;
 use agentcoord::core::audit::AppendAudit;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::{Csn, RequestNo};
 use agentcoord::core::op::{Actor, Op};
-use agentcoord::{EventStream, Store, StreamItem};
+use agentcoord::messaging::{EventStream, StreamItem};
 use agentcoord_testkit::redis_server::RedisServer;
 
 use crate::support::without_timers;

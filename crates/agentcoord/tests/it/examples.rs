@@ -10,7 +10,10 @@ mod recurring;
 use std::collections::BTreeSet;
 use std::process::Stdio;
 
-use agentcoord::{Ballot, CoordinationClient, EngineKind, StreamItem};
+use agentcoord::CoordinationClient;
+use agentcoord::approval::Ballot;
+use agentcoord::backend::EngineKind;
+use agentcoord::messaging::StreamItem;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use tokio::io::{AsyncBufReadExt, BufReader};

@@ -1,7 +1,8 @@
 //! What it costs to find one group's tasks, and that an earlier release's are found too.
 
 use agentcoord::core::task::TaskFilter;
-use agentcoord::{CoordinationClient, NewTask, TaskScope};
+use agentcoord::flow::TaskScope;
+use agentcoord::{CoordinationClient, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::Traffic;
 

@@ -3,8 +3,9 @@
 use std::future::pending;
 use std::time::Duration;
 
-use agentcoord::attention::{Reason, list_needs};
-use agentcoord::{AgentState, Failure, NewTask};
+use agentcoord::monitoring::attention::{Reason, list_needs};
+use agentcoord::session::AgentState;
+use agentcoord::{Failure, NewTask};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use rustix::process::Signal;
 

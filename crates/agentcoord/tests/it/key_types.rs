@@ -1,8 +1,8 @@
 //! Which kinds of SSH key can sign a vote. `ssh-keygen` is the oracle.
 
-use agentcoord::approver::{SIGNATURE_NAMESPACE, statement};
+use agentcoord::approval::approver::{SIGNATURE_NAMESPACE, statement};
+use agentcoord::approval::{Ballot, Decision};
 use agentcoord::core::approval::Verdict;
-use agentcoord::{Ballot, Decision};
 use ring::digest::{SHA256, digest};
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use ssh_key::{Algorithm, HashAlg, LineEnding, PublicKey, Signature, SshSig};

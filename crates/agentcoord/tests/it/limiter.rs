@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::ids::{Csn, IdPrefix};
 use agentcoord::core::limiter::{AdmitCalls, WaitingCall};
-use agentcoord::{CoordinationClient, Error, Failure, Limiter, NewTask};
+use agentcoord::flow::Limiter;
+use agentcoord::{CoordinationClient, Error, Failure, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 use futures_util::future::try_join_all;

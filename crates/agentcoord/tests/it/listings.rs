@@ -2,7 +2,8 @@
 
 use std::sync::Once;
 
-use agentcoord::{NewTask, TaskFilter, TaskInfo};
+use agentcoord::NewTask;
+use agentcoord::task::{TaskFilter, TaskInfo};
 
 use crate::test_env::TestEnv;
 

@@ -3,12 +3,15 @@
 use std::process::Command;
 use std::time::Duration;
 
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::agent::{AgentRegistry, AgentState, Register, Registered, SessionKind, Suspicion};
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Acquire, AcquireLock, LockPath};
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{ClaimTask, CompleteTask, CreateTasks, NewTask};
-use agentcoord::{Connection, CoordinationClient, Error, FileLock, ProcessLifetime, process};
+use agentcoord::internal::process;
+use agentcoord::lock::FileLock;
+use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use rustix::process::Signal;
 
@@ -101,7 +104,7 @@ fn shell_agent(name: &str, process: Option<agentcoord::core::agent::ProcessIdent
         role: "Engineer".to_owned(),
         working_on: None,
         capabilities: Vec::new(),
-        host: agentcoord::machine_name(),
+        host: agentcoord::internal::machine_name(),
         process,
         kind: SessionKind::Shell,
         ttl: 3_600_000,

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use agentcoord::core::agent::{Deregister, EvictAgent};
 use agentcoord::core::op::Actor;
-use agentcoord::{Error, NewTask, ReopeningClient};
+use agentcoord::session::ReopeningClient;
+use agentcoord::{Error, NewTask};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use agentcoord::Error;
+use agentcoord::approval::{Ballot, Decision};
 use agentcoord::core::agent::AgentRegistry;
 use agentcoord::core::lock::{FileLocks, RevokeLock};
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::NewTask;
-use agentcoord::{Ballot, Decision, Error};
 use agentcoord_testkit::TEST_TIMEOUT;
 use serde_json::json;
 

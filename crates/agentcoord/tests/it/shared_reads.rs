@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use agentcoord::core::op::Actor;
-use agentcoord::{Scheduler, TaskStatus, TaskWatch};
+use agentcoord::flow::Scheduler;
+use agentcoord::task::{TaskStatus, TaskWatch};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::{Traffic, count_connections, list_connections};
 use agentcoord_testkit::wait;

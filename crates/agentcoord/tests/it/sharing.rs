@@ -3,7 +3,9 @@
 use std::process::Command;
 use std::sync::Arc;
 
-use agentcoord::{Connection, Error, ProcessLifetime, TempWorkspace};
+use agentcoord::Error;
+use agentcoord::backend::{Connection, ProcessLifetime};
+use agentcoord::testing::TempWorkspace;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, size};
 use futures_util::future::{join_all, try_join_all};

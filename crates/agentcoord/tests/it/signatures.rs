@@ -1,12 +1,13 @@
 //! With approvers configured, a vote needs a valid signature. It's checked when the vote is cast, and again when the
 //! requester counts it.
 
-use agentcoord::approver::{Approvers, statement};
+use agentcoord::approval::approver::{Approvers, statement};
+use agentcoord::approval::{Ballot, Decision};
 use agentcoord::core::approval::{Approval, ApprovalStatus, CastVote, Verdict};
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::op::{Actor, decode};
 use agentcoord::core::record::{ApprovalRecord, Shape};
-use agentcoord::{Ballot, CoordinationClient, Decision, Error};
+use agentcoord::{CoordinationClient, Error};
 
 use crate::ssh_keys::SshKeys;
 use crate::test_env::TestEnv;

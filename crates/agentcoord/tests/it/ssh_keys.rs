@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use agentcoord::approver::{Approvers, KeyList, SIGNATURE_NAMESPACE};
+use agentcoord::approval::approver::{Approvers, KeyList, SIGNATURE_NAMESPACE};
 
 /// A directory of key pairs, along with the files that assign them to people.
 pub(crate) struct SshKeys {

@@ -2,6 +2,7 @@
 //! backends.
 
 use agentcoord::audit::{self, Report};
+use agentcoord::backend::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord::core::audit::chain::Head;
 use agentcoord::core::audit::label::{LABEL_DIGITS, Sought};
 use agentcoord::core::audit::verify::{Stored, Tampering, Witness};
@@ -10,7 +11,6 @@ use agentcoord::core::engine::EngineKind;
 use agentcoord::core::limits::SEAL_RUN;
 use agentcoord::core::op::{Actor, decode, encode_compact};
 use agentcoord::core::record::{AuditRecord, SealRecord, Shape, State};
-use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 

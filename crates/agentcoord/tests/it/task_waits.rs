@@ -2,10 +2,12 @@
 
 use std::time::{Duration, SystemTime};
 
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{TaskDetail, TaskStatus};
-use agentcoord::{Connection, CoordinationClient, Error, Failure, NewTask, OutcomeKind, ProcessLifetime, TaskOutcome};
+use agentcoord::task::{OutcomeKind, TaskOutcome};
+use agentcoord::{CoordinationClient, Error, Failure, NewTask};
 use agentcoord_testkit::{TEST_TIMEOUT, size, wait};
 use tokio::task::JoinHandle;
 

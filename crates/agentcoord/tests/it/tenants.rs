@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use agentcoord::{Failure, NewTask, Task, TaskScope, TaskSpec, TaskStatus};
+use agentcoord::flow::TaskScope;
+use agentcoord::task::{TaskSpec, TaskStatus};
+use agentcoord::{Failure, NewTask, Task};
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::{size, wait};
 use parking_lot::Mutex;

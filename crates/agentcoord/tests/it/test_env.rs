@@ -1,6 +1,8 @@
 //! An isolated workspace: a temporary directory, and optionally a private Redis.
 
-use agentcoord::{BackendChoice, Config, CoordinationClient, SessionBuilder};
+use agentcoord::CoordinationClient;
+use agentcoord::backend::{BackendChoice, Config};
+use agentcoord::session::SessionBuilder;
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 

@@ -1,7 +1,7 @@
 //! A call that a program has started and then left alone holds up no other.
 
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::limits;
-use agentcoord::{Connection, ProcessLifetime};
 use agentcoord_testkit::wait;
 use futures_util::FutureExt;
 

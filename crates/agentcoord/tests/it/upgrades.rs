@@ -6,11 +6,11 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use agentcoord::backend::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::failpoint;
 use agentcoord::core::snapshot::Snapshot;
 use agentcoord::core::table::Table;
-use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord_fs::{Namespace, StateDir};
 use agentcoord_redis::{Deadlines, RedisUrl, read_snapshot, server_info};
 use agentcoord_testkit::redis_server::RedisServer;

@@ -1,8 +1,9 @@
 //! How much history a process keeps when it prunes for the whole workspace.
 
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, SettleTask};
-use agentcoord::{Connection, CoordinationClient, NewTask, ProcessLifetime};
+use agentcoord::{CoordinationClient, NewTask};
 
 use crate::test_env::TestEnv;
 

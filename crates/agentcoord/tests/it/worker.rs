@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask, TaskDetail, TaskStatus};
-use agentcoord::{CoordinationClient, Error, Failure, Task, WorkerSummary};
+use agentcoord::worker::WorkerSummary;
+use agentcoord::{CoordinationClient, Error, Failure, Task};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
@@ -444,7 +445,7 @@ async fn completion_counts_even_if_the_next_claim_is_too_complex(env: &TestEnv) 
     let capabilities: Vec<String> = (0..16).map(|n| format!("can {n:02}")).collect();
     let capable = capabilities
         .iter()
-        .fold(env.session("clever"), agentcoord::SessionBuilder::capability)
+        .fold(env.session("clever"), agentcoord::session::SessionBuilder::capability)
         .await
         .unwrap();
     let keys = create_tasks(&lead, &["done"]).await;

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{AssignTask, CompleteTask, DelegateTask, TaskStatus};
-use agentcoord::{CoordinationClient, Failure, NewTask, Task, WorkerSummary};
+use agentcoord::worker::WorkerSummary;
+use agentcoord::{CoordinationClient, Failure, NewTask, Task};
 use tokio::sync::mpsc;
 
 use crate::support::show_task;

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use agentcoord::backend::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord::core::history::PruneHistory;
-use agentcoord::{BackendChoice, Config, Connection, CoordinationClient, Failure, NewTask, ProcessLifetime};
+use agentcoord::{CoordinationClient, Failure, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::Traffic;
 use agentcoord_testkit::wait;

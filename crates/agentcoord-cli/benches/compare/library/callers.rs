@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use agentcoord::{BackendChoice, CoordinationClient, EngineKind, Limiter};
+use agentcoord::CoordinationClient;
+use agentcoord::backend::{BackendChoice, EngineKind};
+use agentcoord::flow::Limiter;
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;

@@ -4,7 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use agentcoord::{CoordinationClient, EngineKind, NewTask, TaskScope, TaskSpec};
+use agentcoord::backend::EngineKind;
+use agentcoord::flow::TaskScope;
+use agentcoord::task::TaskSpec;
+use agentcoord::{CoordinationClient, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::sync::mpsc;
 

@@ -3,7 +3,9 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use agentcoord::{BackendChoice, CoordinationClient, Permit, Semaphore};
+use agentcoord::CoordinationClient;
+use agentcoord::backend::BackendChoice;
+use agentcoord::flow::{Permit, Semaphore};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use futures_util::future::try_join_all;
 

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use agentcoord::backend::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord::core::history::PruneHistory;
-use agentcoord::{BackendChoice, Config, Connection, CoordinationClient, Failure, NewTask, ProcessLifetime, Task};
+use agentcoord::{CoordinationClient, Failure, NewTask, Task};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::{Traffic, count_connections};
 use tokio::task::JoinSet;

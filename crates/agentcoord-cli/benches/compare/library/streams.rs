@@ -60,7 +60,7 @@ async fn run_replies(place: &Place, name: &str, is_streamed: bool) -> Outcome<Co
     // The worker gets a thread of its own, as it would have a machine of its own.
     let session = crate::place::session(place.workspace(&format!("{name}-worker"))?, "worker")
         .redis_url(server.url())
-        .backend(agentcoord::BackendChoice::Redis)
+        .backend(agentcoord::backend::BackendChoice::Redis)
         .namespace("bench");
     let worker = tokio::task::spawn_blocking(move || -> Outcome<()> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

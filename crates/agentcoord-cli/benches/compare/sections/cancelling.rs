@@ -7,7 +7,8 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use agentcoord::{EngineKind, NewTask};
+use agentcoord::NewTask;
+use agentcoord::backend::EngineKind;
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::wait;
 

@@ -1,6 +1,6 @@
 //! Does a backlog in a group, or a paused one, hold up other tasks?
 
-use agentcoord::EngineKind;
+use agentcoord::backend::EngineKind;
 
 use crate::bench::Bench;
 use crate::counts;

@@ -6,7 +6,8 @@
 use std::cell::RefCell;
 use std::time::{Duration, Instant};
 
-use agentcoord::{BackendChoice, Limiter};
+use agentcoord::backend::BackendChoice;
+use agentcoord::flow::Limiter;
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use futures_util::future::try_join_all;
 use tokio::time::sleep;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::EngineKind;
+use agentcoord::backend::EngineKind;
 use tokio::time::sleep;
 
 use crate::bench::Bench;

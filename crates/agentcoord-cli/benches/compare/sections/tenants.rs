@@ -7,7 +7,9 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use agentcoord::core::task::TaskFilter;
-use agentcoord::{CoordinationClient, NewTask, TaskScope, TaskSpec};
+use agentcoord::flow::TaskScope;
+use agentcoord::task::TaskSpec;
+use agentcoord::{CoordinationClient, NewTask};
 
 use super::cancelling::{Worker, count_bytes};
 use crate::bench::Bench;

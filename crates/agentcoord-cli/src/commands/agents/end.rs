@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use agentcoord::core::agent::{Agent, ProcessIdentity};
-use agentcoord::process::{self, Liveness};
+use agentcoord::internal::process::{self, Liveness};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_system::signals::{self, Signal};
 use anyhow::Context as _;
@@ -68,7 +68,7 @@ pub(super) async fn stop_or_report(
 fn explain_nothing_killed(context: &Context, agent: &Agent) {
     if agent.process.is_none() {
         context.note("the agent has no known process, so nothing was killed");
-    } else if agent.host != agentcoord::machine_name() {
+    } else if agent.host != agentcoord::internal::machine_name() {
         context.note(&format!("the agent's process is on {}; stop it there", agent.host));
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use agentcoord::Error;
 use agentcoord::core::agent::{Identity, ProcessIdentity};
-use agentcoord::process::{self, Liveness};
+use agentcoord::internal::process::{self, Liveness};
 use agentcoord_caller::{Conversation, IfUnknown};
 use serde_json::json;
 

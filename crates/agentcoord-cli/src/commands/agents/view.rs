@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use agentcoord::activity::{Activity, WaitingFor};
 use agentcoord::core::agent::{ANY_TAG, Agent, AgentState};
-use agentcoord::expired::ExpiredProcess;
-use agentcoord::location::AgentLocation;
-use agentcoord::process::Liveness;
+use agentcoord::internal::process::Liveness;
+use agentcoord::monitoring::activity::{Activity, WaitingFor};
+use agentcoord::monitoring::location::AgentLocation;
+use agentcoord::session::expired::ExpiredProcess;
 use agentcoord_history::is_internal_lock;
 use agentcoord_util::duration;
 use serde::Serialize;

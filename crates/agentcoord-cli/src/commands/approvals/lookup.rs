@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use agentcoord::Asked;
 use agentcoord::core::approval::{ApprovalDetail, ApprovalStatus};
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::op::Actor;
+use agentcoord::internal::Asked;
 use agentcoord_hooks::{Reach, track_approval};
 use tokio::time::Instant;
 

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use agentcoord::approver::{Roll, SIGNATURE_NAMESPACE};
+use agentcoord::approval::approver::{Roll, SIGNATURE_NAMESPACE};
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::SIGNING_KEY;
 use agentcoord_system::machine::HOME;
@@ -154,7 +154,7 @@ impl SigningKey {
 
         // `read_named` refuses pipes and devices, where a read could block forever. The key can sign without
         // its public half, which is only needed to find it in the approver list.
-        let line = agentcoord::read_named("signing_key", &public_key_path(&key))
+        let line = agentcoord::approval::approver::read_named("signing_key", &public_key_path(&key))
             .ok()
             .and_then(|bytes| String::from_utf8(bytes).ok());
 

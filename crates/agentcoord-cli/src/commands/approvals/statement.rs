@@ -1,6 +1,6 @@
 //! `approvals statement`: prints the text of a vote, so that it can be signed elsewhere.
 
-use agentcoord::approver::{self, SIGNATURE_NAMESPACE};
+use agentcoord::approval::approver::{self, SIGNATURE_NAMESPACE};
 use agentcoord::core::approval::Verdict;
 
 use super::lookup::find_approval;

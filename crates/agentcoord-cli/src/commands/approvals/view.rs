@@ -1,7 +1,7 @@
 //! How approvals appear in command output, and the exit code for each state.
 
-use agentcoord::Connection;
-use agentcoord::approver::Doubt;
+use agentcoord::approval::approver::Doubt;
+use agentcoord::backend::Connection;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};
 use agentcoord::core::json::JsonText;
 use agentcoord::core::workflow::Origin;

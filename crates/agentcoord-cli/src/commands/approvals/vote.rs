@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use agentcoord::approval::Ballot;
 use agentcoord::core::approval::{ApprovalDetail, ApprovalStatus, Verdict};
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::settings::keys::APPROVERS;
-use agentcoord::{Ballot, Error, Noun};
+use agentcoord::{Error, Noun};
 use agentcoord_caller::{person_name, require_person};
 use serde::Serialize;
 
@@ -118,7 +119,7 @@ pub(crate) async fn cast_votes(
     let mut items = Vec::new();
     for detail in approvals {
         let approval = &detail.approval;
-        let statement = agentcoord::approver::statement(connection.namespace(), approval, verdict);
+        let statement = agentcoord::approval::approver::statement(connection.namespace(), approval, verdict);
         let vote = async {
             let signed = key.as_ref().map(|key| key.sign(&statement)).transpose()?;
             let ballot = Ballot {
@@ -230,7 +231,9 @@ async fn choose_signer(
         return Ok((None, name));
     }
 
-    let roll = approvers.map(agentcoord::Approvers::read).transpose()?;
+    let roll = approvers
+        .map(agentcoord::approval::approver::Approvers::read)
+        .transpose()?;
     let voter = Voter {
         name: &name,
         is_explicit: voting.by.is_some(),

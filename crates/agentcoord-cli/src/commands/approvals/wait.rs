@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::Asked;
+use agentcoord::internal::Asked;
 use agentcoord_caller::IfUnknown;
 use agentcoord_util::duration;
 

@@ -4,9 +4,9 @@ use std::fs::OpenOptions;
 use std::io::Write;
 use std::path::Path;
 
-use agentcoord::Workspace;
 use agentcoord::audit::{Anchor, MARK};
 use agentcoord::core::audit::verify::Witness;
+use agentcoord::internal::Workspace;
 use agentcoord_git::{Git, GitError, NotesRef};
 
 use crate::context::Context;

@@ -1,6 +1,6 @@
 //! `audit list`: searches the log from newest to oldest, and shows the matching entries in log order.
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::audit::label::Sought;
 use serde::Serialize;
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! `board list`.
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::board::{Thread, ThreadFilter, ThreadStatus};
 use agentcoord::core::principal::Principal;
 use serde::Serialize;

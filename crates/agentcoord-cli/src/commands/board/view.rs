@@ -1,7 +1,7 @@
 //! How threads appear in command output.
 
-use agentcoord::attention::QUESTION_TAG;
 use agentcoord::core::board::{Message, Thread, ThreadPriority, ThreadStatus};
+use agentcoord::monitoring::attention::QUESTION_TAG;
 use agentcoord_util::escape::mention_author;
 use serde::Serialize;
 

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use agentcoord::{BackendChoice, CoordinationClient, NewTask};
+use agentcoord::backend::BackendChoice;
+use agentcoord::{CoordinationClient, NewTask};
 use serde::{Deserialize, Serialize};
 
 use super::sandbox::STATE;

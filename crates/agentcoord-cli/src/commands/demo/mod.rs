@@ -16,7 +16,7 @@ mod view;
 
 use std::path::PathBuf;
 
-use agentcoord::BackendChoice;
+use agentcoord::backend::BackendChoice;
 use agentcoord::settings::keys::REDIS_URL;
 use agentcoord_system::quote::shell_quote;
 

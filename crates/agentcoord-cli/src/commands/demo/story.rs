@@ -3,10 +3,11 @@
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use agentcoord::approval::Ballot;
 use agentcoord::core::task::WaitCause;
 use agentcoord::core::time::millis;
 use agentcoord::task::TaskWatch;
-use agentcoord::{Ballot, CoordinationClient, Error, audit};
+use agentcoord::{CoordinationClient, Error, audit};
 use agentcoord_system::signals::exit_signal;
 use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};

@@ -5,8 +5,9 @@ mod view;
 
 use std::time::{Duration, Instant};
 
+use agentcoord::backend::Connection;
+use agentcoord::internal::{Condition, RedisNow, Workspace};
 use agentcoord::settings::Settings;
-use agentcoord::{Condition, Connection, RedisNow, Workspace};
 use agentcoord_caller::BackendStatus;
 use agentcoord_hooks::install::{self, Consumer, Gap, Protection, Report, probe};
 use agentcoord_hooks::integrations::{HookCall, Integration};

@@ -3,7 +3,7 @@
 mod proposal;
 mod waking;
 
-use agentcoord::Workspace;
+use agentcoord::internal::Workspace;
 use agentcoord::settings::keys::{CHECK, SETUP_INPUTS};
 use agentcoord::settings::{Channel, REPOSITORY_FILE, Settings};
 use agentcoord_caller::{is_agent, require_person};

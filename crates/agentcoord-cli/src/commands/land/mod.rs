@@ -18,7 +18,7 @@ pub(crate) mod worker;
 use std::time::Duration;
 
 use agentcoord::core::agent::Agent;
-use agentcoord::location::AgentLocation;
+use agentcoord::monitoring::location::AgentLocation;
 use agentcoord_caller::variables::{TASK_ID, TEAM};
 use agentcoord_caller::{IfUnknown, is_agent};
 use agentcoord_land::LandContext;

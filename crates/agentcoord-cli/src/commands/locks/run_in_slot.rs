@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::ids::Token;
 use agentcoord::core::redact;
-use agentcoord::outcome::Outcome;
+use agentcoord::monitoring::outcome::Outcome;
 use agentcoord_build_queue::variables::{SLOT, SLOT_TOKENS, format_tokens};
 use agentcoord_build_queue::{
     BuildQueue, BuildQueueError, HeldSlot, KeeperReply, KeptSlot, SLOT_PREFIX, SlotRequest, WatchedCommand,

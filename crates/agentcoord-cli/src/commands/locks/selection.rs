@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord::core::op::Actor;
-use agentcoord::{Error, Noun, Spelling};
+use agentcoord::internal::Spelling;
+use agentcoord::{Error, Noun};
 use agentcoord_caller::IfUnknown;
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! How locks and grants appear in command output.
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{Grant, Lock, LockMode, LockPath, PathState, Waiter};
 use agentcoord_history::is_internal_lock;

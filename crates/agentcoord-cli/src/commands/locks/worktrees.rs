@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use agentcoord::Workspace;
 use agentcoord::core::agent::Agent;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::Lock;
-use agentcoord::location::AgentLocation;
+use agentcoord::internal::Workspace;
+use agentcoord::monitoring::location::AgentLocation;
 use agentcoord::settings::Settings;
 use agentcoord_git::checkout_roots;
 
@@ -36,7 +36,7 @@ impl Worktrees {
         let local = git_dir
             .iter()
             .flat_map(|git_dir| checkout_roots(git_dir))
-            .filter_map(|root| Some((agentcoord::checkout(&root, &settings.state_dir).ok()?, root)))
+            .filter_map(|root| Some((agentcoord::internal::checkout(&root, &settings.state_dir).ok()?, root)))
             .collect();
 
         let by_agent = agents

@@ -1,11 +1,11 @@
 //! Reads the workspace's events, newest first.
 
-use agentcoord::Connection;
+use agentcoord::backend::Connection;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::lock::{LockPath, LockRecord};
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::Event;
-use agentcoord::outcome::{LandingResult, Outcome, Record};
+use agentcoord::monitoring::outcome::{LandingResult, Outcome, Record};
 use agentcoord_history::narration::{Description, Narrator, affects_agent};
 use agentcoord_history::records::written_records;
 

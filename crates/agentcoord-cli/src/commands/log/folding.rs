@@ -9,7 +9,7 @@
 use std::collections::HashMap;
 
 use agentcoord::core::record::Event;
-use agentcoord::outcome::{Outcome, Record, Refusal};
+use agentcoord::monitoring::outcome::{Outcome, Record, Refusal};
 use agentcoord_history::narration::Repeats;
 
 use super::entry::Entry;

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
-use agentcoord::EngineKind;
+use agentcoord::backend::EngineKind;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::redact;
 use agentcoord::core::task::facts::dropped;

@@ -54,7 +54,7 @@ async fn list_held_files(context: &Context, planned: &Restoration) -> Result<Vec
     let store = context.store().await?;
     let owner = context.invocation().lock_owner(IfUnknown::Register).await?;
     let (own_path, _) = owner.usable_locks(&store).await?;
-    let checkout = agentcoord::checkout(&planned.root, &context.settings().state_dir)?;
+    let checkout = agentcoord::internal::checkout(&planned.root, &context.settings().state_dir)?;
 
     // As with an edit, an ancestor's locks don't block its descendants.
     let mut held = list_endangered_files(&store, &own_path, &checkout).await?;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use agentcoord::backend::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord::core::agent::AgentRegistry;
-use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord_caller::require_person;
 use agentcoord_util::escape::escape_line;
 use serde_json::json;

@@ -3,7 +3,7 @@
 use agentcoord::Error;
 use agentcoord::core::record::Counts;
 use agentcoord::core::task::TaskStatus;
-use agentcoord::purge::{Extent, Purge, Purged};
+use agentcoord::internal::{Extent, Purge, Purged};
 use agentcoord::settings::keys::NAMESPACE;
 use agentcoord::settings::{Origin, Settings};
 use agentcoord_caller::require_person;

@@ -1,6 +1,6 @@
 //! `store recover`: starts a new workspace after its database was lost.
 
-use agentcoord::{Connection, ProcessLifetime};
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord_caller::{require_person, shell_principal};
 
 use crate::backend_name::display_name;

@@ -1,7 +1,7 @@
 //! `store share`: lets other hosts use the workspace, which means giving up the SQLite fallback.
 
+use agentcoord::backend::{Config, Connection, ProcessLifetime};
 use agentcoord::core::engine::EngineKind;
-use agentcoord::{Config, Connection, ProcessLifetime};
 use agentcoord_caller::{require_person, shell_principal};
 
 use crate::context::Context;

@@ -1,7 +1,7 @@
 //! `store show`: shows the active backend, the state of the other one, and where the data is kept.
 
-use agentcoord::RedisNow;
-use agentcoord::outage::name_server;
+use agentcoord::backend::outage::name_server;
+use agentcoord::internal::RedisNow;
 use agentcoord_caller::BackendStatus;
 use agentcoord_util::duration;
 use serde::Serialize;

@@ -1,7 +1,8 @@
 //! `store use`: moves the workspace, with all its data, to the other backend.
 
+use agentcoord::Error;
+use agentcoord::backend::{BackendChoice, Connection, ProcessLifetime};
 use agentcoord::core::engine::EngineKind;
-use agentcoord::{BackendChoice, Connection, Error, ProcessLifetime};
 use agentcoord_caller::shell_principal;
 
 use crate::backend_name::{display_name, is_sqlite};

@@ -1,7 +1,7 @@
 //! `tasks edit`: changes a task's title, description, priority or tags.
 
 use agentcoord::core::task::EditTask;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_caller::IfUnknown;
 use agentcoord_util::priority;
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use agentcoord::core::task::TaskDetail;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord::task::{Chunk, StreamReader};
-use agentcoord::task_state::TaskState;
 use agentcoord_team::{Action, ActionReader};
 use agentcoord_util::text::shorten_title;
 use serde_json::Value;

@@ -2,10 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use serde::Serialize;
 
 use super::view::{TaskView, build_grid};

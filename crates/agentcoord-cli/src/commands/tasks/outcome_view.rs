@@ -1,8 +1,8 @@
 //! The outcomes of tasks, as `tasks wait` and a task's dependency results show them.
 
 use agentcoord::core::json::JsonText;
-use agentcoord::task_state::TaskState;
-use agentcoord::{OutcomeKind, TaskOutcome, TaskStatus};
+use agentcoord::monitoring::task_state::TaskState;
+use agentcoord::task::{OutcomeKind, TaskOutcome, TaskStatus};
 use agentcoord_util::escape::escape_line;
 use serde::Serialize;
 

@@ -1,7 +1,7 @@
 //! `tasks pause`.
 
-use agentcoord::TaskScope;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
+use agentcoord::flow::TaskScope;
 use agentcoord_caller::IfUnknown;
 
 use crate::context::Context;

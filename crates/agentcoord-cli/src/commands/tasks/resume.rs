@@ -1,7 +1,7 @@
 //! `tasks resume`.
 
-use agentcoord::TaskScope;
 use agentcoord::core::limiter::AdjustQuota;
+use agentcoord::flow::TaskScope;
 use agentcoord_caller::IfUnknown;
 use serde::Serialize;
 

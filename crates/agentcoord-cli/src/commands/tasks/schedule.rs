@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::Scheduler;
+use agentcoord::flow::Scheduler;
 use agentcoord_caller::IfUnknown;
 
 use super::fields::TaskFields;

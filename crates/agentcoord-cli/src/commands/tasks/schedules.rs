@@ -1,7 +1,7 @@
 //! `tasks schedules`.
 
-use agentcoord::Schedule;
 use agentcoord::core::time::WallMs;
+use agentcoord::flow::Schedule;
 use futures_util::future::try_join;
 use serde::Serialize;
 

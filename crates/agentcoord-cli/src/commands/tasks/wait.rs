@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use agentcoord::{OutcomeKind, TaskOutcome};
+use agentcoord::task::{OutcomeKind, TaskOutcome};
 use agentcoord_caller::IfUnknown;
 use agentcoord_hooks::{TaskActivity, track_tasks};
 use agentcoord_util::duration;

@@ -1,8 +1,10 @@
 //! Locks whichever of several files are free, or waits for the first one, as `locks acquire --any` does.
 
+use agentcoord::Result;
+use agentcoord::backend::Connection;
 use agentcoord::core::lock::{Acquire, AcquireLock, Conflict, Grant, ReleaseLock};
 use agentcoord::core::op::Actor;
-use agentcoord::{Connection, Result, Spelling};
+use agentcoord::internal::Spelling;
 use futures_util::future::select_all;
 
 /// The outcome of a request that may have locked only some of its files.

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use agentcoord::Error;
+use agentcoord::backend::Store;
 use agentcoord::core::agent::Agent;
 use agentcoord::core::boxed;
 use agentcoord::core::error::Waits;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Acquire, Conflict, Grant, LockPath};
-use agentcoord::{Error, Store};
 use agentcoord_caller::merge_conflicts;
 use agentcoord_util::escape::quote_path;
 use agentcoord_util::escape::{mention, quote, quote_excerpt};

@@ -4,9 +4,12 @@
 
 use std::time::Duration;
 
+use agentcoord::backend::Connection;
 use agentcoord::core::lock::{AcquireLock, Grant, LockMode, LockPath, ReleaseLock};
 use agentcoord::core::op::{Actor, Verb};
-use agentcoord::{Connection, CoordinationClient, Error, Permit, Standing};
+use agentcoord::flow::Permit;
+use agentcoord::session::Standing;
+use agentcoord::{CoordinationClient, Error};
 use agentcoord_build_queue::BuildQueue;
 use agentcoord_caller::lock_variables;
 use agentcoord_caller::variables::PERMIT;

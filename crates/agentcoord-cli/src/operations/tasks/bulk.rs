@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use agentcoord::attention::{error_matches, identify_cause};
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::flow::TaskSelection;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::attention::{error_matches, identify_cause};
+use agentcoord::monitoring::task_state::TaskState;
 
 use crate::context::{Context, input};
 use crate::error::CliError;

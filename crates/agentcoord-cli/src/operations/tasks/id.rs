@@ -1,9 +1,10 @@
 //! Task IDs as users type them: a prefix of the ID shown in lists, a plan's label such as `T1`, or `#42` for the
 //! task imported from an issue.
 
+use agentcoord::backend::Store;
 use agentcoord::core::ids::{IdPrefix, SHORT_ID};
 use agentcoord::core::task::{Issue, TaskFilter};
-use agentcoord::{Error, Noun, Store};
+use agentcoord::{Error, Noun};
 use agentcoord_plan::TaskLabel;
 use agentcoord_team::drop_superseded;
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use agentcoord::TaskOutcome;
 use agentcoord::core::limits;
 use agentcoord::core::task::{ClaimTask, TaskDetail};
+use agentcoord::task::TaskOutcome;
 use agentcoord_caller::Caller;
 use agentcoord_hooks::{TaskActivity, track_tasks};
 use agentcoord_land::record_claim;

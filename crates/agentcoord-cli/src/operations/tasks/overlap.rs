@@ -4,7 +4,7 @@ use std::fmt;
 
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::task::{Task, TaskFilter};
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_git::Git;
 use serde::Serialize;
 

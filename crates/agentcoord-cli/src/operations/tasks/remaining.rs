@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_caller::Caller;
 use serde::Serialize;
 

@@ -1,6 +1,6 @@
 //! Selects tasks by a tag or a group.
 
-use agentcoord::TaskScope;
+use agentcoord::flow::TaskScope;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ScopeArgs {

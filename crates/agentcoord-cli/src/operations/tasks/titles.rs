@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use agentcoord::{Noun, Store};
+use agentcoord::Noun;
+use agentcoord::backend::Store;
 use serde_json::{Value, json};
 
 use crate::context::Context;

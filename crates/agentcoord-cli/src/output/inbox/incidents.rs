@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use agentcoord::attention::{FailureGroup, Incident, NeedKind, TagHealth};
+use agentcoord::monitoring::attention::{FailureGroup, Incident, NeedKind, TagHealth};
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 

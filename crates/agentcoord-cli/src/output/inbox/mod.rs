@@ -7,7 +7,7 @@ mod row;
 mod runs;
 mod table;
 
-use agentcoord::attention::{FailureGroup, Health, NeedKind, Omitted};
+use agentcoord::monitoring::attention::{FailureGroup, Health, NeedKind, Omitted};
 
 pub(crate) use self::incidents::IncidentView;
 pub(crate) use self::row::{IncidentRow, Topic};

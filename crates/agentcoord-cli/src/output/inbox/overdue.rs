@@ -1,9 +1,9 @@
 //! Describes the tasks and schedules that should have started by now.
 
-use agentcoord::Schedule;
-use agentcoord::attention::{Holdup, OverdueTasks, Stall, TagHealth};
 use agentcoord::core::agent::{ANY_TAG, UnservedTasks};
 use agentcoord::core::ids::SHORT_ID;
+use agentcoord::flow::Schedule;
+use agentcoord::monitoring::attention::{Holdup, OverdueTasks, Stall, TagHealth};
 use agentcoord_system::quote::shell_quote;
 
 use super::row::{IncidentRow, Topic};

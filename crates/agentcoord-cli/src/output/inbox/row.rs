@@ -1,6 +1,6 @@
 //! One line of the list of incidents.
 
-use agentcoord::attention::FailureGroup;
+use agentcoord::monitoring::attention::FailureGroup;
 
 use crate::clock::Stamp;
 use crate::output::needs::{NeedView, show_command};

@@ -1,8 +1,8 @@
 //! Describes work that keeps running without finishing.
 
-use agentcoord::Schedule;
 use agentcoord::core::time::WallMs;
-use agentcoord::task_state::TaskState;
+use agentcoord::flow::Schedule;
+use agentcoord::monitoring::task_state::TaskState;
 
 use super::row::{IncidentRow, Topic};
 use crate::clock::Stamp;

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use agentcoord::attention::NeedKind;
+use agentcoord::monitoring::attention::NeedKind;
 
 use super::{Inbox, IncidentRow, Topic};
 use crate::clock::{Stamp, ago};

@@ -1,6 +1,6 @@
 //! Validates and runs the action that a form submits.
 
-use agentcoord::TaskScope;
+use agentcoord::flow::TaskScope;
 use maud::Markup;
 use serde::Deserialize;
 

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::limits::EVENT_WINDOW;
 use agentcoord::core::time::WallMs;

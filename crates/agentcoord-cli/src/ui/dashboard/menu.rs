@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::agent::LiveWorker;
 use agentcoord::core::task::facts::run::is_plan_tag;
 use agentcoord_land::Queue;

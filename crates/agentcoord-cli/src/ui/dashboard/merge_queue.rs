@@ -6,11 +6,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, UNIX_EPOCH};
 
-use agentcoord::Store;
+use agentcoord::backend::Store;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::time::WallMs;
-use agentcoord::outcome::{Landing, LandingResult};
+use agentcoord::monitoring::outcome::{Landing, LandingResult};
 use agentcoord_history::{Span, SpanKind, Timeline};
 use agentcoord_land::{Position, Submission, to_landing_result};
 use agentcoord_util::duration;

@@ -3,10 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use agentcoord::attention::{Health, Incident, read_health};
 use agentcoord::core::record::State;
 use agentcoord::core::task::TaskStatus;
-use agentcoord::expired::list_expired;
+use agentcoord::monitoring::attention::{Health, Incident, read_health};
+use agentcoord::session::expired::list_expired;
 use agentcoord::settings::keys::STUCK_AFTER;
 use serde_json::{Value, json};
 use tokio::sync::watch;

@@ -5,8 +5,10 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use agentcoord::Result;
+use agentcoord::backend::Connection;
 use agentcoord::core::ids::{Csn, Epoch};
-use agentcoord::{Connection, EventStream, Result, StreamItem};
+use agentcoord::messaging::{EventStream, StreamItem};
 use agentcoord_history::queue::{QueueLoad, QueueStats, read_ready_tasks};
 use tokio::sync::watch;
 

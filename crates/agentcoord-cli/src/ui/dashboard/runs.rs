@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use agentcoord::core::task::Task;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_git::Checkout;
 use agentcoord_plan::GraphProgress;
 use agentcoord_team::{ActionReader, RunState, has_runs};

@@ -1,7 +1,7 @@
 //! Turns the Tasks page's URL into a search, and builds the links to that page.
 
 use agentcoord::core::time::WallMs;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 
 use super::view::{View, ViewParams};
 use crate::clock::moment;

@@ -2,11 +2,11 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use agentcoord::activity::PERMISSION_ACTION;
-use agentcoord::attention::{Need, NeedKind, Reason};
 use agentcoord::core::approval::ApprovalDetail;
 use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::json::JsonText;
+use agentcoord::monitoring::activity::PERMISSION_ACTION;
+use agentcoord::monitoring::attention::{Need, NeedKind, Reason};
 
 use super::message::{Button, Decision, Disclosure, Message, details_hint, title_with_repository};
 use crate::context::Context;

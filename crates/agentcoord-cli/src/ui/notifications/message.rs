@@ -1,6 +1,6 @@
 //! A message to a person, and how it's shortened for a service that limits its size.
 
-use agentcoord::attention::NeedKind;
+use agentcoord::monitoring::attention::NeedKind;
 use agentcoord_util::escape::{escape_block, escape_line};
 
 use crate::context::Context;

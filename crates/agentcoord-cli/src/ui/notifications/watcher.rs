@@ -4,15 +4,16 @@ use std::collections::{HashMap, HashSet};
 use std::iter;
 use std::time::{Duration, Instant};
 
-use agentcoord::attention::{FailureGroup, Need, NeedKind, Reason};
+use agentcoord::Disposition;
 use agentcoord::core::agent::Tick;
 use agentcoord::core::op::Verb;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Table;
 use agentcoord::core::task::ConfirmTask;
 use agentcoord::core::time::WallMs;
+use agentcoord::messaging::{EventStream, StreamItem};
+use agentcoord::monitoring::attention::{FailureGroup, Need, NeedKind, Reason};
 use agentcoord::settings::keys::STUCK_AFTER;
-use agentcoord::{Disposition, EventStream, StreamItem};
 use agentcoord_history::records::written_records;
 
 use super::approvals::ApprovalButtons;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use agentcoord::outcome::LandingResult;
-use agentcoord::state_file::CacheFile;
+use agentcoord::backend::state_file::CacheFile;
+use agentcoord::monitoring::outcome::LandingResult;
 use serde_json::{Value, json};
 
 use super::{add_task, landing, texts};

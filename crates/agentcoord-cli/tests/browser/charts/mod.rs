@@ -4,7 +4,7 @@ mod graph;
 mod merge_queue;
 mod timeline;
 
-use agentcoord::outcome::{Landing, LandingResult, Outcome, Refusal};
+use agentcoord::monitoring::outcome::{Landing, LandingResult, Outcome, Refusal};
 use serde_json::{Value, json};
 
 use crate::chromium::Chromium;
@@ -33,7 +33,7 @@ fn landing(branch: &str, task: Option<&str>, result: LandingResult) -> Outcome {
         landing,
         result,
         millis: 5_000,
-        evidence: agentcoord::outcome::Evidence::default(),
+        evidence: agentcoord::monitoring::outcome::Evidence::default(),
     }
 }
 

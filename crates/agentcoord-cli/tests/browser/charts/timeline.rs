@@ -1,6 +1,6 @@
 //! Tests of the timeline.
 
-use agentcoord::outcome::{LandingResult, Outcome};
+use agentcoord::monitoring::outcome::{LandingResult, Outcome};
 use serde_json::json;
 
 use super::{add_task, landing, refusal, texts};

@@ -4,7 +4,7 @@ use std::future::pending;
 use std::path::Path;
 use std::sync::Arc;
 
-use agentcoord::BackendChoice;
+use agentcoord::backend::BackendChoice;
 use agentcoord::prelude::*;
 use tokio::task::JoinSet;
 

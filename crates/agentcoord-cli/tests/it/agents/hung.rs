@@ -2,9 +2,11 @@
 
 use std::process::Command;
 
+use agentcoord::CoordinationClient;
+use agentcoord::backend::BackendChoice;
 use agentcoord::core::agent::{ProcessIdentity, Register, Tick};
 use agentcoord::core::op::Actor;
-use agentcoord::{BackendChoice, CoordinationClient, process};
+use agentcoord::internal::process;
 use agentcoord_testkit::actor::registration;
 use agentcoord_testkit::wait;
 use serde_json::json;

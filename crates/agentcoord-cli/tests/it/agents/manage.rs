@@ -156,13 +156,14 @@ fn evict_kills_processes_that_ignore_sigterm() {
     let script = "trap 'sleep 600 & echo $!' TERM; echo $$; while :; do sleep 1; done";
     let mut running = person.start(&["run", "--name", "worker", "--", "sh", "-c", script]);
     let mut lines = BufReader::new(running.child().stdout.take().unwrap()).lines();
-    let mut next_process = || agentcoord::process::identify(lines.next().unwrap().unwrap().parse().unwrap()).unwrap();
+    let mut next_process =
+        || agentcoord::internal::process::identify(lines.next().unwrap().unwrap().parse().unwrap()).unwrap();
     let command = next_process();
 
     let evicting = person.start(&["agents", "evict", "worker", "--kill", "-m", "it hangs"]);
 
     for process in [command, next_process()] {
-        assert!(agentcoord::process::ends_within(
+        assert!(agentcoord::internal::process::ends_within(
             &process,
             std::time::Duration::from_secs(60)
         ));

@@ -1,7 +1,7 @@
 //! What landings add to the event log.
 
-use agentcoord::outcome::{Landing, LandingResult};
-use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime};
+use agentcoord::backend::{BackendChoice, Config, Connection, ProcessLifetime};
+use agentcoord::monitoring::outcome::{Landing, LandingResult};
 use agentcoord_history::{History, Span, SpanKind, Wait};
 use agentcoord_testkit::redis_server::RedisServer;
 use rustix::process::{Pid, Signal, kill_process};

@@ -4,8 +4,9 @@ use std::collections::HashSet;
 use std::io;
 use std::time::Duration;
 
+use agentcoord::backend::BackendChoice;
 use agentcoord::core::limits::TASKS_PER_LOOK;
-use agentcoord::{BackendChoice, CoordinationClient, NewTask};
+use agentcoord::{CoordinationClient, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! The dashboard's timeline: what it reads, and how it shows failovers and pruning. The browser tests cover the rest.
 
-use agentcoord::BackendChoice;
-use agentcoord::outcome::Outcome;
+use agentcoord::backend::BackendChoice;
+use agentcoord::monitoring::outcome::Outcome;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 

@@ -1,6 +1,8 @@
 //! A Redis server that's out of memory refuses new content, but everything that leads out of that state works.
 
-use agentcoord::{BackendChoice, CoordinationClient, NewTask, SessionBuilder};
+use agentcoord::backend::BackendChoice;
+use agentcoord::session::SessionBuilder;
+use agentcoord::{CoordinationClient, NewTask};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::Value;

@@ -1,6 +1,7 @@
 //! Pruning and sealing in a workspace that has no leader.
 
-use agentcoord::{Config, Connection, ProcessLifetime, Workspace};
+use agentcoord::backend::{Config, Connection, ProcessLifetime};
+use agentcoord::internal::Workspace;
 use serde_json::{Value, json};
 
 use crate::conversation::Conversation;

@@ -1,8 +1,9 @@
 //! How tasks are presented: their history, labels and states, and any overlapping work.
 
+use agentcoord::backend::BackendChoice;
 use agentcoord::core::op::Actor;
-use agentcoord::outcome::{self, Evidence, Landing, LandingResult, Outcome};
-use agentcoord::{BackendChoice, CoordinationClient, NewTask};
+use agentcoord::monitoring::outcome::{self, Evidence, Landing, LandingResult, Outcome};
+use agentcoord::{CoordinationClient, NewTask};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use crate::http::{Server, send};

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use agentcoord::{BackendChoice, CoordinationClient, Failure, NewTask, Task};
+use agentcoord::backend::BackendChoice;
+use agentcoord::{CoordinationClient, Failure, NewTask, Task};
 use agentcoord_testkit::{released, wait};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;

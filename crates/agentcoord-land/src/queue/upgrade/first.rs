@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord::state_file::{self, DurableFile};
+use agentcoord::backend::state_file::{self, DurableFile};
 use agentcoord_git::{Checkout, CommitId, Git, RepoPath, checkout_roots, git_dir_of};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -6,8 +6,8 @@
 use std::path::PathBuf;
 use std::time::SystemTime;
 
+use agentcoord::backend::state_file::{self, DurableFile};
 use agentcoord::core::ids::Id;
-use agentcoord::state_file::{self, DurableFile};
 use agentcoord_git::{CommitId, Git, raw_path};
 use agentcoord_util::digest::short_digest;
 use serde::Deserialize;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use agentcoord::core::task::Task;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_system::quote::shell_quote;
 
 /// A coding agent's conversation.

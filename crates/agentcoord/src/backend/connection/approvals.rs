@@ -159,7 +159,7 @@ impl Connection {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let approval = coord.request_approval("deploy", "Deploy v2").await?;
     ///
     /// for pending in coord.store().await?.approvals().list(Some(ApprovalStatus::Pending)).await? {

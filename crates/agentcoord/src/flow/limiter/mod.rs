@@ -32,7 +32,7 @@ impl CoordinationClient {
     /// # use std::time::Duration;
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// let claude = coord.limiter("claude", Duration::from_secs(60)).requests(1_000).tokens(450_000);
     ///
     /// let mut call = claude.take(5_000).await?;

@@ -25,7 +25,7 @@ impl CoordinationClient {
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::TempWorkspace::new()?.session("amber").await?;
+    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
     /// coord.schedule("digest", "0 9 * * 1-5", "Write the digest").zone("America/New_York").await?;
     ///
     /// let schedules = coord.store().await?.schedules().await?;

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 
 use super::Scheduler;
 use super::times::find_next;
-use crate::{Config, Connection, ProcessLifetime};
+use crate::backend::{Config, Connection, ProcessLifetime};
 
 const ZONE: &str = "America/New_York";
 const HOUR: u64 = 3_600_000;

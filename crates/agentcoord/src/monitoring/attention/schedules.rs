@@ -7,8 +7,8 @@ use agentcoord_core::time::WallMs;
 use agentcoord_core::{Result, Store, boxed};
 
 use super::tags::{SEVERAL, TagHealth, read_task};
-use crate::WaitCause;
 use crate::monitoring::task_state::TaskState;
+use crate::workflow::WaitCause;
 
 /// If a schedule has skipped several runs, returns the state of the task that's in the way, and since when that has made
 /// no progress. Returns `None` if the task has an excuse.

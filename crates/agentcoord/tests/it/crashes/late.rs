@@ -1,8 +1,9 @@
 //! Requests that arrive long after their process has died.
 
+use agentcoord::CoordinationClient;
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::task::{TaskFilter, TaskQueue};
-use agentcoord::{Connection, CoordinationClient, ProcessLifetime};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use agentcoord::SessionBuilder;
 use agentcoord::core::lock::LockPath;
+use agentcoord::session::SessionBuilder;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use serde::{Deserialize, Serialize};

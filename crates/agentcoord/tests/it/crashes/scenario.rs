@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
 
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::agent::Tick;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{TaskFilter, TaskQueue};
-use agentcoord::{Condition, Connection, CoordinationClient, Error, ProcessLifetime};
+use agentcoord::internal::Condition;
+use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::history::locks::{Call, Outcome, check};
 use agentcoord_testkit::history::{self, Recorder};
 use agentcoord_testkit::redis_server::RedisServer;

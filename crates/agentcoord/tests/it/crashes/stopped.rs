@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, TaskQueue, UpdateTask};
-use agentcoord::{Connection, Error, NewTask, ProcessLifetime};
+use agentcoord::{Error, NewTask};
 use agentcoord_testkit::wait;
 
 use super::matrix::{Case, run_cases};

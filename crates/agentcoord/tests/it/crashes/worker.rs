@@ -6,11 +6,12 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
+use agentcoord::CoordinationClient;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::failpoint;
 use agentcoord::core::lock::{LockMode, LockPath};
 use agentcoord::core::task::NewTask;
-use agentcoord::{CoordinationClient, FileLock};
+use agentcoord::lock::FileLock;
 use agentcoord_testkit::history::Recorder;
 use agentcoord_testkit::history::locks::{Call, Outcome};
 use agentcoord_testkit::{TEST_TIMEOUT, disturbance, wait};

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use agentcoord::StreamItem;
+use agentcoord::messaging::StreamItem;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 use redis::FromRedisValue;

@@ -4,7 +4,8 @@
 use std::io::Write;
 use std::net::TcpListener;
 
-use agentcoord::{BackendChoice, Error};
+use agentcoord::Error;
+use agentcoord::backend::BackendChoice;
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;

@@ -1,9 +1,10 @@
 //! Programs that have nothing in common but a shared server's URL.
 
+use agentcoord::backend::{Config, Connection, ProcessLifetime, Store};
 use agentcoord::core::ids::{Id, RequestNo};
 use agentcoord::core::op::{Actor, Op};
 use agentcoord::core::task::CreateTasks;
-use agentcoord::{Config, Connection, CoordinationClient, Error, NewTask, ProcessLifetime, Store};
+use agentcoord::{CoordinationClient, Error, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
 use tempfile::TempDir;
 

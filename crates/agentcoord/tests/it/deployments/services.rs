@@ -1,7 +1,8 @@
 //! Managed Redis services that hide information about their servers, or forbid asking for it.
 
+use agentcoord::Error;
 use agentcoord::core::engine::EngineKind;
-use agentcoord::{Error, Risk};
+use agentcoord::internal::Risk;
 use agentcoord_redis::{Deadlines, RedisUrl, server_info};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;

@@ -1,10 +1,10 @@
 //! Rented servers that limit memory and connections, or charge for each command.
 
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, NewTask};
-use agentcoord::{Connection, ProcessLifetime};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::{Traffic, count_connections};

@@ -1,12 +1,13 @@
 //! Both backends hold the same data: SQLite replicates Redis, and a failback copies SQLite to Redis.
 
+use agentcoord::CoordinationClient;
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::Actor;
 use agentcoord::core::snapshot::Snapshot;
 use agentcoord::core::table::Table;
 use agentcoord::core::task::{CreateTasks, NewTask};
-use agentcoord::{Connection, CoordinationClient, ProcessLifetime};
 use agentcoord_fs::{Namespace, StateDir};
 use agentcoord_redis::{Deadlines, RedisUrl, read_snapshot};
 use agentcoord_testkit::redis_server::RedisServer;

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
+use agentcoord::backend::EngineKind;
 use agentcoord::core::agent::{Deregister, EvictAgent};
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::Actor;
@@ -12,9 +13,10 @@ use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Range;
 use agentcoord::core::task::WakeTask;
 use agentcoord::core::workflow::{ParkTask, SaveStep};
-use agentcoord::{
-    Awaited, CoordinationClient, EngineKind, Failure, Hold, NewTask, StepKind, Task, TaskScope, TaskStatus, Wait,
-};
+use agentcoord::flow::{Hold, TaskScope};
+use agentcoord::task::TaskStatus;
+use agentcoord::workflow::{Awaited, StepKind, Wait};
+use agentcoord::{CoordinationClient, Failure, NewTask, Task};
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::size;

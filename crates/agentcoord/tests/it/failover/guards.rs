@@ -2,11 +2,13 @@
 
 use std::time::{Duration, Instant};
 
+use agentcoord::backend::{Config, Connection, ProcessLifetime};
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, NewTask};
-use agentcoord::{Config, Connection, CoordinationClient, Error, ProcessLifetime, process};
+use agentcoord::internal::process;
+use agentcoord::{CoordinationClient, Error};
 use agentcoord_fs::{ModeEngine, ModeLock, ModeRow, Namespace};
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;

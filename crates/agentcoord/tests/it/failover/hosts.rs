@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::ids::Epoch;
-use agentcoord::{CoordinationClient, Error, FileLock};
+use agentcoord::lock::FileLock;
+use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use agentcoord::core::ids::Ticket;
 use agentcoord::core::table::Table;
-use agentcoord::{CoordinationClient, NewTask, StreamItem, Updates};
+use agentcoord::messaging::{StreamItem, Updates};
+use agentcoord::{CoordinationClient, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use tokio::sync::Barrier;

@@ -1,11 +1,13 @@
 //! Manually switching a workspace to SQLite, even after an incomplete failover.
 
+use agentcoord::Error;
+use agentcoord::backend::{Config, Connection, Durability, ProcessLifetime};
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::replica::{Logged, WithLog};
 use agentcoord::core::task::NewTask;
-use agentcoord::{Config, Connection, Durability, Error, ProcessLifetime, Switched};
+use agentcoord::internal::Switched;
 use agentcoord_fs::{Journal, ModeLock, Namespace};
 use agentcoord_redis::{Deadlines, RedisUrl, read_snapshot};
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};

@@ -18,13 +18,15 @@ mod workflows;
 
 use std::time::Duration;
 
+use agentcoord::CoordinationClient;
+use agentcoord::backend::Connection;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::op::Verb;
 use agentcoord::core::request::VoidRequest;
 use agentcoord::core::table::Table;
 use agentcoord::core::task::{TaskFilter, TaskQueue};
-use agentcoord::{Connection, CoordinationClient, SessionBuilder};
+use agentcoord::session::SessionBuilder;
 use agentcoord_fs::sessions::LeaderLock;
 use agentcoord_fs::{ModeLock, ModeRow, Namespace, StateDir};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use agentcoord::backend::BackendChoice;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::task::{NewTask, TaskStatus};
-use agentcoord::{BackendChoice, CoordinationClient, Error, SessionBuilder};
+use agentcoord::session::SessionBuilder;
+use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};

@@ -3,13 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use agentcoord::approval::{Ballot, Decision};
+use agentcoord::backend::{BackendChoice, Connection, ProcessLifetime};
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::lock::{Acquire, AcquireLock, LockPath};
 use agentcoord::core::task::{NewTask, TaskStatus};
-use agentcoord::{
-    BackendChoice, Ballot, Connection, CoordinationClient, Decision, Error, ProcessLifetime, Standing, WorkerSummary,
-};
+use agentcoord::session::Standing;
+use agentcoord::worker::WorkerSummary;
+use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use agentcoord::core::engine::EngineKind;
-use agentcoord::{CoordinationClient, Error, OutcomeKind};
+use agentcoord::task::OutcomeKind;
+use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 

@@ -1,11 +1,12 @@
 //! Trimming the event log costs history, but never state, and isn't mistaken for a loss.
 
+use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::ids::Csn;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, NewTask};
-use agentcoord::{Connection, ProcessLifetime, StreamItem};
+use agentcoord::messaging::StreamItem;
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use agentcoord::{CoordinationClient, Error, Failure, Task, is_out_of_memory};
+use agentcoord::internal::is_out_of_memory;
+use agentcoord::{CoordinationClient, Error, Failure, Task};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 

@@ -7,9 +7,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use agentcoord::backend::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord::core::agent::Tick;
 use agentcoord::core::op::Actor;
-use agentcoord::{BackendChoice, Config, Connection, ProcessLifetime, SessionBuilder};
+use agentcoord::session::SessionBuilder;
 use agentcoord_testkit::history;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;

@@ -4,11 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use agentcoord::Error;
+use agentcoord::backend::{Connection, Csn, EngineKind, ProcessLifetime};
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::{Actor, Verb};
 use agentcoord::core::task::{CancelTask, CreateTaskBatch, RedriveTask};
 use agentcoord::prelude::*;
-use agentcoord::{Connection, Csn, EngineKind, Error, ProcessLifetime};
 use agentcoord_testkit::cleanup_ledger::CleanupLedger;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;

@@ -8,8 +8,10 @@ use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use agentcoord::backend::BackendChoice;
 use agentcoord::core::lock::{FileLocks, LockMode, LockPath};
-use agentcoord::{BackendChoice, CoordinationClient, Error, FileLock};
+use agentcoord::lock::FileLock;
+use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::history::locks::{Call, Outcome, Report, check};
 use agentcoord_testkit::history::{self, Recorder};

@@ -17,7 +17,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use agentcoord::{BackendChoice, CoordinationClient};
+use agentcoord::CoordinationClient;
+use agentcoord::backend::BackendChoice;
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::{disturbance, history};

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use agentcoord::audit::Entry;
+use agentcoord::backend::{BackendChoice, Connection, ProcessLifetime, Store};
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::board::{Board, ThreadFilter};
 use agentcoord::core::ids::{Csn, Token};
@@ -14,7 +15,7 @@ use agentcoord::core::op::{Actor, decode};
 use agentcoord::core::record::{Event, TaskRecord};
 use agentcoord::core::table::Table;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask, TaskStatus};
-use agentcoord::{BackendChoice, Connection, CoordinationClient, Error, Failure, ProcessLifetime, Store};
+use agentcoord::{CoordinationClient, Error, Failure};
 use agentcoord_testkit::history::tasks::{Call, Outcome, Report, check};
 use agentcoord_testkit::history::{self, Recorder};
 use agentcoord_testkit::random::Random;

@@ -16,13 +16,16 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
 
+use agentcoord::Error;
+use agentcoord::approval::Ballot;
+use agentcoord::backend::{Connection, EngineKind, ProcessLifetime, Store};
 use agentcoord::core::agent::Tick;
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::{Actor, Verb};
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::{CancelTask, CreateTasks, RedriveTask};
 use agentcoord::core::workflow::RestartTask;
-use agentcoord::{Ballot, Connection, EngineKind, Error, ProcessLifetime, StepKind, Store};
+use agentcoord::workflow::StepKind;
 use agentcoord_testkit::actor::id_prefix;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;

@@ -4,7 +4,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::{Ballot, Failure, Task, TaskStatus, WorkflowError};
+use agentcoord::approval::Ballot;
+use agentcoord::task::TaskStatus;
+use agentcoord::workflow::WorkflowError;
+use agentcoord::{Failure, Task};
 
 use super::{ask_model, awaited_request, run_once, vote};
 use crate::test_env::TestEnv;

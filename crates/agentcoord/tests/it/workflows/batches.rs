@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use agentcoord::core::ids::Csn;
-use agentcoord::{CoordinationClient, Error, Failure, NewTask, Task, WorkflowError};
+use agentcoord::workflow::WorkflowError;
+use agentcoord::{CoordinationClient, Error, Failure, NewTask, Task};
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::{Failure, NewTask, Task, TaskStatus};
+use agentcoord::task::TaskStatus;
+use agentcoord::{Failure, NewTask, Task};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};

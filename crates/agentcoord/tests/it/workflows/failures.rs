@@ -3,8 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use agentcoord::approval::Ballot;
 use agentcoord::core::limits;
-use agentcoord::{Ballot, CoordinationClient, Failure, NewTask, Task, TaskStatus, WorkflowError};
+use agentcoord::task::TaskStatus;
+use agentcoord::workflow::WorkflowError;
+use agentcoord::{CoordinationClient, Failure, NewTask, Task};
 use agentcoord_testkit::wait;
 use anyhow::Context;
 use tokio::time::timeout;

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::{Failure, Task, TaskStatus, TempWorkspace, WorkflowError};
+use agentcoord::task::TaskStatus;
+use agentcoord::testing::TempWorkspace;
+use agentcoord::workflow::WorkflowError;
+use agentcoord::{Failure, Task};
 
 const DAY: Duration = Duration::from_secs(86_400);
 

@@ -14,8 +14,11 @@ mod subtasks;
 
 use std::sync::Arc;
 
+use agentcoord::approval::Ballot;
 use agentcoord::core::ids::Id;
-use agentcoord::{Awaited, Ballot, CoordinationClient, Failure, Task, TaskInfo};
+use agentcoord::task::TaskInfo;
+use agentcoord::workflow::Awaited;
+use agentcoord::{CoordinationClient, Failure, Task};
 use serde::Serialize;
 
 use crate::support::find_task;

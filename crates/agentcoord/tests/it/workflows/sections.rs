@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use agentcoord::{Failure, Task, TaskStatus};
+use agentcoord::task::TaskStatus;
+use agentcoord::{Failure, Task};
 
 use super::{ask_model, run_once, step_names};
 use crate::test_env::TestEnv;

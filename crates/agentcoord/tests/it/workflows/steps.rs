@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use agentcoord::core::limits;
-use agentcoord::{Error, Failure, NewTask, Task, TaskStatus, WorkflowError};
+use agentcoord::task::TaskStatus;
+use agentcoord::workflow::WorkflowError;
+use agentcoord::{Error, Failure, NewTask, Task};
 use agentcoord_testkit::wait;
 use anyhow::Context;
 

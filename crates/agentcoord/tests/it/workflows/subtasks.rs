@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use agentcoord::core::task::CreateTasks;
 use agentcoord::core::workflow::{SaveStep, SpawnSubtasks};
-use agentcoord::{Failure, NewTask, StepKind, Task, TaskStatus};
+use agentcoord::task::TaskStatus;
+use agentcoord::workflow::StepKind;
+use agentcoord::{Failure, NewTask, Task};
 use anyhow::Context;
 
 use super::run_once;

@@ -2,7 +2,7 @@
 
 use agentcoord::core::json::JsonText;
 use agentcoord::core::task::TaskStatus;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::shorten_title;
 use serde::Deserialize;

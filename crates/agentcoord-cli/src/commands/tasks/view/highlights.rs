@@ -1,9 +1,9 @@
 //! The parts of a task that its page in the dashboard lays out itself.
 
-use agentcoord::StepKind;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::core::time::WallMs;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
+use agentcoord::workflow::StepKind;
 
 use super::TaskView;
 use super::workflow::StepView;

@@ -13,12 +13,12 @@ mod values;
 mod wait;
 mod workflow;
 
-use agentcoord::TaskOutcome;
 use agentcoord::core::ids::Token;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::task::facts::dropped;
 use agentcoord::core::task::{Dependency, FailedAttemptRecord, Hold, Task, TaskDetail, TaskStatus};
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
+use agentcoord::task::TaskOutcome;
 use agentcoord_util::text::shorten_title;
 use serde::Serialize;
 

@@ -1,7 +1,7 @@
 //! The output of a command that's about one task.
 
-use agentcoord::TaskOutcome;
 use agentcoord::core::task::TaskDetail;
+use agentcoord::task::TaskOutcome;
 use agentcoord_util::text::shorten_title;
 use serde::Serialize;
 

@@ -1,7 +1,8 @@
 //! What the dashboard's list shows of a task.
 
-use agentcoord::task_state::TaskState;
-use agentcoord::{Result, Store};
+use agentcoord::Result;
+use agentcoord::backend::Store;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_util::text::shorten_title;
 
 use super::values::shorten_text;

@@ -1,8 +1,9 @@
 //! One saved step with its whole result, as `tasks show --step` prints it.
 
+use agentcoord::backend::Store;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::task::Task;
-use agentcoord::{StepKind, Store};
+use agentcoord::workflow::StepKind;
 use agentcoord_util::escape::quote;
 use agentcoord_util::text::shorten_title;
 use serde::Serialize;

@@ -1,7 +1,9 @@
 //! Says what a task's handler is waiting for.
 
+use agentcoord::Result;
+use agentcoord::backend::Store;
 use agentcoord::core::task::{Task, TaskRecord};
-use agentcoord::{Result, Store, WaitCause};
+use agentcoord::workflow::WaitCause;
 use futures_util::future::try_join_all;
 use serde::Serialize;
 

@@ -3,15 +3,17 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use agentcoord::attention::detect_hang;
+use agentcoord::backend::Store;
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::core::time::NEVER;
-use agentcoord::task_state::TaskState;
-use agentcoord::{Error, Result, SavedStep, StepKind, Store};
+use agentcoord::monitoring::attention::detect_hang;
+use agentcoord::monitoring::task_state::TaskState;
+use agentcoord::workflow::{SavedStep, StepKind};
+use agentcoord::{Error, Result};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration::millis;
 use agentcoord_util::text::shorten_title;

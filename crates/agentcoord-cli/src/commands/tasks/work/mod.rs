@@ -9,7 +9,9 @@ mod report;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use agentcoord::{Connection, ReopeningClient, WorkerSummary};
+use agentcoord::backend::Connection;
+use agentcoord::session::ReopeningClient;
+use agentcoord::worker::WorkerSummary;
 use agentcoord_caller::workspace_variables;
 use agentcoord_system::supervisor::Supervisor;
 use agentcoord_util::duration;

@@ -3,10 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
+use agentcoord::Task;
+use agentcoord::backend::Store;
 use agentcoord::core::limits;
 use agentcoord::core::task::TaskDetail;
 use agentcoord::flow::TaskSelection;
-use agentcoord::{Fate, Store, Task, TaskOutcome, WorkerSummary};
+use agentcoord::task::{Fate, TaskOutcome};
+use agentcoord::worker::WorkerSummary;
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::{duration, text};
 use agentcoord_work::{Cause, FrontEnd, Stream};

@@ -2,7 +2,7 @@
 
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::core::time::WallMs;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 
 use crate::operations::tasks::bulk::has_error;
 

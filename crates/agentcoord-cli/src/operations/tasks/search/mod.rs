@@ -7,11 +7,12 @@ mod criteria;
 
 use std::cmp::Reverse;
 
+use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::limits::TASKS_PER_LOOK;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 use agentcoord::core::time::WallMs;
-use agentcoord::{Error, Result, Store};
+use agentcoord::{Error, Result};
 
 pub(crate) use self::criteria::{Criteria, StateFilter};
 use super::scope::select_tags;

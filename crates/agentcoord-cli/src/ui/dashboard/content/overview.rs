@@ -1,9 +1,9 @@
 //! Loads the overview and the inbox.
 
 use agentcoord::core::task::TaskFilter;
-use agentcoord::expired::list_expired;
 use agentcoord::monitoring::backlog::ReadyBacklog;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
+use agentcoord::session::expired::list_expired;
 use agentcoord_git::Checkout;
 use agentcoord_history::queue::StateCounts;
 use agentcoord_plan::GraphProgress;

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use agentcoord::Error;
+use agentcoord::backend::Store;
 use agentcoord::core::ids::{IdPrefix, SHORT_ID};
 use agentcoord::core::task::Task;
-use agentcoord::task_state::TaskState;
-use agentcoord::{Error, Store};
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_history::queue::StateCounts;
 use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};

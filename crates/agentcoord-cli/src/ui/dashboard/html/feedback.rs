@@ -1,6 +1,6 @@
 //! Renders the forms with which a person steers a team, and what has come of them.
 
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_team::{Fate, RunState, RunTask};
 use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};

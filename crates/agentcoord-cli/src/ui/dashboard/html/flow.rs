@@ -1,7 +1,7 @@
 //! Renders what decides when tasks run: pauses, groups, schedules and rate limiters.
 
-use agentcoord::TaskScope;
-use agentcoord::task_state::TaskState;
+use agentcoord::flow::TaskScope;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_history::queue::{QueueStats, StateCounts};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::escape::escape_line;

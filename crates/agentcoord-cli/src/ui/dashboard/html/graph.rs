@@ -1,6 +1,6 @@
 //! Renders the task graph as cards, with a column for each layer. `charts.js` draws the edges between them.
 
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_plan::{GraphProgress, Node, NodeState, TaskGraph};
 use maud::{Markup, html};
 

@@ -1,6 +1,6 @@
 //! Renders the list of what's wrong. Expanding a row shows what to do about it.
 
-use agentcoord::attention::FailureGroup;
+use agentcoord::monitoring::attention::FailureGroup;
 use agentcoord_util::escape::escape_line;
 use maud::{Markup, html};
 

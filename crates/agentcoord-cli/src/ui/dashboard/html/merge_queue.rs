@@ -1,6 +1,6 @@
 //! Renders the merge queue.
 
-use agentcoord::outcome::LandingResult;
+use agentcoord::monitoring::outcome::LandingResult;
 use agentcoord_util::duration;
 use maud::{Markup, html};
 

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_team::{Changes, Delivery, Fate, NextStep, RunState, RunTask, TaskName};
 use agentcoord_util::escape::{escape_block, escape_line};
 use agentcoord_util::text::shorten_title;

@@ -5,7 +5,7 @@ use std::slice;
 use agentcoord::core::agent::LiveWorker;
 use agentcoord::core::task::facts::run::is_plan_tag;
 use agentcoord::core::time::WallMs;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_history::queue::{Minute, StateCounts, TagLoad};
 use agentcoord_util::duration::format_short;
 use agentcoord_util::escape::escape_line;

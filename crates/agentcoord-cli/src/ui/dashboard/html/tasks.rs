@@ -3,7 +3,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use agentcoord::core::task::Task;
-use agentcoord::task_state::TaskState;
+use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_history::queue::StateCounts;
 use agentcoord_util::escape::{escape_block, escape_line};
 use maud::{Markup, html};

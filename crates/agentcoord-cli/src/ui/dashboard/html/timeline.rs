@@ -5,7 +5,7 @@
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
-use agentcoord::EngineKind;
+use agentcoord::backend::EngineKind;
 use agentcoord::core::time::WallMs;
 use agentcoord_history::BackendSwitch;
 use maud::{Markup, html};
@@ -226,7 +226,7 @@ fn left(window: &Window, at: WallMs) -> String {
 
 #[cfg(test)]
 mod tests {
-    use agentcoord::outcome::{Landing, LandingResult};
+    use agentcoord::monitoring::outcome::{Landing, LandingResult};
     use agentcoord_history::{Lane, Span, SpanKind, Timeline, Wait};
     use jiff::tz::TimeZone;
 

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use agentcoord::core::limits::OUTCOME_REPEATS;
-use agentcoord::outcome::{Landing, LandingResult, Refusal};
+use agentcoord::monitoring::outcome::{Landing, LandingResult, Refusal};
 use agentcoord_history::narration::describe_landing_result;
 use agentcoord_history::{Span, SpanKind, TaskResult, Wait};
 use agentcoord_util::escape::shorten_principal;

@@ -1,6 +1,6 @@
 //! Sorts spans into the kinds that the legend explains, and into the tracks of a lane.
 
-use agentcoord::outcome::LandingResult;
+use agentcoord::monitoring::outcome::LandingResult;
 use agentcoord_history::{SpanKind, TaskResult, Wait};
 
 /// How a span is drawn. The kinds are ordered by how much they matter, least first.

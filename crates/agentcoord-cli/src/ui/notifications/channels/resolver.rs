@@ -22,7 +22,10 @@ struct SystemResolver {
 
 impl Resolver for SystemResolver {
     fn resolve(&self, uri: &Uri, config: &Config, timeout: NextTimeout) -> Result<ResolvedSocketAddrs, Error> {
-        let addresses = uri.host().map(agentcoord::addresses_by_system).unwrap_or_default();
+        let addresses = uri
+            .host()
+            .map(agentcoord::internal::addresses_by_system)
+            .unwrap_or_default();
         if addresses.is_empty() {
             return self.fallback.resolve(uri, config, timeout);
         }

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use agentcoord::backend::state_file::write_private;
 use agentcoord::core::ids::Id;
-use agentcoord::state_file::write_private;
 use agentcoord_util::environment::Environment;
 use qrcode::QrCode;
 use qrcode::render::unicode::Dense1x2;

@@ -256,7 +256,7 @@ mod tests {
 
     #[tokio::test]
     async fn task_that_was_settled_after_it_was_read_still_shields_its_dependents() -> Result<()> {
-        let workspace = crate::TempWorkspace::new()?;
+        let workspace = crate::testing::TempWorkspace::new()?;
         let coord = workspace.session("planner").await?;
         let mut chain = vec![coord.create_task("first").await?.key];
         for previous in 0..3 {

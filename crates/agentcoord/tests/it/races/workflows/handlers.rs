@@ -5,7 +5,10 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use agentcoord::{Failure, NewTask, OutcomeKind, Task, Token, WorkflowError};
+use agentcoord::lock::Token;
+use agentcoord::task::OutcomeKind;
+use agentcoord::workflow::WorkflowError;
+use agentcoord::{Failure, NewTask, Task};
 use agentcoord_testkit::history::{self, Recorder};
 use serde::{Deserialize, Serialize};
 

@@ -2,11 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use agentcoord::approval::ApprovalStatus;
+use agentcoord::backend::{Csn, Store};
 use agentcoord::core::op::decode;
 use agentcoord::core::record::{ApprovalRecord, Image, TaskRecord};
 use agentcoord::core::table::Table;
 use agentcoord::core::workflow::Origin;
-use agentcoord::{ApprovalStatus, Awaited, Csn, Event, StepKind, Store, TaskStatus, Token};
+use agentcoord::lock::Token;
+use agentcoord::messaging::Event;
+use agentcoord::task::TaskStatus;
+use agentcoord::workflow::{Awaited, StepKind};
 use agentcoord_testkit::history::Operation;
 
 use super::handlers::{Action, Answer, GAVE_UP, TOPICS};

@@ -5,7 +5,8 @@ use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::{Failure, NewTask, Task, WorkflowError};
+use agentcoord::workflow::WorkflowError;
+use agentcoord::{Failure, NewTask, Task};
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::{self, BoxStream, FuturesUnordered};
 use futures_util::{FutureExt, StreamExt};

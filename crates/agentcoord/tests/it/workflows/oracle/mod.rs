@@ -17,7 +17,11 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::{Awaited, BackendChoice, Ballot, CoordinationClient, NewTask, Task, TaskInfo, TaskStatus};
+use agentcoord::approval::Ballot;
+use agentcoord::backend::BackendChoice;
+use agentcoord::task::{TaskInfo, TaskStatus};
+use agentcoord::workflow::Awaited;
+use agentcoord::{CoordinationClient, NewTask, Task};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, size, wait};
