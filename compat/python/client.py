@@ -27,7 +27,7 @@ amber = CoordinationClient.session(
     "amber",
     role="Engineer",
     working_on="keys",
-    backend="files",
+    backend="sqlite",
     namespace="shop",
     directory=".",
     state_dir=Path("state"),

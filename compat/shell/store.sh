@@ -8,7 +8,7 @@ same files "$(field data.engine <store.json)"
 same false "$(field data.degraded <store.json)"
 same serving "$(field data.phase <store.json)"
 same "$PWD/.git/agentcoord" "$(field data.files.state_dir <store.json)"
-same false "$(agentcoord --json store use files | field data.switched)"
+same false "$(agentcoord --json store use sqlite | field data.switched)"
 same 0 "$(agentcoord --json store prune --older-than 1d --keep 10 | field data.tasks)"
 exits 5 agentcoord store recover 2>/dev/null
 exits 2 agentcoord store purge 2>/dev/null

@@ -123,7 +123,7 @@ class CoordinationClient:
         working_on: str | None = None,
         *,
         redis_url: str | None = None,
-        backend: Literal["auto", "sqlite", "redis", "fallback", "files"] | None = None,
+        backend: Literal["auto", "sqlite", "redis", "fallback"] | None = None,
         durability: Literal["process", "power"] | None = None,
         namespace: str | None = None,
         directory: Path | None = None,

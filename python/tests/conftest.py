@@ -53,7 +53,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return directory
 
 
-@pytest.fixture(params=["files", "redis"])
+@pytest.fixture(params=["sqlite", "redis"])
 def workspace(home: Path, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A workspace that one of the engines serves."""
     monkeypatch.setenv("AGENTCOORD_BACKEND", request.param)

@@ -6,9 +6,17 @@ import pytest
 from agentcoord import CoordinationClient
 
 
-@pytest.mark.parametrize("name", ["sqlite", "files"])
-def test_both_names_select_sqlite(home, agentcoord, name):
-    with CoordinationClient.session(name="Agent-1", backend=name):
+def test_sqlite_has_one_name(home, agentcoord):
+    with CoordinationClient.session(name="Agent-1", backend="sqlite"):
         agents = json.loads(agentcoord("--backend", "sqlite", "--json", "agents"))
-
     assert "Agent-1" in json.dumps(agents)
+    assert agents["meta"]["backend"] == "sqlite"
+
+    with pytest.raises(ValueError, match="one of auto, sqlite, redis, fallback"):
+        CoordinationClient.session(name="Agent-1", backend="files")
+
+
+def test_child_of_the_previous_release_gets_sqlite(home, agentcoord, monkeypatch):
+    monkeypatch.setenv("AGENTCOORD_BACKEND", "files")
+    with CoordinationClient.session(name="Agent-1"):
+        assert json.loads(agentcoord("--json", "store"))["data"]["engine"] == "sqlite"

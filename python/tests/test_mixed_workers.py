@@ -104,12 +104,12 @@ class Crew:
             worker.wait()
 
 
-@pytest.fixture(params=["files", "redis", "auto"])
+@pytest.fixture(params=["sqlite", "redis", "auto"])
 def repository(home, request, monkeypatch):
     """A git repository on SQLite, on Redis, and on Redis with SQLite as its fallback."""
     subprocess.run(["git", "init", "--quiet", "--template="], check=True)
     monkeypatch.setenv("AGENTCOORD_BACKEND", request.param)
-    if request.param != "files":
+    if request.param != "sqlite":
         monkeypatch.setenv("AGENTCOORD_REDIS_URL", f"redis://127.0.0.1:{request.getfixturevalue('redis')}")
         monkeypatch.setenv("AGENTCOORD_NAMESPACE", home.parent.name)
     return home

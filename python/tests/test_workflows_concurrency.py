@@ -11,7 +11,7 @@ from journeys import work_until_done
 from operations import eventually
 
 pytestmark = [
-    pytest.mark.parametrize("workspace", ["files"], indirect=True),
+    pytest.mark.parametrize("workspace", ["sqlite"], indirect=True),
     pytest.mark.filterwarnings("ignore:coroutine .*approval.* was never awaited"),
 ]
 

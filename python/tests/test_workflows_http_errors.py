@@ -63,7 +63,7 @@ def catch(function, *args, **options):
     return caught.value
 
 
-@pytest.mark.parametrize("workspace", ["files"], indirect=True)
+@pytest.mark.parametrize("workspace", ["sqlite"], indirect=True)
 def test_a_fresh_process_logs_the_same_about_caught_errors(coord, url, closed_port):
     def run_worker():
         output = subprocess.check_output([sys.executable, PROGRAM, url, closed_port], timeout=PATIENCE)

@@ -17,7 +17,7 @@ from journeys import Service, finish, run_once
 from operations import eventually
 
 
-@pytest.mark.parametrize("workspace", ["files"], indirect=True)
+@pytest.mark.parametrize("workspace", ["sqlite"], indirect=True)
 def test_long_workflows_get_through_passing_errors(coord):
     calls, successes = Counter(), Counter()
 

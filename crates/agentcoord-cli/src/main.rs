@@ -21,7 +21,6 @@
     allow(dead_code)
 )]
 
-mod backend_name;
 mod cli;
 mod clock;
 mod command_table;

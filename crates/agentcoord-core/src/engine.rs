@@ -23,7 +23,7 @@ string_enum! {
         /// Redis or Valkey.
         Redis = "redis",
         /// The embedded SQLite database.
-        Files = "files",
+        Sqlite = "sqlite",
     }
 }
 

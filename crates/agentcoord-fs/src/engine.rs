@@ -82,7 +82,7 @@ impl FsEngine {
 #[async_trait]
 impl Engine for FsEngine {
     fn kind(&self) -> EngineKind {
-        EngineKind::Files
+        EngineKind::Sqlite
     }
 
     fn epoch(&self) -> Epoch {

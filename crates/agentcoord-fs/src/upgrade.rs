@@ -197,8 +197,8 @@ fn prepare_next_mode(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier)
         // Clearing the run ID forces a check of the state in Redis.
         (ModeEngine::Redis, _) => ModeRow { run_id: None, ..row },
         // The state is still in Redis, and whoever started this switch can complete it.
-        (ModeEngine::Files, Phase::Preparing) => row,
-        (ModeEngine::Files, _) => activate_sqlite(row),
+        (ModeEngine::Sqlite, Phase::Preparing) => row,
+        (ModeEngine::Sqlite, _) => activate_sqlite(row),
     };
     Ok(NextMode::without_replay(next_row))
 }
@@ -234,7 +234,7 @@ fn activate_sqlite(row: ModeRow) -> ModeRow {
     let now_secs = SystemClock::new().read().wall / 1000;
     ModeRow {
         epoch: epoch_at(now_secs.saturating_sub(FIRST_EPOCH), Some(row.epoch)),
-        engine: ModeEngine::Files,
+        engine: ModeEngine::Sqlite,
         phase: Phase::Serving,
         ..row
     }

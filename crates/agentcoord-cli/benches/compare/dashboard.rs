@@ -52,7 +52,7 @@ async fn create_history(place: &Place, workspace: &str, tasks: usize) -> Outcome
 /// Starts a new server for the request, because a server caches each page that it renders.
 fn time_first_request(place: &Place, workspace: &str, path: &str, expected: &str) -> Outcome<Duration> {
     let serve = ["serve", "--address", "127.0.0.1:0"];
-    let mut server = agentcoord(place, workspace, &["--backend", "files"], &serve)?
+    let mut server = agentcoord(place, workspace, &["--backend", "sqlite"], &serve)?
         .env("AGENTCOORD_SERVE_TOKEN", TOKEN)
         .stderr(Stdio::piped())
         .spawn()?;

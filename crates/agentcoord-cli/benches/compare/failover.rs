@@ -75,7 +75,7 @@ async fn longest_pause(place: &Place, lose: fn(&mut RedisServer)) -> Outcome<Rou
             Ok(lost.await?)
         };
         let (longest, _server) = tokio::try_join!(work, loss)?;
-        if client.connection().opened().await?.serving.engine != EngineKind::Files {
+        if client.connection().opened().await?.serving.engine != EngineKind::Sqlite {
             return Err("SQLite did not take over".into());
         }
         rounds.push([longest.as_secs_f64(), detection.as_secs_f64()]);

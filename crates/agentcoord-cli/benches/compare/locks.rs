@@ -167,7 +167,7 @@ pub(crate) async fn handover_after_a_crash(place: &Place) -> Outcome<Rounds> {
 
 /// Holds the file until this process is killed.
 pub(crate) async fn hold(dir: PathBuf) -> Outcome<()> {
-    let client = session(dir, "holder").backend(BackendChoice::Files).await?;
+    let client = session(dir, "holder").backend(BackendChoice::Sqlite).await?;
     let _lock = client.lock_file(FILE).await?;
     println!("ready");
     std::future::pending().await

@@ -63,7 +63,7 @@ impl Place {
     /// Opens a session in a workspace, on SQLite.
     pub(crate) async fn on_sqlite(&self, workspace: &str, agent: &str) -> Outcome<CoordinationClient> {
         Ok(session(self.workspace(workspace)?, agent)
-            .backend(BackendChoice::Files)
+            .backend(BackendChoice::Sqlite)
             .await?)
     }
 

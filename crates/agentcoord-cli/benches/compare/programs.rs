@@ -62,7 +62,7 @@ fn database_path(place: &Place) -> Outcome<String> {
 pub(crate) async fn status_on_sqlite(place: &Place) -> Outcome<Rounds> {
     let _open = database(place)?;
     let path = database_path(place)?;
-    let ours = async || timed(async { run(agentcoord(place, "status", &["--backend", "files"], &["status"])?) }).await;
+    let ours = async || timed(async { run(agentcoord(place, "status", &["--backend", "sqlite"], &["status"])?) }).await;
     place
         .in_turn(STARTS, ours, async || {
             timed(async { run(program("sqlite3", &[&path, "select 1"])) }).await
@@ -129,7 +129,7 @@ impl<'a> Hook<'a> {
         let mut command = run_under(tool, self.program);
         command
             .args(["hook", "claude-code"])
-            .env("AGENTCOORD_BACKEND", "files")
+            .env("AGENTCOORD_BACKEND", "sqlite")
             .stdin(std::fs::File::open(path)?);
         Ok(command)
     }
@@ -179,7 +179,7 @@ pub(crate) async fn commit(place: &Place, against: Option<&Path>) -> Outcome<Rou
             let mut command = command_with_author(program, dir);
             command
                 .args(["commit", "--quiet", "--message", "change", FILE])
-                .env("AGENTCOORD_BACKEND", "files");
+                .env("AGENTCOORD_BACKEND", "sqlite");
             *taken = timed(async { run(command) }).await?.as_secs_f64();
         }
         rounds.push(taken);

@@ -28,7 +28,7 @@ pub(crate) async fn in_the_audit_log(place: &Place) -> Outcome<Rounds> {
     };
     fill("large", place.many()).await?;
     fill("small", place.many() / 10).await?;
-    compare(place, [&["--backend", "files"]; 2], &["audit", "--agent", "stranger"]).await
+    compare(place, [&["--backend", "sqlite"]; 2], &["audit", "--agent", "stranger"]).await
 }
 
 pub(crate) async fn on_the_board(place: &Place) -> Outcome<Rounds> {

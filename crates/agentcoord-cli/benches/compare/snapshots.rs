@@ -82,7 +82,7 @@ impl Project {
         let mut command = Command::new(hook.program);
         command
             .args(["hook", "claude-code"])
-            .env("AGENTCOORD_BACKEND", "files")
+            .env("AGENTCOORD_BACKEND", "sqlite")
             .env("AGENTCOORD_HOOKS_SNAPSHOTS", hook.snapshots)
             .stdin(File::open(path)?);
         Ok(timed(async { run(command) }).await?.as_secs_f64())

@@ -26,7 +26,6 @@ use serde::Serialize;
 use super::agents::view::{self, AgentView, ExpiredView};
 use super::land::listing::{Landing, list_landings};
 use super::tasks::view::describe_waits;
-use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::events::{self};
@@ -516,7 +515,7 @@ fn describe_branches(context: &Context, landings: &[Landing]) -> Vec<String> {
 }
 
 fn describe_backend(serving: &Serving, namespace: &str, settings: &Settings) -> String {
-    let name = display_name(serving.engine.word());
+    let name = serving.engine.word();
     let Some(url) = &serving.redis else {
         return format!("{name} (no Redis configured)");
     };

@@ -17,7 +17,7 @@ const EMAIL: Definition<Value, ()> = Definition::new("email");
 
 async fn connect(repository: &Repository) -> CoordinationClient {
     let session = CoordinationClient::session("mailer").dir(repository.root());
-    session.backend(BackendChoice::Files).await.unwrap()
+    session.backend(BackendChoice::Sqlite).await.unwrap()
 }
 
 fn count_occurrences(browser: &Chromium, text: &str) -> usize {

@@ -62,7 +62,7 @@ async fn paused_limiter_can_be_resumed() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let session = CoordinationClient::session("writer").dir(repository.root());
-    let coord = session.backend(BackendChoice::Files).await.unwrap();
+    let coord = session.backend(BackendChoice::Sqlite).await.unwrap();
     let limiter = coord.limiter("sonnet", Duration::from_secs(60)).requests(1);
     limiter.pause(Duration::from_secs(600)).await.unwrap();
     terminal.run(&["tasks", "pause"]).expect_success();

@@ -180,7 +180,7 @@ impl Project {
             .env("PATH", path);
         shell.envs([
             ("AGENTCOORD_AGENT", "amber"),
-            ("AGENTCOORD_BACKEND", "files"),
+            ("AGENTCOORD_BACKEND", "sqlite"),
             ("AGENTCOORD_CHECK", "record-check"),
             ("GIT_CONFIG_NOSYSTEM", "1"),
             ("GH_HOST", HOST),

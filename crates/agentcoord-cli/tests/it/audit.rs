@@ -108,7 +108,7 @@ async fn search_by_agent_skips_runs_without_its_entries() -> agentcoord::Result<
     let session = |name| {
         CoordinationClient::session(name)
             .dir(repository.root())
-            .backend(BackendChoice::Files)
+            .backend(BackendChoice::Sqlite)
     };
     let ada = session("ada").await?;
     let bob = session("bob").await?;

@@ -121,7 +121,7 @@ fn new_workspace_falls_back_to_sqlite_with_one_warning() {
     let envelope: serde_json::Value = serde_json::from_str(&output.stdout).unwrap();
     assert_eq!(
         (&envelope["meta"]["backend"], &envelope["meta"]["degraded"]),
-        (&"files".into(), &true.into())
+        (&"sqlite".into(), &true.into())
     );
 
     let warnings: Vec<&str> = output.stderr.lines().collect();

@@ -7,7 +7,7 @@ fn journey_flag_beats_environment_beats_project_beats_default() {
     let repository = Repository::new();
     configure(
         &repository.root(),
-        "backend = 'files'\nnamespace = 'from-file'\nretained = 500\nretention = '12h'\nstate_dir = 'state'\n",
+        "backend = 'sqlite'\nnamespace = 'from-file'\nretained = 500\nretention = '12h'\nstate_dir = 'state'\n",
     );
     assert_eq!(repository.bare().typing("y", &["trust"]).exit, 0);
 
@@ -146,7 +146,7 @@ fn bad_redis_url_is_refused_even_while_sqlite_is_active() {
         .bare()
         .variable("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1");
 
-    assert_eq!(terminal.data(&["store"])["engine"], "files");
+    assert_eq!(terminal.data(&["store"])["engine"], "sqlite");
     let output = terminal.run(&["--redis-url", "127.0.0.1:6391", "status"]);
     assert!(
         output.exit == 2 && output.stderr.contains("redis://"),

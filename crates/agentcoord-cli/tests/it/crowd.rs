@@ -18,7 +18,7 @@ const AREAS: [&str; 5] = [
 
 pub(crate) async fn fill(repository: &Repository) -> agentcoord::Result<()> {
     let mut config = Config::new(repository.root(), repository.root().join(".git/agentcoord"));
-    config.backend = BackendChoice::Files;
+    config.backend = BackendChoice::Sqlite;
     let connection = Connection::open(config, ProcessLifetime::OneShot).await?;
 
     let mut sessions = Vec::new();

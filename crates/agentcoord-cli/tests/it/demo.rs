@@ -95,7 +95,7 @@ fn story_matches_what_is_in_the_workspace() {
     // Earlier releases printed these options, so they must keep working.
     let directory = data["directory"].as_str().unwrap();
     let read = |args: &[&str]| {
-        terminal.data(&[&["-C", directory, "--state-dir", "state", "--backend", "files"], args].concat())["items"]
+        terminal.data(&[&["-C", directory, "--state-dir", "state", "--backend", "sqlite"], args].concat())["items"]
             .take()
     };
 

@@ -45,7 +45,7 @@ mkdir -p ~/.config/agentcoord
 echo 'check = "sh test.sh"' > ~/.config/agentcoord/config.toml
 "#;
 
-const ON_SQLITE: &[(&str, &str)] = &[("AGENTCOORD_BACKEND", "files")];
+const ON_SQLITE: &[(&str, &str)] = &[("AGENTCOORD_BACKEND", "sqlite")];
 
 /// Reads a file, given its path from the repository root.
 fn read_file(path: &str) -> String {

@@ -15,7 +15,7 @@ pub(crate) struct Recorder {
 impl Recorder {
     /// Opens the SQLite backend of the repository at `root`.
     pub(crate) fn open(root: &Path) -> Self {
-        Self::open_with(root, |config| config.backend = BackendChoice::Files)
+        Self::open_with(root, |config| config.backend = BackendChoice::Sqlite)
     }
 
     pub(crate) fn open_with(root: &Path, configure: impl FnOnce(&mut Config)) -> Self {

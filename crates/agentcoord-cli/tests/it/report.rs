@@ -34,7 +34,7 @@ fn column<'a>(list: &'a Value, field: &str) -> Vec<&'a str> {
 async fn record_outcomes(repository: &Repository, who: &str, task: &str, text: impl Fn(&str) -> String) {
     let session = CoordinationClient::session("recorder")
         .dir(repository.root())
-        .backend(BackendChoice::Files)
+        .backend(BackendChoice::Sqlite)
         .await
         .unwrap();
 
@@ -177,7 +177,7 @@ async fn hostile_text_is_only_ever_shown_as_text() {
 async fn long_lists_are_only_truncated_in_text() {
     let repository = Repository::new();
     let builder = CoordinationClient::session("ada").dir(repository.root());
-    let ada = builder.backend(BackendChoice::Files).await.unwrap();
+    let ada = builder.backend(BackendChoice::Sqlite).await.unwrap();
     for number in 0..13 {
         ada.create_task(format!("Job {number}").as_str()).await.unwrap();
         let task = ada.claim_task([]).await.unwrap().unwrap();
@@ -273,7 +273,7 @@ async fn history_survives_failover_and_failback_on_the_machine_with_the_replica(
         let log = person.data(&["log", "-n", "10000"]).to_string();
         assert!(log.contains("On Redis") && log.contains("On SQLite"), "{log}");
     };
-    check(&["files", "redis"]);
+    check(&["sqlite", "redis"]);
     assert!(
         person
             .run(&["report"])
@@ -282,9 +282,9 @@ async fn history_survives_failover_and_failback_on_the_machine_with_the_replica(
     );
 
     person.data(&["store", "use", "sqlite"]);
-    check(&["files", "redis", "files"]);
+    check(&["sqlite", "redis", "sqlite"]);
     fail_back(&server);
-    check(&["files", "redis", "files", "redis"]);
+    check(&["sqlite", "redis", "sqlite", "redis"]);
 
     // A shared workspace has no replica, on any machine.
     person.data(&["store", "share"]);

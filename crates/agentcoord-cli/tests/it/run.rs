@@ -40,7 +40,7 @@ fn run_returns_the_exit_code_of_its_command() {
 fn journey_run_releases_everything_on_sigterm() {
     let repository = Repository::new();
     // Flags also apply to the command.
-    let terminal = repository.bare().flag("--backend").flag("files");
+    let terminal = repository.bare().flag("--backend").flag("sqlite");
     let binary = env!("CARGO_BIN_EXE_agentcoord");
     let script = format!("{binary} locks acquire src/a.rs && exec sleep 600");
 

@@ -49,7 +49,7 @@ impl Repository {
 
     /// Returns a terminal that uses SQLite.
     pub(crate) fn terminal(&self) -> Terminal {
-        self.bare().variable("AGENTCOORD_BACKEND", "files")
+        self.bare().variable("AGENTCOORD_BACKEND", "sqlite")
     }
 
     /// Returns a terminal that uses a Redis server which several hosts may share.

@@ -101,14 +101,14 @@ fn clone_cannot_use_another_projects_state() {
     assert_eq!(victim.typing("y", &["trust"]).exit, 2);
     assert_eq!(victim.run(&["status"]).exit, 2);
     assert_eq!(server.command(&["DBSIZE"]).trim(), ":0");
-    assert_eq!(own_project.data(&["store"])["engine"], "files");
+    assert_eq!(own_project.data(&["store"])["engine"], "sqlite");
 
     // The user may name a state directory elsewhere.
     let explicit = victim
         .flag("--state-dir")
         .flag(repository.root().join(".git/agentcoord").to_str().unwrap());
     assert_eq!(
-        explicit.variable("AGENTCOORD_BACKEND", "files").data(&["tasks"])["items"][0]["title"],
+        explicit.variable("AGENTCOORD_BACKEND", "sqlite").data(&["tasks"])["items"][0]["title"],
         "Rotate the key"
     );
 }
@@ -261,7 +261,7 @@ fn writes_never_follow_symlinks_out_of_the_state_directory() {
             .bare()
             .variable("AGENTCOORD_STATE_DIR", state.to_str().unwrap());
         let terminal = terminal.variable("AGENTCOORD_NAMESPACE", "n");
-        run_writing_commands(&terminal.clone().variable("AGENTCOORD_BACKEND", "files"));
+        run_writing_commands(&terminal.clone().variable("AGENTCOORD_BACKEND", "sqlite"));
         run_writing_commands(&terminal.variable("AGENTCOORD_REDIS_URL", &server.url()));
 
         if target.is_dir() {

@@ -142,7 +142,7 @@ fn long_running_command_fails_back_to_redis() {
     watcher.read_until("on files");
 
     server.restart();
-    watcher.read_until("files to redis");
+    watcher.read_until("sqlite to redis");
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn watch_follows_a_backend_switch() {
     let mut watcher = Watcher::start(&terminal, &["-q", "watch", "--since", "0", "-o", "jsonl"]);
     let mut events = watcher.read_until("on redis");
 
-    terminal.data(&["store", "use", "files"]);
+    terminal.data(&["store", "use", "sqlite"]);
     log_event(&terminal, "on files");
     events.extend(watcher.read_until("on files"));
 

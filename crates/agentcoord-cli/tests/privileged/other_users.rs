@@ -98,7 +98,7 @@ fn sudo_accepts_its_callers_repository_and_leaves_it_usable() {
     command.args([
         &format!("SUDO_UID={OTHER_UID}"),
         env!("CARGO_BIN_EXE_agentcoord"),
-        "--backend=files",
+        "--backend=sqlite",
         "tasks",
         "add",
         "x",

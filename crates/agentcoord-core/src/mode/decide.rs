@@ -37,7 +37,7 @@ fn next_step(goal: &Goal, known: &Known) -> Next {
     };
     match (row.phase, row.engine) {
         (Phase::Serving, ModeEngine::Redis) => decide_on_redis(goal, known, row),
-        (Phase::Serving, ModeEngine::Files) => decide_on_sqlite(goal, known, row),
+        (Phase::Serving, ModeEngine::Sqlite) => decide_on_sqlite(goal, known, row),
         (Phase::Preparing, _) => continue_failover(goal, known, row),
         (Phase::Returning, _) => continue_failback(goal, known, row),
     }
@@ -46,7 +46,7 @@ fn next_step(goal: &Goal, known: &Known) -> Next {
 /// Chooses the first backend, or the next one after the database was lost or restored from a backup.
 fn choose_initial_backend(is_fresh_start: bool, known: &Known) -> Next {
     let use_sqlite = |reason| {
-        let row = ModeRow::serving(known.new_epoch_after(None), ModeEngine::Files);
+        let row = ModeRow::serving(known.new_epoch_after(None), ModeEngine::Sqlite);
         Next::Write(ModeRow { reason, ..row })
     };
 
@@ -58,11 +58,11 @@ fn choose_initial_backend(is_fresh_start: bool, known: &Known) -> Next {
         if !known.has_database {
             return Next::Refuse(Refusal::DatabaseLost(word));
         }
-        if word.engine == ModeEngine::Files {
+        if word.engine == ModeEngine::Sqlite {
             return use_sqlite(None);
         }
     }
-    if known.engines == Engines::Files {
+    if known.engines == Engines::Sqlite {
         return use_sqlite(None);
     }
 
@@ -185,7 +185,7 @@ fn share_namespace(known: &Known) -> Next {
     match (row, &known.redis) {
         // Finish an interrupted switch first.
         (Some(row), _) if row.phase != Phase::Serving => next_step(&Goal::Serve, known),
-        (Some(row), _) if row.engine == ModeEngine::Files => Next::Refuse(Refusal::OnFiles),
+        (Some(row), _) if row.engine == ModeEngine::Sqlite => Next::Refuse(Refusal::OnFiles),
         (Some(row), _) if row.owner.is_none() => Next::Serve,
         (_, None) => Next::Ask(Question::Probe),
         (_, Some(Probed::Gone(reason))) => Next::Refuse(Refusal::Away(reason.clone())),
@@ -322,7 +322,7 @@ impl ModeRow {
     fn leave_redis(&self, by: &str) -> Self {
         Self {
             epoch: next_epoch(self.epoch),
-            engine: ModeEngine::Files,
+            engine: ModeEngine::Sqlite,
             phase: Phase::Preparing,
             reported_by: Some(by.to_owned()),
             reason: Some(MANUAL_SWITCH_REASON.to_owned()),

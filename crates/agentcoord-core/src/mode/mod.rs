@@ -11,6 +11,7 @@ use std::cmp::Ordering;
 
 pub use decide::{Engines, Goal, Known, Next, Probed, Question, Refusal, decide};
 
+use crate::engine::EngineKind;
 use crate::ids::{Epoch, Id};
 use crate::string_enum::string_enum;
 
@@ -52,8 +53,17 @@ numbered_enum! {
     ModeEngine {
         /// Redis or Valkey.
         Redis = 1 "redis",
-        /// The embedded SQLite database.
-        Files = 2 "files",
+        /// The embedded SQLite database. Its word is only for storage.
+        Sqlite = 2 "files",
+    }
+}
+
+impl From<ModeEngine> for EngineKind {
+    fn from(engine: ModeEngine) -> Self {
+        match engine {
+            ModeEngine::Redis => Self::Redis,
+            ModeEngine::Sqlite => Self::Sqlite,
+        }
     }
 }
 
@@ -148,7 +158,7 @@ impl ModeRow {
 
         Some(Self {
             epoch: next_epoch(self.epoch),
-            engine: ModeEngine::Files,
+            engine: ModeEngine::Sqlite,
             phase: Phase::Preparing,
             reported_by: Some(reporter.to_owned()),
             reason: Some(reason.to_owned()),
@@ -159,7 +169,7 @@ impl ModeRow {
     /// Returns the epoch whose journals the current failover must read, or `None` if no failover is in progress.
     #[must_use]
     pub fn epoch_taken_over(&self) -> Option<Epoch> {
-        let is_failover = self.engine == ModeEngine::Files && self.phase == Phase::Preparing && self.replica_complete;
+        let is_failover = self.engine == ModeEngine::Sqlite && self.phase == Phase::Preparing && self.replica_complete;
         // `begin_failover` raised the epoch by one. Events from any other epoch belong to a dead branch.
         is_failover.then(|| Epoch(self.epoch.0 - 1))
     }
@@ -167,7 +177,7 @@ impl ModeRow {
     /// Finishes a failover. Call this in the transaction that ensures that SQLite has everything.
     #[must_use]
     pub fn finish_failover(&self) -> Option<Self> {
-        if self.engine != ModeEngine::Files || self.phase != Phase::Preparing {
+        if self.engine != ModeEngine::Sqlite || self.phase != Phase::Preparing {
             return None;
         }
 
@@ -183,7 +193,7 @@ impl ModeRow {
     /// keeps it even if this failback fails, because Redis may have stored it by then.
     #[must_use]
     pub fn begin_failback(&self, known: Option<Epoch>, instance: &str) -> Option<Self> {
-        if self.engine != ModeEngine::Files || self.phase != Phase::Serving {
+        if self.engine != ModeEngine::Sqlite || self.phase != Phase::Serving {
             return None;
         }
 
@@ -202,7 +212,7 @@ impl ModeRow {
     /// it over.
     #[must_use]
     pub fn finish_failback(&self, run_id: &str, generation: u64) -> Option<Self> {
-        if self.engine != ModeEngine::Files || self.phase != Phase::Returning {
+        if self.engine != ModeEngine::Sqlite || self.phase != Phase::Returning {
             return None;
         }
 
@@ -222,7 +232,7 @@ impl ModeRow {
     /// Aborts a failback. SQLite stays active in a new epoch, and the attempt's epoch is never used.
     #[must_use]
     pub fn abort_failback(&self) -> Option<Self> {
-        if self.engine != ModeEngine::Files || self.phase != Phase::Returning {
+        if self.engine != ModeEngine::Sqlite || self.phase != Phase::Returning {
             return None;
         }
 
@@ -257,7 +267,7 @@ impl ModeRow {
             Ordering::Less => Finding::Lost(Loss::Older),
             // SQLite is active in this epoch, so Redis has older state. It was only fenced in this epoch, or closed for
             // a copy.
-            Ordering::Equal if self.engine == ModeEngine::Files => Finding::Lost(Loss::Older),
+            Ordering::Equal if self.engine == ModeEngine::Sqlite => Finding::Lost(Loss::Older),
             Ordering::Equal if meta.closed => Finding::Closed,
             Ordering::Equal if self.run_id.as_ref() != Some(&found.run_id) => Finding::Lost(Loss::Restarted),
             Ordering::Equal => Finding::Same,
@@ -436,7 +446,7 @@ mod tests {
                 ..row.clone()
             },
             ModeRow {
-                engine: ModeEngine::Files,
+                engine: ModeEngine::Sqlite,
                 ..row
             },
         ] {
@@ -462,7 +472,7 @@ mod tests {
     fn instance_id_survives_a_failed_failback() {
         let serving = ModeRow {
             instance: None,
-            ..ModeRow::serving(Epoch(7), ModeEngine::Files)
+            ..ModeRow::serving(Epoch(7), ModeEngine::Sqlite)
         };
         let aborted = serving
             .begin_failback(None, "first")

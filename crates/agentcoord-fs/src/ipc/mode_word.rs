@@ -94,7 +94,7 @@ mod tests {
     fn word_round_trips_and_corruption_is_detected() {
         let word = ModeWord {
             epoch: Epoch(16_704),
-            engine: ModeEngine::Files,
+            engine: ModeEngine::Sqlite,
             phase: Phase::Serving,
         };
         let bytes = encode(word);

@@ -153,7 +153,7 @@ mod tests {
     #[test]
     fn interrupted_move_loses_no_state() {
         failpoint::hook(|point| assert!(INTERRUPT_AT.get() != point, "interrupted at {point}"));
-        let row = ModeRow::serving(Epoch(7), ModeEngine::Files);
+        let row = ModeRow::serving(Epoch(7), ModeEngine::Sqlite);
 
         for point in ["", "relocation/copied", "relocation/closed"] {
             let old = tempfile::tempdir().unwrap();

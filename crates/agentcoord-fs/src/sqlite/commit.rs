@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use agentcoord_core::engine::EngineKind;
 use agentcoord_core::ids::RequestNo;
 use agentcoord_core::machine::{self, StepOutput};
 use agentcoord_core::mode::{ModeEngine, ModeRow};
@@ -194,9 +195,10 @@ fn check_epoch(mode: &Result<Option<ModeRow>, String>, call: &Call) -> Result<()
     match mode {
         Err(reason) => Err(Error::unavailable(reason)),
         Ok(None) => Err(Fault::NoMode.into()),
-        Ok(Some(row)) if row.word().serves(call.epoch, ModeEngine::Files) => Ok(()),
+        Ok(Some(row)) if row.word().serves(call.epoch, ModeEngine::Sqlite) => Ok(()),
         Ok(Some(row)) => {
-            let reason = format!("{} is {} in epoch {}", row.engine.word(), row.phase.word(), row.epoch);
+            let backend = EngineKind::from(row.engine).word();
+            let reason = format!("{backend} is {} in epoch {}", row.phase.word(), row.epoch);
             Err(Error::Fenced {
                 epoch: call.epoch,
                 reason,

@@ -19,7 +19,7 @@ const READ_ACTION: &str = "read a task's stream";
 
 /// Appends the pages whose claims still hold, in the caller's transaction.
 pub(crate) fn append(conn: &Connection, epoch: Epoch, pages: &[NewPage]) -> Result<()> {
-    if !mode_row::read(conn)?.is_some_and(|row| row.word().serves(epoch, ModeEngine::Files)) {
+    if !mode_row::read(conn)?.is_some_and(|row| row.word().serves(epoch, ModeEngine::Sqlite)) {
         let reason = "another epoch has begun".to_owned();
         return Err(Error::Fenced { epoch, reason });
     }

@@ -66,7 +66,7 @@ fn data_survives_reopening() {
         let key = created.items[0].key.clone();
 
         let reopened = crate::fixture::engine(&open(store.dir.path()));
-        assert_eq!((reopened.kind(), reopened.epoch()), (EngineKind::Files, EPOCH));
+        assert_eq!((reopened.kind(), reopened.epoch()), (EngineKind::Sqlite, EPOCH));
         assert_eq!(reopened.dump().unwrap().records, engine.dump().unwrap().records);
 
         let missing = "0".repeat(8);

@@ -26,7 +26,7 @@ pub(crate) struct Store {
 impl Store {
     pub(crate) fn new() -> Self {
         let store = Self::without_mode();
-        let row = ModeRow::serving(EPOCH, ModeEngine::Files);
+        let row = ModeRow::serving(EPOCH, ModeEngine::Sqlite);
         ModeLock::take(&store.namespace).unwrap().write(&row).unwrap();
         store
     }

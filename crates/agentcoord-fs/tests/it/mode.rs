@@ -55,7 +55,7 @@ fn epoch_never_decreases() {
 
     assert_eq!(
         lock.read_row().unwrap(),
-        Some(ModeRow::serving(EPOCH, ModeEngine::Files))
+        Some(ModeRow::serving(EPOCH, ModeEngine::Sqlite))
     );
 }
 
@@ -103,7 +103,7 @@ fn transactions_are_fenced_unless_sqlite_is_active_in_their_epoch() {
         let agent = Agent::register(engine.clone(), "ada").await;
         let before = engine.dump().unwrap();
 
-        let serving = ModeRow::serving(EPOCH, ModeEngine::Files);
+        let serving = ModeRow::serving(EPOCH, ModeEngine::Sqlite);
         for row in [
             ModeRow {
                 phase: Phase::Preparing,

@@ -212,7 +212,7 @@ pub(crate) fn initialize_namespace(dir: &Path) {
     let namespace = open(dir);
     let mode = ModeLock::take(&namespace).unwrap();
     if mode.read_row().unwrap().is_none() {
-        mode.write(&ModeRow::serving(EPOCH, ModeEngine::Files)).unwrap();
+        mode.write(&ModeRow::serving(EPOCH, ModeEngine::Sqlite)).unwrap();
         send_to_parent("initialized");
     }
 }

@@ -90,9 +90,9 @@ fn events_from_a_past_epoch_are_not_applied() {
         for row in [
             ModeRow {
                 phase: Phase::Preparing,
-                ..ModeRow::serving(Epoch(EPOCH.0 + 1), ModeEngine::Files)
+                ..ModeRow::serving(Epoch(EPOCH.0 + 1), ModeEngine::Sqlite)
             },
-            ModeRow::serving(Epoch(EPOCH.0 + 1), ModeEngine::Files),
+            ModeRow::serving(Epoch(EPOCH.0 + 1), ModeEngine::Sqlite),
             redis_row(later),
         ] {
             ModeLock::take(&store.namespace).unwrap().write(&row).unwrap();

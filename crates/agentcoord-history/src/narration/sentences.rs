@@ -393,7 +393,7 @@ fn describe_audit_event(event: &Event, who: &str, detail: Detail) -> Option<Stri
     let entry = Entry::decode(&record.entry).ok()?;
 
     Some(match entry.backend_change().filter(|_| detail == Detail::Normal) {
-        Some(BackendChange::Switch(Some(EngineKind::Files))) => "the workspace moved to sqlite".to_owned(),
+        Some(BackendChange::Switch(Some(EngineKind::Sqlite))) => "the workspace moved to sqlite".to_owned(),
         Some(BackendChange::Switch(Some(EngineKind::Redis))) => "the workspace moved to redis".to_owned(),
         Some(BackendChange::Switch(None)) => "the workspace was opened to other machines".to_owned(),
         _ => format!("{who} logged {}: {}", entry.decision_type, entry.context),

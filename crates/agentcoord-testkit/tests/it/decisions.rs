@@ -63,7 +63,7 @@ impl World {
     }
 
     fn random_row(&mut self) -> ModeRow {
-        let engine = self.pick(&[ModeEngine::Redis, ModeEngine::Files]);
+        let engine = self.pick(&[ModeEngine::Redis, ModeEngine::Sqlite]);
         let phases = [Phase::Serving, Phase::Serving, Phase::Preparing, Phase::Returning];
         let phase = if engine == ModeEngine::Redis {
             Phase::Serving
@@ -112,7 +112,7 @@ impl World {
             last: row.as_ref().map(ModeRow::word).or(stale_word),
             has_database: row.is_some() || self.random.one_in(2),
             row: row.clone(),
-            engines: self.pick(&[Engines::Files, Engines::Redis, Engines::Both]),
+            engines: self.pick(&[Engines::Sqlite, Engines::Redis, Engines::Both]),
             host: self.hosts[0].clone(),
             reporter: "a process".to_owned(),
             new_instance: "new".to_owned(),
@@ -234,7 +234,7 @@ fn run_decision(seed: u64) -> bool {
                 );
 
                 let failed_over_from =
-                    before.filter(|before| before.engine == ModeEngine::Redis && row.engine == ModeEngine::Files);
+                    before.filter(|before| before.engine == ModeEngine::Redis && row.engine == ModeEngine::Sqlite);
                 let is_manual = matches!(goal, Goal::UseFiles(_));
                 assert!(
                     failed_over_from.is_none_or(|before| before.is_journaled() || is_manual),

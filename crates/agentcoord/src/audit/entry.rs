@@ -113,12 +113,15 @@ impl Entry {
     #[doc(hidden)]
     #[must_use]
     pub fn backend_change(&self) -> Option<BackendChange> {
-        let is_destination = |kind: &EngineKind| self.context.contains(&format!(" to {},", kind.word()));
+        let names_destination = |word: &str| self.context.contains(&format!(" to {word},"));
 
         match self.decision_type.as_str() {
-            SWITCH => Some(BackendChange::Switch(
-                [EngineKind::Files, EngineKind::Redis].into_iter().find(is_destination),
-            )),
+            SWITCH if names_destination("redis") => Some(BackendChange::Switch(Some(EngineKind::Redis))),
+            // Entries never change, and older ones have SQLite's stored word.
+            SWITCH if names_destination("sqlite") || names_destination("files") => {
+                Some(BackendChange::Switch(Some(EngineKind::Sqlite)))
+            }
+            SWITCH => Some(BackendChange::Switch(None)),
             RESTART => Some(BackendChange::Restart),
             _ => None,
         }

@@ -28,18 +28,18 @@ pub enum BackendChoice {
     /// is healthy again.
     Fallback,
     /// SQLite only, never Redis.
-    Files,
+    Sqlite,
 }
 
 impl BackendChoice {
-    /// Parses `auto`, `redis`, `fallback`, or either name for SQLite: `sqlite` and `files`.
+    /// Parses `auto`, `sqlite`, `redis` or `fallback`.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         match name {
             "auto" => Some(Self::Auto),
             "redis" => Some(Self::Redis),
             "fallback" => Some(Self::Fallback),
-            "sqlite" | "files" => Some(Self::Files),
+            "sqlite" => Some(Self::Sqlite),
             _ => None,
         }
     }
@@ -51,7 +51,7 @@ impl BackendChoice {
             Self::Auto => "auto",
             Self::Redis => "redis",
             Self::Fallback => "fallback",
-            Self::Files => "files",
+            Self::Sqlite => "sqlite",
         }
     }
 }

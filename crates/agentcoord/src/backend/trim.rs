@@ -55,7 +55,7 @@ async fn trim(connection: &Connection, limits: PruneHistory) -> Result<u64> {
     let last = find_last_expired(&store, limits).await?;
 
     match row.engine {
-        ModeEngine::Files => {
+        ModeEngine::Sqlite => {
             if let Err(error) = failback::trim_abandoned_redis(host, &row, last).await {
                 // SQLite is usually active because Redis is down, and a failback deletes that log anyway.
                 tracing::debug!(%error, "could not trim the event log that was left in Redis");

@@ -45,7 +45,7 @@ impl AdoptedRedis {
     /// Takes the value of `REDIS_URL`. Returns `None` if a workspace with this backend won't connect to it.
     #[must_use]
     pub fn new(url: &str, backend: BackendChoice, state_dir: &Path) -> Option<Self> {
-        if backend == BackendChoice::Files {
+        if backend == BackendChoice::Sqlite {
             return None;
         }
 

@@ -36,7 +36,7 @@ pub async fn find_ignored_settings(connection: &Connection, dir: &Path, environm
         }
         keys::NAMESPACE => value != connection.namespace(),
         keys::REDIS_URL => RedisUrl::parse(value).is_ok_and(|url| redis_in_use != Some(&url.to_string())),
-        keys::BACKEND => BackendChoice::from_name(value) == Some(BackendChoice::Files) && redis_in_use.is_some(),
+        keys::BACKEND => BackendChoice::from_name(value) == Some(BackendChoice::Sqlite) && redis_in_use.is_some(),
         keys::STATE_DIR if setting.origin != Origin::Default => {
             let configured = setting.to_path(&settings.cwd, environment);
             configured.and_then(|dir| real(&dir).ok()) != real(&config.state_dir).ok()

@@ -164,7 +164,7 @@ impl Settings {
             root: dir.clone(),
             cwd: dir.clone(),
             state_dir: dir,
-            backend: BackendChoice::Files,
+            backend: BackendChoice::Sqlite,
             values: Vec::new(),
             trust: None,
             ..self.clone()

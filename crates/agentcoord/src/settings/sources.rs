@@ -155,9 +155,9 @@ fn validate(mut setting: Setting) -> Result<Setting, SettingsError> {
         return Ok(setting);
     };
 
-    // SQLite has two names, and JSON output has always used `files`.
-    if setting.key == BACKEND && BackendChoice::from_name(value) == Some(BackendChoice::Files) {
-        setting.value = Some(BackendChoice::Files.word().to_owned());
+    // A running process of the previous release passes SQLite's stored word to its children.
+    if setting.key == BACKEND && value == "files" && matches!(setting.origin, Origin::Environment(_)) {
+        setting.value = Some(BackendChoice::Sqlite.word().to_owned());
         return Ok(setting);
     }
 

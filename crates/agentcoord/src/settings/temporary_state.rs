@@ -24,7 +24,7 @@ pub(crate) fn find_temporary_state_dir(
     backend: BackendChoice,
     environment: &Environment,
 ) -> Result<Option<PathBuf>> {
-    let needs_sqlite = matches!(backend, BackendChoice::Files | BackendChoice::Fallback);
+    let needs_sqlite = matches!(backend, BackendChoice::Sqlite | BackendChoice::Fallback);
     if needs_sqlite {
         return Ok(None);
     }

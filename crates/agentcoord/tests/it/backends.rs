@@ -38,14 +38,14 @@ async fn workspace_created_without_redis_stays_on_sqlite() {
     server.kill9();
 
     let one = env.session("one").await.unwrap();
-    assert_eq!(active_backend(&one).await, EngineKind::Files);
+    assert_eq!(active_backend(&one).await, EngineKind::Sqlite);
     assert!(one.connection().opened().await.unwrap().serving.degraded);
 
     server.restart();
     let two = env.session("two").await.unwrap();
     assert_eq!(
         active_backend(&two).await,
-        EngineKind::Files,
+        EngineKind::Sqlite,
         "every process uses the same backend"
     );
 
@@ -183,8 +183,8 @@ async fn switching_backends_preserves_all_data() {
     one.close().await.unwrap();
 
     for (from, to, entries) in [
-        (EngineKind::Redis, EngineKind::Files, 2),
-        (EngineKind::Files, EngineKind::Redis, 3),
+        (EngineKind::Redis, EngineKind::Sqlite, 2),
+        (EngineKind::Sqlite, EngineKind::Redis, 3),
     ] {
         let switched = connection.switch(to, "human:eve").await.unwrap();
         assert_eq!((switched.from, switched.to), (from, to));

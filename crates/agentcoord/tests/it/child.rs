@@ -111,7 +111,7 @@ async fn child_process_runs_commands() {
         .ttl(ttl);
     session = match var(REDIS_VAR) {
         Some(url) => session.redis_url(url),
-        None => session.backend(BackendChoice::Files),
+        None => session.backend(BackendChoice::Sqlite),
     };
     let session = session.await.unwrap();
     reply("ready");

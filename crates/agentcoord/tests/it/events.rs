@@ -117,7 +117,7 @@ async fn stream_follows_a_backend_switch() {
     let mut late = connection.events(Some(end));
     late.begin().await.unwrap();
 
-    connection.switch(EngineKind::Files, "human:eve").await.unwrap();
+    connection.switch(EngineKind::Sqlite, "human:eve").await.unwrap();
     let two = env.session("two").await.unwrap();
     let first = next_csn(&mut late).await;
     assert_eq!(first, end.0 + 1, "sequence numbers continue across the switch");

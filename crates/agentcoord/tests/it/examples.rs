@@ -111,7 +111,7 @@ async fn fan_out_survives_a_killed_worker_and_a_failover() {
     let coord = timeout(TEST_TIMEOUT, run_fan_out(&env, || server.kill9()))
         .await
         .unwrap();
-    assert_eq!(coord.store().await.unwrap().kind(), EngineKind::Files);
+    assert_eq!(coord.store().await.unwrap().kind(), EngineKind::Sqlite);
 }
 
 #[tokio::test]

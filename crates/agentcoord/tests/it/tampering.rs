@@ -174,7 +174,7 @@ impl Fixture {
         let dir = tempfile::tempdir().unwrap();
         let mut config = Config::new(dir.path(), dir.path().join("state"));
         config.namespace = Some("audited".to_owned());
-        config.backend = BackendChoice::Files;
+        config.backend = BackendChoice::Sqlite;
         let server = (kind == EngineKind::Redis).then(RedisServer::start);
         if let Some(server) = &server {
             config.redis_url = Some(server.url());
@@ -242,7 +242,7 @@ impl Fixture {
 macro_rules! tampering_tests {
     ($($(#[$doc:meta])* async fn $name:ident($fixture:ident: Fixture) $body:block)+) => {
         $($(#[$doc])* #[tokio::test] async fn $name() {
-            for kind in [EngineKind::Files, EngineKind::Redis] {
+            for kind in [EngineKind::Sqlite, EngineKind::Redis] {
                 #[allow(unused_mut, reason = "not every test edits the storage")]
                 let mut $fixture = Fixture::new(kind).await;
                 $body
@@ -466,7 +466,7 @@ async fn seals_survive_a_backend_switch() {
         }]
     };
 
-    for to in [EngineKind::Files, EngineKind::Redis] {
+    for to in [EngineKind::Sqlite, EngineKind::Redis] {
         connection.switch(to, "human:eve").await.unwrap();
         assert_eq!(connection.opened().await.unwrap().serving.engine, to);
 

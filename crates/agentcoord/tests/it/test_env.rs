@@ -22,7 +22,7 @@ impl TestEnv {
         Self {
             dir: tempfile::tempdir().unwrap(),
             redis_url: None,
-            backend: BackendChoice::Files,
+            backend: BackendChoice::Sqlite,
             server: None,
         }
     }

@@ -42,7 +42,7 @@ async fn child_process_opens_the_workspace() {
     config.backend = if config.redis_url.is_some() {
         BackendChoice::Redis
     } else {
-        BackendChoice::Files
+        BackendChoice::Sqlite
     };
 
     let connection = Connection::unopened(config, ProcessLifetime::OneShot).unwrap();

@@ -154,7 +154,7 @@ impl Checkout {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
         command
-            .env("AGENTCOORD_BACKEND", "files")
+            .env("AGENTCOORD_BACKEND", "sqlite")
             .env("AGENTCOORD_STATE_DIR", &self.state);
         let mut process = command.env("AGENTCOORD_AGENT", agent).spawn()?;
         let stderr = BufReader::new(process.stderr.take().ok_or("no stderr")?);

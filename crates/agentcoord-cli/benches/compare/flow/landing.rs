@@ -184,7 +184,7 @@ fn run(agent: usize, dir: &Path, check: &str, words: &[&str]) -> Outcome<i32> {
         .stdout(Stdio::null())
         .stderr(std::fs::File::create(stderr_file(dir))?);
     command
-        .env("AGENTCOORD_BACKEND", "files")
+        .env("AGENTCOORD_BACKEND", "sqlite")
         .env("AGENTCOORD_CHECK", check);
     // As one machine, the two sides would take turns with their checks.
     command.env("XDG_STATE_HOME", dir.with_file_name("machine"));

@@ -159,7 +159,7 @@ pub(crate) async fn call_on_order(load: Load, dir: PathBuf, log: &Path, redis_ur
     let builder = session(dir, "caller");
     let client = match redis_url {
         Some(url) => builder.redis_url(url).backend(BackendChoice::Redis).namespace("bench"),
-        None => builder.backend(BackendChoice::Files),
+        None => builder.backend(BackendChoice::Sqlite),
     };
     let client = client.await?;
     let limiter = load.open_limiter(&client);

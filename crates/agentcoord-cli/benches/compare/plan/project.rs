@@ -175,7 +175,7 @@ impl Worktree {
             .current_dir(&self.dir)
             .stdin(Stdio::null())
             .env("AGENTCOORD_AGENT", &self.agent)
-            .env("AGENTCOORD_BACKEND", "files")
+            .env("AGENTCOORD_BACKEND", "sqlite")
             .env("AGENTCOORD_CHECK", check)
             // Projects run side by side, and mustn't compete for one machine's build slots.
             .env("XDG_STATE_HOME", self.dir.with_file_name("machine"));

@@ -24,7 +24,7 @@ const LIMIT: u32 = 8;
 
 pub(super) async fn measure(bench: &mut Bench) {
     for (backend, key, name) in [
-        (EngineKind::Files, "sqlite", "SQLite"),
+        (EngineKind::Sqlite, "sqlite", "SQLite"),
         (EngineKind::Redis, "redis", "Redis 10 ms away"),
     ] {
         let label = format!("Tasks that start after a group of 1,000 is cancelled on {name}");

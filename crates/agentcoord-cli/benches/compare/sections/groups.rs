@@ -11,7 +11,7 @@ use crate::table::Unit::{Seconds, Total};
 pub(super) const TABLE: Table = Table::new("groups", ["Groups and pauses", "AgentCoord", "Baseline"]);
 
 pub(super) async fn measure(bench: &mut Bench) {
-    for (backend, name) in [(EngineKind::Files, "SQLite"), (EngineKind::Redis, "Redis")] {
+    for (backend, name) in [(EngineKind::Sqlite, "SQLite"), (EngineKind::Redis, "Redis")] {
         let key = name.to_lowercase();
 
         for backlog in [2_000, 20_000] {

@@ -21,7 +21,7 @@ const TABLE: Table = Table::new(
 const SECOND: Duration = Duration::from_secs(1);
 
 pub(super) async fn measure(bench: &mut Bench) {
-    for (backend, name) in [(EngineKind::Files, "SQLite"), (EngineKind::Redis, "Redis")] {
+    for (backend, name) in [(EngineKind::Sqlite, "SQLite"), (EngineKind::Redis, "Redis")] {
         let key = name.to_lowercase();
         let row = |label, unit| TABLE.row(format!("{label}, on {name}"), unit).goal(1.0);
 

@@ -1,10 +1,9 @@
 //! `config show`: lists the settings. It doesn't connect, so it works even when the backend is down.
 
 use agentcoord::core::redact;
-use agentcoord::settings::keys::{BACKEND, Key, REDIS_URL};
+use agentcoord::settings::keys::{Key, REDIS_URL};
 use serde::Serialize;
 
-use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::{Grid, Page, Render, Tone, items};
@@ -39,11 +38,7 @@ impl Render for View {
     fn table(&self, page: &mut Page) {
         let mut grid = Grid::new(["KEY", "VALUE", "FROM", "NOTE"]).path("FROM");
         for item in &self.items {
-            let mut value = item.value.as_deref().unwrap_or("-");
-            if item.key == BACKEND.name {
-                value = display_name(value);
-            }
-
+            let value = item.value.as_deref().unwrap_or("-");
             let (tone, value) = match &item.warning {
                 Some(warning) => (Tone::Warn, format!("({warning})")),
                 None => (Tone::Plain, value.to_owned()),

@@ -59,5 +59,5 @@ pub(super) async fn session(dir: &Path, name: &str) -> Result<CoordinationClient
         .role("Editor")
         .dir(dir)
         .state_dir(dir.join(STATE));
-    Ok(session.backend(BackendChoice::Files).await?)
+    Ok(session.backend(BackendChoice::Sqlite).await?)
 }

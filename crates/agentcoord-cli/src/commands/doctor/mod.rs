@@ -6,6 +6,7 @@ mod view;
 use std::time::{Duration, Instant};
 
 use agentcoord::backend::Connection;
+use agentcoord::backend::EngineKind;
 use agentcoord::internal::{Condition, RedisNow, Workspace};
 use agentcoord::settings::Settings;
 use agentcoord_caller::BackendStatus;
@@ -16,7 +17,6 @@ use agentcoord_system::quote::shell_quote;
 use agentcoord_util::environment::Environment;
 
 use self::view::{Check, View};
-use crate::backend_name::is_sqlite;
 use crate::clock::{Stamp, ago};
 use crate::context::Context;
 use crate::error::CliError;
@@ -94,7 +94,7 @@ async fn check_backend(context: &Context) -> Vec<Check> {
         checks.push(Check::warning("store", risk.to_string()).with_next_step(risk.advice("the Redis server")));
     }
     // A backend that can't be read has been reported above.
-    if !matches!(condition.redis, RedisNow::Away(_)) || is_sqlite(condition.engine) {
+    if !matches!(condition.redis, RedisNow::Away(_)) || condition.engine == EngineKind::Sqlite {
         checks.extend(check_releases(&connection).await.unwrap_or_default());
     }
     checks
@@ -120,8 +120,12 @@ async fn check_releases(connection: &Connection) -> agentcoord::Result<Option<Ch
 
 /// Reports the backend's most serious problem, or that it has none.
 async fn check_health(connection: &Connection, condition: &Condition) -> Check {
-    let backend = condition.engine;
-    let name = if is_sqlite(backend) { "SQLite" } else { "Redis" };
+    let backend = condition.engine.word();
+    let name = if condition.engine == EngineKind::Sqlite {
+        "SQLite"
+    } else {
+        "Redis"
+    };
     let warn = |reason: &str| {
         Check::warning("store", format!("{backend}: {reason}"))
             .with_text(format!("{name}: {reason}"))

@@ -116,7 +116,7 @@ fn summarize(report: &Report, dropped: usize) -> String {
     let fallbacks = report
         .switches
         .iter()
-        .filter(|switch| switch.to == Some(EngineKind::Files));
+        .filter(|switch| switch.to == Some(EngineKind::Sqlite));
     let branches = if report.landed.len() == 1 { "branch" } else { "branches" };
 
     let counted = |number: usize, noun, rest| (number > 0).then(|| count(number as u64, noun) + rest);
@@ -216,7 +216,7 @@ fn time_row(time: &AgentTime) -> [String; 4] {
 
 fn switch_row(switch: &BackendSwitch) -> [String; 3] {
     let what = match switch.to {
-        Some(EngineKind::Files) => "switched to SQLite",
+        Some(EngineKind::Sqlite) => "switched to SQLite",
         Some(EngineKind::Redis) => "switched to Redis",
         Some(EngineKind::Memory) | None => "Redis changed",
     };

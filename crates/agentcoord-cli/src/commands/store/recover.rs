@@ -3,7 +3,6 @@
 use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord_caller::{require_person, shell_principal};
 
-use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Fact;
@@ -34,7 +33,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     let serving = &connection.opened().await?.serving;
     let engine = serving.engine.word();
     let epoch = serving.epoch.0;
-    let line = format!("the workspace now uses {}, in epoch {epoch}", display_name(engine));
+    let line = format!("the workspace now uses {engine}, in epoch {epoch}");
     let data = [("engine", engine.into()), ("epoch", epoch.into())];
     Ok(Fact::new(line, epoch.to_string(), data))
 }

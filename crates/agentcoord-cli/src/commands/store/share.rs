@@ -41,7 +41,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     }
 
     let condition = local.condition().await?;
-    let uses_redis = condition.is_some_and(|condition| condition.engine == EngineKind::Redis.word());
+    let uses_redis = condition.is_some_and(|condition| condition.engine == EngineKind::Redis);
     if uses_redis {
         let message = "this host already uses the workspace; run the command without --owner-is-gone";
         return Err(CliError::new(Exit::Refused, "REFUSED", message));

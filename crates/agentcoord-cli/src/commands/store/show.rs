@@ -1,12 +1,12 @@
 //! `store show`: shows the active backend, the state of the other one, and where the data is kept.
 
+use agentcoord::backend::EngineKind;
 use agentcoord::backend::outage::name_server;
 use agentcoord::internal::RedisNow;
 use agentcoord_caller::BackendStatus;
 use agentcoord_util::duration;
 use serde::Serialize;
 
-use crate::backend_name::display_name;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::text::count;
@@ -73,8 +73,8 @@ struct JournalView {
 impl Render for View {
     fn table(&self, page: &mut Page) {
         let backend = match self.phase {
-            "serving" => display_name(self.engine).to_owned(),
-            phase => format!("{} ({phase}: a switch is in progress)", display_name(self.engine)),
+            "serving" => self.engine.to_owned(),
+            phase => format!("{} ({phase}: a switch is in progress)", self.engine),
         };
         let degraded = self.degraded.then(|| match &self.reason {
             // If the reason still applies, the line about Redis already shows it.
@@ -146,7 +146,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
 
     let return_after = duration::format_short(duration::millis(connection.config().return_after));
     let files = SqliteView {
-        serves: condition.engine != "redis",
+        serves: condition.engine == EngineKind::Sqlite,
         state_dir: settings.state_dir.display().to_string(),
         disk_full: !connection.has_space(),
         unseen: connection.unseen(),
@@ -169,7 +169,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     let url = (condition.redis != RedisNow::NotAsked).then(|| connection.shown_redis_url());
 
     Ok(View {
-        engine: condition.engine,
+        engine: condition.engine.word(),
         namespace: connection.namespace().to_owned(),
         epoch: condition.epoch.0,
         phase: condition.phase,

@@ -5,7 +5,6 @@ use agentcoord::backend::{BackendChoice, Connection, ProcessLifetime};
 use agentcoord::core::engine::EngineKind;
 use agentcoord_caller::shell_principal;
 
-use crate::backend_name::{display_name, is_sqlite};
 use crate::context::Context;
 use crate::context::progress::Progress;
 use crate::error::CliError;
@@ -27,7 +26,7 @@ pub(crate) struct Args {
 fn parse_backend(word: &str) -> Result<EngineKind, String> {
     match word {
         "redis" => Ok(EngineKind::Redis),
-        _ if is_sqlite(word) => Ok(EngineKind::Files),
+        "sqlite" => Ok(EngineKind::Sqlite),
         _ => Err("use redis or sqlite".to_owned()),
     }
 }
@@ -40,7 +39,7 @@ fn parse_backend(word: &str) -> Result<EngineKind, String> {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let mut config = context.settings().connection_config()?;
     // The `backend` setting doesn't restrict where the workspace can move.
-    if config.backend == BackendChoice::Files {
+    if config.backend == BackendChoice::Sqlite {
         config.backend = BackendChoice::Auto;
     }
 
@@ -59,10 +58,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let engine = outcome.to.word();
     let switched = outcome.from != outcome.to;
     let line = if switched {
-        let moved = format!("{} records were moved from {}", outcome.records, display_name(from));
-        format!("the workspace now uses {}; {moved}", display_name(engine))
+        let moved = format!("{} records were moved from {from}", outcome.records);
+        format!("the workspace now uses {engine}; {moved}")
     } else {
-        format!("the workspace already uses {}", display_name(engine))
+        format!("the workspace already uses {engine}")
     };
     let data = [
         ("from", from.into()),

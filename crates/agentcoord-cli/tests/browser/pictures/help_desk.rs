@@ -35,7 +35,7 @@ async fn email(task: Arc<Task>, _: u32) -> Result<(), Failure> {
 
 async fn connect(root: &Path, name: &str) -> CoordinationClient {
     let session = CoordinationClient::session(name).dir(root);
-    session.backend(BackendChoice::Files).await.unwrap()
+    session.backend(BackendChoice::Sqlite).await.unwrap()
 }
 
 /// Queues the tasks and starts two workers, which stop when the result is dropped.

@@ -40,7 +40,7 @@ async fn expired_process_only_fails_the_check_while_it_is_known_to_run() {
     let session = |name: &str| {
         CoordinationClient::session(name)
             .dir(repository.root())
-            .backend(BackendChoice::Files)
+            .backend(BackendChoice::Sqlite)
     };
     let client = session("lead").await.unwrap();
     let mut frozen = Running::spawn(Command::new("sleep").arg("3600"));

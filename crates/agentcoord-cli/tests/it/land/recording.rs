@@ -18,7 +18,7 @@ struct Recorded(Vec<(String, Span)>);
 impl Recorded {
     fn read(project: &Project, redis: Option<&RedisServer>) -> Self {
         let mut config = Config::new(project.path("repo"), project.path("repo/.git/agentcoord"));
-        config.backend = BackendChoice::Files;
+        config.backend = BackendChoice::Sqlite;
         if let Some(server) = redis {
             config.backend = BackendChoice::Redis;
             config.redis_url = Some(server.url());

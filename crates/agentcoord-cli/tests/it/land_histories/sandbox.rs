@@ -268,7 +268,7 @@ impl Sandbox {
             .env("HOME", self.root.join("home"))
             .env("TMPDIR", self.root.join("tmp"));
         command
-            .env("AGENTCOORD_BACKEND", "files")
+            .env("AGENTCOORD_BACKEND", "sqlite")
             .env("AGENTCOORD_AGENT", agent);
         command.env("AGENTCOORD_CHECK", self.check_command());
 

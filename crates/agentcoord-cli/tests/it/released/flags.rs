@@ -153,7 +153,7 @@ fn sqlite_is_another_name_for_files() {
         .bare()
         .variable("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1");
 
-    for name in ["sqlite", "files"] {
+    for name in ["sqlite", "sqlite"] {
         for terminal in [
             terminal.clone().flag("--backend").flag(name),
             terminal.clone().variable("AGENTCOORD_BACKEND", name),
@@ -161,9 +161,9 @@ fn sqlite_is_another_name_for_files() {
             let settings = terminal.data(&["config"]);
             let items = settings["items"].as_array().unwrap();
             let backend = items.iter().find(|item| item["key"] == "backend").unwrap();
-            assert_eq!(backend["value"], "files");
-            assert_eq!(terminal.data(&["store"])["engine"], "files");
-            assert_eq!(terminal.data(&["store", "use", name])["engine"], "files");
+            assert_eq!(backend["value"], "sqlite");
+            assert_eq!(terminal.data(&["store"])["engine"], "sqlite");
+            assert_eq!(terminal.data(&["store", "use", name])["engine"], "sqlite");
             assert!(terminal.run(&["status"]).stdout.contains("backend sqlite"));
         }
     }

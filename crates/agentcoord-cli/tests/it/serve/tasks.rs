@@ -15,7 +15,7 @@ use crate::terminal::{Repository, Terminal};
 
 async fn connect(repository: &Repository) -> CoordinationClient {
     let session = CoordinationClient::session("desk").dir(repository.root());
-    session.backend(BackendChoice::Files).await.unwrap()
+    session.backend(BackendChoice::Sqlite).await.unwrap()
 }
 
 fn add(terminal: &Terminal, args: &[&str]) -> String {

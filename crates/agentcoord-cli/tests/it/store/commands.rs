@@ -16,19 +16,19 @@ fn workspace_moves_to_redis_and_back_with_everything_in_it() {
     terminal
         .clone()
         .flag("--backend")
-        .flag("files")
+        .flag("sqlite")
         .data(&["tasks", "add", "Survive"]);
 
     let before = terminal.data(&["store"]);
     assert_eq!(
         (&before["engine"], &before["degraded"]),
-        (&json!("files"), &json!(true))
+        (&json!("sqlite"), &json!(true))
     );
 
     let moved = terminal.data(&["store", "use", "redis"]);
     assert_eq!(
         (&moved["from"], &moved["engine"], &moved["switched"]),
-        (&json!("files"), &json!("redis"), &json!(true))
+        (&json!("sqlite"), &json!("redis"), &json!(true))
     );
 
     let after = terminal.data(&["store"]);
@@ -37,8 +37,8 @@ fn workspace_moves_to_redis_and_back_with_everything_in_it() {
     assert_eq!(terminal.data(&["tasks"])["items"][0]["title"], "Survive");
     assert_eq!(terminal.data(&["store", "use", "redis"])["switched"], false);
 
-    terminal.data(&["store", "use", "files"]);
-    assert_eq!(terminal.data(&["store"])["engine"], "files");
+    terminal.data(&["store", "use", "sqlite"]);
+    assert_eq!(terminal.data(&["store"])["engine"], "sqlite");
     assert_eq!(terminal.data(&["tasks"])["items"][0]["title"], "Survive");
 }
 
@@ -99,7 +99,7 @@ fn workspace_moves_while_agents_are_working() {
     let ann = terminal.agent("ann");
     let token = ann.data(&["locks", "acquire", "a"])["token"].clone();
 
-    for backend in ["files", "redis", "files"] {
+    for backend in ["sqlite", "redis", "sqlite"] {
         assert_eq!(terminal.data(&["store", "use", backend])["switched"], true);
         let store = terminal.data(&["store"]);
         assert_eq!(
@@ -128,13 +128,13 @@ fn redis_only_workspace_cannot_move_while_a_session_is_live() {
     let terminal = repository.on_redis(&server.url());
     terminal.agent("ann").data(&["agents", "register"]);
 
-    let output = terminal.run(&["store", "use", "files"]);
+    let output = terminal.run(&["store", "use", "sqlite"]);
     assert_eq!(output.exit, 5, "{}", output.stderr);
     assert!(output.stderr.contains("agentcoord status"), "{}", output.stderr);
     assert_eq!(terminal.run(&["store", "use", "paper"]).exit, 2);
 
     terminal.agent("ann").data(&["agents", "deregister"]);
-    assert_eq!(terminal.data(&["store", "use", "files"])["engine"], "files");
+    assert_eq!(terminal.data(&["store", "use", "sqlite"])["engine"], "sqlite");
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn journey_one_shot_commands_fail_over_and_back_without_losing_data() {
 
     terminal.data(&["tasks", "add", "Second"]);
     let store = terminal.data(&["store"]);
-    assert_eq!((&store["engine"], &store["degraded"]), (&json!("files"), &json!(true)));
+    assert_eq!((&store["engine"], &store["degraded"]), (&json!("sqlite"), &json!(true)));
 
     server.restart_empty();
     terminal.until(&["store"], |store| store["engine"] == "redis");
@@ -331,7 +331,7 @@ fn purge_on_sqlite_also_deletes_the_stale_copy_on_redis() {
         .flag("shop");
     terminal.data(&["tasks", "add", "Sell"]);
 
-    terminal.data(&["store", "use", "files"]);
+    terminal.data(&["store", "use", "sqlite"]);
     assert!(count_keys(&server, "shop") > 0);
 
     terminal.data(&["store", "purge", "--yes"]);
@@ -420,7 +420,7 @@ fn manual_move_to_sqlite_does_not_promise_a_failback() {
     let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
     terminal.data(&["status"]);
-    terminal.data(&["store", "use", "files"]);
+    terminal.data(&["store", "use", "sqlite"]);
 
     let redis_status = terminal.data(&["store"])["redis"]["now"].take();
     assert_eq!(

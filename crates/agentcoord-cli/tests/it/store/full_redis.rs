@@ -99,7 +99,7 @@ fn private_server_is_replaced_by_sqlite_and_still_reported() {
     assert_doctor_reports_full_redis(&person);
 
     person.agent("bob").data(&["tasks", "add", "new"]);
-    assert_eq!(person.data(&["store"])["engine"], "files");
+    assert_eq!(person.data(&["store"])["engine"], "sqlite");
     assert_eq!(count_tasks(&person), 4);
     assert_doctor_reports_full_redis(&person);
 }
@@ -164,7 +164,7 @@ async fn pruning_events_makes_room_to_return_to_a_private_server() {
         .on_redis(&server.url())
         .variable("AGENTCOORD_BACKEND", "auto");
     person.data(&["tasks", "add", "new"]);
-    assert_eq!(person.data(&["store"])["engine"], "files");
+    assert_eq!(person.data(&["store"])["engine"], "sqlite");
 
     person.data(&FULL_PRUNE);
     person.data(&["store", "use", "redis"]);

@@ -113,7 +113,7 @@ async fn history_is_whole_if_a_worker_was_waiting_for_the_task() {
     let open = |name| {
         CoordinationClient::session(name)
             .dir(project.path("repo"))
-            .backend(BackendChoice::Files)
+            .backend(BackendChoice::Sqlite)
     };
     let (lead, worker) = (open("lead").await.unwrap(), open("worker").await.unwrap());
 
@@ -143,7 +143,7 @@ async fn logs_and_diffs_are_bounded_and_cannot_expose_other_files() {
     project.sh("repo", "git config diff.noprefix true");
 
     let session = CoordinationClient::session("mallory").dir(project.path("repo"));
-    let client = session.backend(BackendChoice::Files).await.unwrap();
+    let client = session.backend(BackendChoice::Sqlite).await.unwrap();
     let secret = project.path("secret.log").display().to_string();
     for log in [
         &secret[..],

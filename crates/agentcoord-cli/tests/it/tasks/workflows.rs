@@ -54,7 +54,7 @@ impl Service {
         let runtime = Runtime::new().unwrap();
         let session = CoordinationClient::session("writer")
             .dir(repository.root())
-            .backend(BackendChoice::Files);
+            .backend(BackendChoice::Sqlite);
         let client = runtime.block_on(async { session.await }).unwrap();
 
         let drafts = Arc::new(AtomicU32::new(1));

@@ -33,7 +33,7 @@ pub enum Goal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Engines {
     /// SQLite only.
-    Files,
+    Sqlite,
     /// Redis only. Other hosts may share it.
     Redis,
     /// Redis, falling back to SQLite while Redis is down. A single host owns the workspace.

@@ -35,7 +35,7 @@ fn other_journals_are_ignored_once_a_failover_starts() {
     let two = open_journal(&namespace, EPOCH);
     let preparing = ModeRow {
         phase: Phase::Preparing,
-        ..ModeRow::serving(Epoch(8), ModeEngine::Files)
+        ..ModeRow::serving(Epoch(8), ModeEngine::Sqlite)
     };
     publish(&namespace, &preparing);
 

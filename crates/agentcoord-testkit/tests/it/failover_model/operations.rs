@@ -120,7 +120,7 @@ impl Scenario {
         let epoch = epoch_byte(word.epoch);
         let known = self.last_known_csn(state, epoch);
         let stage = match (word.phase, word.engine) {
-            (Phase::Serving, ModeEngine::Files) => Stage::BeforeCommit { epoch },
+            (Phase::Serving, ModeEngine::Sqlite) => Stage::BeforeCommit { epoch },
             (Phase::Serving, ModeEngine::Redis) if self.pauses_before_send => Stage::Intended { epoch, known },
             (Phase::Serving, ModeEngine::Redis) => self.send(state, index, epoch, known),
             _ => Stage::AwaitingLock { epoch: None },
@@ -271,7 +271,7 @@ impl Scenario {
 
     /// Runs one SQLite transaction, which checks the mode row and the replay slot, and then runs the operation.
     fn commit_locally(&self, state: &mut State, index: usize, epoch: u8) {
-        let is_active = state.row.word().serves(Epoch(epoch.into()), ModeEngine::Files);
+        let is_active = state.row.word().serves(Epoch(epoch.into()), ModeEngine::Sqlite);
         if !is_active && self.has_guard(Guard::RowInSqliteTransactions) {
             state.processes[index].stage = Stage::AwaitingLock { epoch: None };
             return;

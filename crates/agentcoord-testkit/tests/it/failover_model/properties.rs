@@ -55,7 +55,7 @@ pub(super) fn for_scenario(scenario: &Scenario) -> Vec<Property<Scenario>> {
     let has_outages = scenario.faults.crashes + scenario.faults.cuts > 0;
     if has_outages && !scenario.is_cold {
         properties.push(Property::sometimes("SQLite has taken over", |_, state: &State| {
-            state.row.engine == ModeEngine::Files && state.word.serves(state.row.epoch, ModeEngine::Files)
+            state.row.engine == ModeEngine::Sqlite && state.word.serves(state.row.epoch, ModeEngine::Sqlite)
         }));
     }
 

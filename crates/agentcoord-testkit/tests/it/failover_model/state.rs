@@ -312,7 +312,7 @@ impl State {
     /// Returns the active backend's state, if there is an active backend.
     pub(super) fn active_state(&self) -> Option<BackendState> {
         let row = &self.row;
-        if row.word().serves(row.epoch, ModeEngine::Files) {
+        if row.word().serves(row.epoch, ModeEngine::Sqlite) {
             return Some(self.sqlite);
         }
 

@@ -176,7 +176,7 @@ impl Scenario {
 
     pub(super) fn may_fail_back(&self, state: &State, index: usize) -> bool {
         let row = &state.row;
-        let is_settled = state.word.serves(row.epoch, ModeEngine::Files) && row.word() == state.word;
+        let is_settled = state.word.serves(row.epoch, ModeEngine::Sqlite) && row.word() == state.word;
         is_settled
             && row.attempt < self.failbacks
             && matches!(state.processes[index].stage, Stage::Start | Stage::Done)

@@ -425,12 +425,12 @@ impl Connection {
         if opened.is_absent() {
             // A writer needs the real workspace, and another process may have started it on SQLite during an outage.
             let word = self.host().namespace().mode_word();
-            return self.host().is_writer() || word.is_some_and(|word| word.engine == ModeEngine::Files);
+            return self.host().is_writer() || word.is_some_and(|word| word.engine == ModeEngine::Sqlite);
         }
 
         let engine = match opened.serving.engine {
             EngineKind::Redis => ModeEngine::Redis,
-            EngineKind::Files | EngineKind::Memory => ModeEngine::Files,
+            EngineKind::Sqlite | EngineKind::Memory => ModeEngine::Sqlite,
         };
         let mode_word = self.host().namespace().mode_word();
         mode_word.is_none_or(|word| !word.serves(opened.epoch, engine))
@@ -537,7 +537,7 @@ mod tests {
     async fn late_failure_report_keeps_the_reopened_backend() -> Result<()> {
         let dir = tempfile::tempdir().map_err(|e| Error::backend("no directory", e))?;
         let mut config = Config::new(dir.path(), dir.path().join("state"));
-        config.backend = BackendChoice::Files;
+        config.backend = BackendChoice::Sqlite;
         let connection = Connection::open(config, ProcessLifetime::OneShot).await?;
 
         let failed = connection.opened().await?;

@@ -225,7 +225,7 @@ impl ActiveEngine {
             Located::Absent(server) => return self.open_absent(server).await,
         };
         match row.engine {
-            ModeEngine::Files => self.open_sqlite(&row, notifications),
+            ModeEngine::Sqlite => self.open_sqlite(&row, notifications),
             ModeEngine::Redis => self.open_redis(row, notifications).await,
         }
     }
@@ -281,7 +281,7 @@ impl ActiveEngine {
     /// failover.
     async fn open_redis(&self, row: ModeRow, notifications: &Notifications) -> Result<Opened> {
         let host = self.host();
-        if host.config().backend == BackendChoice::Files {
+        if host.config().backend == BackendChoice::Sqlite {
             return Err(Error::Refused {
                 policy: "engine_is_redis",
                 reason: "this workspace uses Redis; run `agentcoord store use sqlite` to move it to SQLite".to_owned(),
@@ -340,7 +340,7 @@ impl ActiveEngine {
         };
 
         match current.engine {
-            ModeEngine::Files => self.open_sqlite(&current, notifications),
+            ModeEngine::Sqlite => self.open_sqlite(&current, notifications),
             ModeEngine::Redis if row.is_journaled() => self.open_redis_exactly(&current, notifications).await,
             ModeEngine::Redis => self.reopen_unjournaled(row, &current, notifications).await,
         }
@@ -441,7 +441,7 @@ impl ActiveEngine {
 /// Describes a workspace that's in SQLite. If it's meant to be in Redis, the description says why it isn't.
 fn describe_sqlite(host: &Host, row: &ModeRow, choice: BackendChoice) -> Serving {
     let sqlite_only = Serving {
-        engine: EngineKind::Files,
+        engine: EngineKind::Sqlite,
         epoch: row.epoch,
         degraded: false,
         protected: false,
@@ -449,7 +449,7 @@ fn describe_sqlite(host: &Host, row: &ModeRow, choice: BackendChoice) -> Serving
         by_hand: None,
         redis: None,
     };
-    if choice == BackendChoice::Files {
+    if choice == BackendChoice::Sqlite {
         return sqlite_only;
     }
 

@@ -138,7 +138,7 @@ impl Purge {
             None => None,
         };
 
-        let is_sqlite_active = row.as_ref().is_some_and(|row| row.engine == ModeEngine::Files);
+        let is_sqlite_active = row.as_ref().is_some_and(|row| row.engine == ModeEngine::Sqlite);
         let keys = match &row {
             Some(row) => {
                 // With Redis, the script that closes the namespace checks for live sessions.

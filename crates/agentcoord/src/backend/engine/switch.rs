@@ -35,7 +35,7 @@ pub(crate) async fn switch_backend(engine: &ActiveEngine, to: EngineKind, by: &s
         drop(lock);
 
         return match row.engine {
-            ModeEngine::Files => failback::fail_back(host).await,
+            ModeEngine::Sqlite => failback::fail_back(host).await,
             ModeEngine::Redis => Ok(unchanged(&row)),
         };
     }
@@ -46,7 +46,7 @@ pub(crate) async fn switch_backend(engine: &ActiveEngine, to: EngineKind, by: &s
     }
 
     let row = mode::reach_goal_locked(host, &lock, Goal::UseFiles(by.to_owned())).await?;
-    if before.engine == ModeEngine::Files && before.phase != Phase::Preparing {
+    if before.engine == ModeEngine::Sqlite && before.phase != Phase::Preparing {
         return Ok(unchanged(&row));
     }
     Ok(Switched {
@@ -61,7 +61,7 @@ pub(crate) async fn switch_backend(engine: &ActiveEngine, to: EngineKind, by: &s
 #[boxed]
 pub(crate) async fn ensure_no_live_sessions(engine: &ActiveEngine, row: &ModeRow) -> Result<()> {
     let opened = match row.engine {
-        ModeEngine::Files => engine.open_sqlite(row, &Notifications::default())?,
+        ModeEngine::Sqlite => engine.open_sqlite(row, &Notifications::default())?,
         ModeEngine::Redis => engine.open_redis_exactly(row, &Notifications::default()).await?,
     };
 

@@ -1,5 +1,6 @@
 //! The status of a workspace's two backends, for display.
 
+use agentcoord_core::engine::EngineKind;
 use agentcoord_core::ids::{Csn, Epoch};
 use agentcoord_core::mode::{Finding, Loss, ModeEngine, ModeRow, Phase};
 use agentcoord_core::{Result, boxed};
@@ -14,8 +15,8 @@ use crate::backend::host::{Host, clones, error_reason, relevant_risks};
 /// Which backend is active, and whether the other one is ready.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Condition {
-    /// `redis` or `files`.
-    pub engine: &'static str,
+    /// The active backend.
+    pub engine: EngineKind,
     /// The epoch in which this backend was chosen.
     pub epoch: Epoch,
     /// `serving`, or the phase of a switch in progress.
@@ -49,7 +50,7 @@ impl Condition {
     /// Describes the workspace that the first write will create in Redis.
     pub(crate) fn before_creation(epoch: Epoch, has_fallback: bool, risks: Vec<Risk>) -> Self {
         Self {
-            engine: ModeEngine::Redis.word(),
+            engine: EngineKind::Redis,
             epoch,
             phase: Phase::Serving.word(),
             degraded: false,
@@ -92,7 +93,7 @@ pub(crate) async fn read_condition(host: &Host) -> Result<Option<Condition>> {
     let Some(row) = host.namespace().mode_row()? else {
         return Ok(None);
     };
-    let wants_redis = host.backend_choice() != BackendChoice::Files;
+    let wants_redis = host.backend_choice() != BackendChoice::Sqlite;
     let is_redis = row.engine == ModeEngine::Redis;
 
     let (journal_bytes, journals) = journal::size(host.namespace());
@@ -116,7 +117,7 @@ pub(crate) async fn read_condition(host: &Host) -> Result<Option<Condition>> {
     let is_reported_by_person = reporter.is_some_and(|name| reporting_process(name).is_none());
 
     Ok(Some(Condition {
-        engine: row.engine.word(),
+        engine: row.engine.into(),
         epoch: row.epoch,
         phase: row.phase.word(),
         degraded: !is_redis && wants_redis,
@@ -145,7 +146,7 @@ async fn classify_redis(host: &Host, row: &ModeRow, probe: ProbeResult) -> Redis
     let problem = match row.compare(&server.to_found()) {
         Finding::Same => return RedisNow::Serves,
         // Whatever Redis holds, it's no obstacle if a failback may replace it.
-        _ if row.engine == ModeEngine::Files && may_fail_back(host, row, &server) => {
+        _ if row.engine == ModeEngine::Sqlite && may_fail_back(host, row, &server) => {
             return classify_failback_target(host, row).await;
         }
         Finding::Lost(Loss::Restarted) => "it was restarted",

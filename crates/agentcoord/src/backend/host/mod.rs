@@ -86,7 +86,7 @@ impl Host {
 
         // A namespace has an additional directory for each further shared server that it's used with.
         let namespace = match config.backend {
-            BackendChoice::Files => servers::choose_directory(first_directory, None)?,
+            BackendChoice::Sqlite => servers::choose_directory(first_directory, None)?,
             _ => servers::choose_directory(first_directory, url.as_ref())?,
         };
         if namespace.is_additional() {
@@ -230,7 +230,7 @@ impl Host {
         let created_in_redis = row.filter(|row| row.instance.is_some());
 
         match (self.config().backend, created_in_redis) {
-            (BackendChoice::Files, _) => BackendChoice::Files,
+            (BackendChoice::Sqlite, _) => BackendChoice::Sqlite,
             (_, Some(row)) if row.owner.is_some() => BackendChoice::Fallback,
             (_, Some(_)) => BackendChoice::Redis,
             // The workspace is known to be shared, so a local address is a tunnel.
@@ -238,7 +238,7 @@ impl Host {
             (BackendChoice::Auto, None) => match self.url() {
                 Ok(url) if url.is_local() => BackendChoice::Fallback,
                 Ok(_) => BackendChoice::Redis,
-                Err(_) => BackendChoice::Files,
+                Err(_) => BackendChoice::Sqlite,
             },
             (chosen, None) => chosen,
         }
@@ -327,7 +327,7 @@ fn parse_configured_url(config: &Config) -> Result<Option<RedisUrl>> {
     match RedisUrl::parse(text) {
         Ok(url) => Ok(Some(url)),
         // A bad URL in the environment mustn't break a workspace that never uses it.
-        Err(_) if config.backend == BackendChoice::Files => Ok(None),
+        Err(_) if config.backend == BackendChoice::Sqlite => Ok(None),
         Err(error) => Err(error),
     }
 }

@@ -29,7 +29,7 @@ pub(crate) fn implies_default(config: &Config, url: &RedisUrl) -> bool {
     let is_shared = match config.backend {
         BackendChoice::Redis => true,
         BackendChoice::Auto => !url.is_local(),
-        BackendChoice::Fallback | BackendChoice::Files => false,
+        BackendChoice::Fallback | BackendChoice::Sqlite => false,
     };
     let is_named = config.namespace.is_some() || url.namespace().is_some();
 
@@ -64,7 +64,7 @@ pub(crate) fn refuse_inherited_default(config: &Config) -> Result<()> {
 /// Returns whether settings that don't name a namespace select [`DEFAULT_NAMESPACE`] in this state directory.
 fn uses_default(config: &Config, url: Option<&RedisUrl>, state_dir: &StateDir) -> Result<bool> {
     match url {
-        Some(url) if config.backend != BackendChoice::Files => uses_default_on(url, config, state_dir),
+        Some(url) if config.backend != BackendChoice::Sqlite => uses_default_on(url, config, state_dir),
         _ => remembers_default(config, state_dir),
     }
 }
@@ -96,8 +96,8 @@ fn remembers_default(config: &Config, state_dir: &StateDir) -> Result<bool> {
         return Ok(false);
     };
 
-    let is_in_sqlite = default.mode_row()?.is_some_and(|row| row.engine == ModeEngine::Files);
-    if config.backend == BackendChoice::Files && !is_in_sqlite {
+    let is_in_sqlite = default.mode_row()?.is_some_and(|row| row.engine == ModeEngine::Sqlite);
+    if config.backend == BackendChoice::Sqlite && !is_in_sqlite {
         return Ok(false);
     }
     Ok(open_own_if_used(state_dir)?.is_none())

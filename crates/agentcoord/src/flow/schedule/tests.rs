@@ -82,7 +82,7 @@ async fn weekday_job_runs_once_a_day_through_a_clock_change_a_weekend_and_a_fail
     let tasks = store.tasks().list(&TaskFilter::default()).await.unwrap().items;
     let runs: Vec<_> = tasks.iter().map(|task| format_time(task.created_at, "%a %H")).collect();
     assert_eq!(runs, ["Thu 14", "Fri 14", "Mon 13", "Tue 13", "Thu 17", "Fri 13"]);
-    assert_eq!(store.kind(), EngineKind::Files);
+    assert_eq!(store.kind(), EngineKind::Sqlite);
 }
 
 #[tokio::test]

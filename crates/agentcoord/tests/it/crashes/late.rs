@@ -105,7 +105,7 @@ async fn late_request_has_no_effect_after_two_switches() {
     fixture.kill_sender().await;
 
     let operator = Connection::unopened(fixture.env.config(), ProcessLifetime::OneShot).unwrap();
-    for engine in [EngineKind::Files, EngineKind::Redis] {
+    for engine in [EngineKind::Sqlite, EngineKind::Redis] {
         operator.switch(engine, "human:eve").await.unwrap();
     }
 

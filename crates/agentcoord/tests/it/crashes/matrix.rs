@@ -184,7 +184,7 @@ async fn crash_during_failover(case: Case) {
         scenario.survivor().suspend().await;
         scenario.server.kill9();
         if round < case.nth {
-            scenario.wait_for_backend("files").await;
+            scenario.wait_for_backend("sqlite").await;
             scenario.survivor().resume();
             scenario.restart_redis();
             scenario.wait_for_backend("redis").await;
@@ -195,7 +195,7 @@ async fn crash_during_failover(case: Case) {
     scenario.survivor().resume();
 
     scenario.assert_healthy(true).await;
-    assert_eq!(scenario.condition().await.engine, "files");
+    assert_eq!(scenario.condition().await.engine.word(), "sqlite");
 
     scenario.restart_redis();
     scenario.assert_survives_outage(true).await;
@@ -214,7 +214,7 @@ async fn crash_during_brief_outage(case: Case) {
         scenario.victim().wait_for_fault().await;
         scenario.restart_redis();
     } else {
-        scenario.wait_for_backend("files").await;
+        scenario.wait_for_backend("sqlite").await;
         scenario.restart_redis();
         scenario.victim().wait_for_fault().await;
     }
@@ -368,7 +368,7 @@ async fn crash_during_manual_switch(failpoint: &'static str) {
     scenario.start_victim(at(failpoint, 1, READY, false).fault(), true);
     scenario.victim().wait_for_fault().await;
 
-    scenario.wait_for_backend("files").await;
+    scenario.wait_for_backend("sqlite").await;
     scenario.assert_healthy(true).await;
 
     switch_to_redis(&scenario.observer).await;

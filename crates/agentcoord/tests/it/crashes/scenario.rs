@@ -164,7 +164,7 @@ impl Scenario {
             let condition = self.observer.condition().await.unwrap();
             if condition
                 .as_ref()
-                .is_some_and(|condition| condition.engine == backend && condition.phase == "serving")
+                .is_some_and(|condition| condition.engine.word() == backend && condition.phase == "serving")
             {
                 return;
             }
@@ -175,7 +175,7 @@ impl Scenario {
     /// Kills Redis and waits for the failover.
     pub(super) async fn kill_redis(&mut self) {
         self.server.kill9();
-        self.wait_for_backend("files").await;
+        self.wait_for_backend("sqlite").await;
     }
 
     /// Restarts Redis, with or without its data.

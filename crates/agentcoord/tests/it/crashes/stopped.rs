@@ -135,7 +135,7 @@ async fn hang_redis_during_failback(failpoint: &'static str) {
     scenario.victim().resume();
 
     scenario.assert_healthy(false).await;
-    assert_eq!(scenario.condition().await.engine, "files");
+    assert_eq!(scenario.condition().await.engine.word(), "sqlite");
 
     scenario.server.resume();
     scenario.assert_survives_outage(false).await;
@@ -169,7 +169,7 @@ async fn suspended_failback_cleanup_removes_no_live_data() {
 
     let operator = scenario.observer.clone();
     let switches = tokio::spawn(async move {
-        operator.switch(EngineKind::Files, "human:eve").await.unwrap();
+        operator.switch(EngineKind::Sqlite, "human:eve").await.unwrap();
         switch_to_redis(&operator).await;
     });
     // Let the switches get as far as they can while the victim is suspended.
@@ -217,7 +217,7 @@ async fn leader_reaps_dead_sessions_while_it_copies_the_state() {
         scenario.observer.store().await.unwrap().now().await.unwrap().0.sessions <= 1
     })
     .await;
-    assert_eq!(scenario.condition().await.engine, "files");
+    assert_eq!(scenario.condition().await.engine.word(), "sqlite");
 
     scenario.victim().resume();
     scenario.wait_for_backend("redis").await;

@@ -148,7 +148,7 @@ impl Worker {
         if self.config.switches_manually {
             self.session
                 .connection()
-                .switch(EngineKind::Files, "human:eve")
+                .switch(EngineKind::Sqlite, "human:eve")
                 .await
                 .unwrap();
         }

@@ -99,7 +99,7 @@ async fn failback_works_with_a_hidden_run_id() {
     let one = env.session("one").await.unwrap();
     let held = one.lock_file("a.rs").await.unwrap();
 
-    for engine in [EngineKind::Files, EngineKind::Redis] {
+    for engine in [EngineKind::Sqlite, EngineKind::Redis] {
         one.connection().switch(engine, "human:eve").await.unwrap();
         assert!(is_current(&one, &held).await);
         assert_eq!(one.connection().opened().await.unwrap().serving.engine, engine);

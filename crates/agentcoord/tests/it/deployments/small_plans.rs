@@ -103,7 +103,7 @@ async fn failback_leaves_the_log_in_sqlite_if_redis_has_no_room_for_it() {
     }
 
     let connection = ada.connection();
-    connection.switch(EngineKind::Files, "human:eve").await.unwrap();
+    connection.switch(EngineKind::Sqlite, "human:eve").await.unwrap();
     leave_room(&server, 300_000);
     connection.switch(EngineKind::Redis, "human:eve").await.unwrap();
     assert_eq!(oldest_event(connection).await, Csn(1));

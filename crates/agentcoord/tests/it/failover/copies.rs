@@ -76,7 +76,7 @@ async fn sqlite_and_redis_hold_the_same_state() {
 
         server.kill9();
         create_records(&one, 3 * round + 1).await;
-        wait_for_backend(&one, EngineKind::Files).await;
+        wait_for_backend(&one, EngineKind::Sqlite).await;
         create_records(&one, 3 * round + 2).await;
 
         server.restart();

@@ -285,7 +285,7 @@ async fn no_group_exceeds_its_limit_loses_its_order_or_stalls() {
         let outcome = AssertUnwindSafe(async move {
             simulation.run(150).await;
             server.kill9();
-            wait_for_backend(&simulation.operator, EngineKind::Files).await;
+            wait_for_backend(&simulation.operator, EngineKind::Sqlite).await;
             simulation.run(150).await;
             server.restart();
             wait_for_backend(&simulation.operator, EngineKind::Redis).await;

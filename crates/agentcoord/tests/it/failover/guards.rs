@@ -58,7 +58,7 @@ async fn incomplete_replica_cannot_take_over_until_it_is_resynced() {
 
     two.create_task(NewTask::titled("second")).await.unwrap();
     server.kill9();
-    wait_for_backend(&two, EngineKind::Files).await;
+    wait_for_backend(&two, EngineKind::Sqlite).await;
     assert_eq!(task_titles(&two).await, ["first", "second"]);
 
     two.close().await.unwrap();
@@ -117,7 +117,7 @@ async fn replica_older_than_the_log_is_resynced() {
     wait_until_protected(&two).await;
 
     server.kill9();
-    wait_for_backend(&two, EngineKind::Files).await;
+    wait_for_backend(&two, EngineKind::Sqlite).await;
     assert_eq!(task_titles(&two).await, ["first", "second"]);
     two.close().await.unwrap();
 }
@@ -138,7 +138,7 @@ async fn another_hosts_namespace_is_never_overwritten() {
     one.create_task(NewTask::titled("ours")).await.unwrap();
 
     server.kill9();
-    wait_for_backend(&one, EngineKind::Files).await;
+    wait_for_backend(&one, EngineKind::Sqlite).await;
     server.restart_empty();
 
     // Another state directory creates the namespace before this one fails back.
@@ -148,7 +148,7 @@ async fn another_hosts_namespace_is_never_overwritten() {
     assert_eq!(count_generations(&server, "shop"), 1);
 
     tokio::time::sleep(3 * RETURN_AFTER).await;
-    assert_eq!(active_backend(&one).await, EngineKind::Files);
+    assert_eq!(active_backend(&one).await, EngineKind::Sqlite);
     assert_eq!(task_titles(&one).await, ["ours"]);
     assert_eq!(task_titles(&other).await, ["theirs"]);
 
@@ -187,7 +187,7 @@ async fn failback_to_a_full_redis_leaves_nothing_behind() {
         };
         one.create_task(large).await.unwrap();
     }
-    one.connection().switch(EngineKind::Files, "human:eve").await.unwrap();
+    one.connection().switch(EngineKind::Sqlite, "human:eve").await.unwrap();
 
     server.restart_empty();
     drop(server.command(&["CONFIG", "SET", "maxmemory", "4mb"]));
@@ -195,7 +195,7 @@ async fn failback_to_a_full_redis_leaves_nothing_behind() {
     let refused = one.connection().switch(EngineKind::Redis, "human:eve").await;
     assert!(matches!(refused, Err(Error::Unavailable { .. })), "{refused:?}");
     assert_eq!(count_generations(&server, one.connection().namespace()), 0);
-    assert_eq!(active_backend(&one).await, EngineKind::Files);
+    assert_eq!(active_backend(&one).await, EngineKind::Sqlite);
     one.close().await.unwrap();
 }
 
@@ -331,7 +331,7 @@ async fn events_missing_from_the_log_cause_a_failover() {
 
     let created = tokio::time::timeout(TEST_TIMEOUT, direct.run(&eve, create("second"))).await;
     created.expect("shouldn't keep reading the log forever").unwrap();
-    assert_eq!(direct.opened().await.unwrap().serving.engine, EngineKind::Files);
+    assert_eq!(direct.opened().await.unwrap().serving.engine, EngineKind::Sqlite);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

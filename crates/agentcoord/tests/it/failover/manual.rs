@@ -96,11 +96,11 @@ impl PowerFailure {
     }
 }
 
-/// Switches a workspace to SQLite, as `agentcoord store use files` does.
+/// Switches a workspace to SQLite, as `agentcoord store use sqlite` does.
 async fn switch_to_sqlite(env: &TestEnv) -> Result<Switched, Error> {
     Connection::unopened(env.config(), ProcessLifetime::OneShot)
         .unwrap()
-        .switch(EngineKind::Files, EVE)
+        .switch(EngineKind::Sqlite, EVE)
         .await
 }
 
@@ -201,7 +201,7 @@ async fn manual_switch_sticks_even_without_a_complete_replica() {
     let serving = two.connection().opened().await.unwrap().serving.clone();
     assert_eq!(
         (serving.engine, serving.by_hand.as_deref()),
-        (EngineKind::Files, Some(EVE))
+        (EngineKind::Sqlite, Some(EVE))
     );
 
     assert_eq!(task_titles(&two).await, ["kept"]);
@@ -231,7 +231,7 @@ async fn call_overtaken_by_a_failover_and_failback_continues_on_redis() {
     let opening = tokio::spawn(async move { late.opened().await.map(|opened| opened.serving.epoch) });
     assert!(proxy.wait_held(1, TEST_TIMEOUT));
 
-    operator.switch(EngineKind::Files, EVE).await.unwrap();
+    operator.switch(EngineKind::Sqlite, EVE).await.unwrap();
     let back = operator.switch(EngineKind::Redis, EVE).await.unwrap();
     proxy.release_requests();
 

@@ -40,12 +40,12 @@ async fn program_warns_while_a_recovered_server_has_yet_to_prove_healthy() {
 
     let first = session().await.unwrap();
     server.kill9();
-    assert_eq!(active_backend(&first).await, EngineKind::Files);
+    assert_eq!(active_backend(&first).await, EngineKind::Sqlite);
     first.close().await.unwrap();
 
     server.restart();
     let mut log = Log::open();
-    assert_eq!(active_backend(&session().await.unwrap()).await, EngineKind::Files);
+    assert_eq!(active_backend(&session().await.unwrap()).await, EngineKind::Sqlite);
     log.wait_for_line("is reachable, but this workspace is still using SQLite")
         .await;
 }

@@ -59,7 +59,7 @@ impl Fixture {
         let refused = two.lock_file("a").await;
         assert!(matches!(refused, Err(Error::Held { .. })), "{refused:?}");
         two.create_task(NewTask::titled("second")).await.unwrap();
-        wait_for_backend(one, EngineKind::Files).await;
+        wait_for_backend(one, EngineKind::Sqlite).await;
         assert_eq!(task_titles(one).await, ["first", "second"]);
 
         let second_lock = one.lock_file("b").await.unwrap();
@@ -68,7 +68,7 @@ impl Fixture {
         let newcomer = with_quick_failback(env.session("three")).await.unwrap();
         assert_eq!(
             active_backend(&newcomer).await,
-            EngineKind::Files,
+            EngineKind::Sqlite,
             "a session opened during the outage uses the same backend"
         );
 
@@ -104,7 +104,7 @@ impl Fixture {
             let log = AuditLog::read(&store, 0, 100).await.unwrap().items;
             // The failback is audited shortly afterwards. On a busy machine, there may also be another failover.
             let has = |switch: &str| log.iter().any(|entry| entry.entry.contains(switch));
-            if has("\"redis to files, epoch ") && has("\"files to redis, epoch ") {
+            if has("\"redis to sqlite, epoch ") && has("\"sqlite to redis, epoch ") {
                 Ok(())
             } else {
                 Err(log)
@@ -257,7 +257,7 @@ async fn waiters_survive_a_failover_and_a_failback() {
         .expect("the waiter should get the lock");
     let lock = lock.unwrap();
     assert!(lock.token() > first_token);
-    assert_eq!(active_backend(&one).await, EngineKind::Files);
+    assert_eq!(active_backend(&one).await, EngineKind::Sqlite);
 
     let claiming = async { worker.await.unwrap().expect("a task") };
     let fail_back = async {

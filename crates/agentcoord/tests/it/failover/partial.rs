@@ -45,12 +45,12 @@ async fn process_that_cannot_reach_redis_fails_the_whole_host_over() {
     proxy.refuse();
     let refused = proxied.lock_file("a").await;
     assert!(matches!(refused, Err(Error::Held { .. })), "{refused:?}");
-    assert_eq!(active_backend(&direct).await, EngineKind::Files);
+    assert_eq!(active_backend(&direct).await, EngineKind::Sqlite);
 
     // Every other process can reach Redis, but the one that reported the outage hasn't confirmed a recovery.
     tokio::time::sleep(2 * RETURN_AFTER).await;
     let condition = direct.connection().condition().await.unwrap().unwrap();
-    assert_eq!((condition.engine, condition.degraded), ("files", true));
+    assert_eq!((condition.engine.word(), condition.degraded), ("sqlite", true));
     assert_eq!(condition.reported_by, Some(format!("process {}", std::process::id())));
 
     lock.release().await.unwrap();
@@ -90,7 +90,7 @@ async fn broken_connection_does_not_cause_a_failover() {
 
     assert_eq!(task_titles(&direct).await, ["0", "1", "2", "3", "4", "5"]);
     let condition = proxied.connection().condition().await.unwrap().unwrap();
-    assert_eq!(condition.engine, "redis", "{condition:?}");
+    assert_eq!(condition.engine.word(), "redis", "{condition:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -110,7 +110,7 @@ async fn response_lost_with_redis_is_recovered_from_sqlite() {
 
     let (proxied, created) = request.await.unwrap();
     created.unwrap();
-    wait_for_backend(&proxied, EngineKind::Files).await;
+    wait_for_backend(&proxied, EngineKind::Sqlite).await;
     assert_eq!(task_titles(&proxied).await, ["once"]);
 
     server.restart_empty();
@@ -124,7 +124,7 @@ async fn black_hole_causes_a_failover_after_the_detection_window() {
 
     proxy.half_open();
     proxied.create_task(NewTask::titled("x")).await.unwrap();
-    assert_eq!(active_backend(&direct).await, EngineKind::Files);
+    assert_eq!(active_backend(&direct).await, EngineKind::Sqlite);
 
     proxy.heal();
     wait_for_backend(&direct, EngineKind::Redis).await;
@@ -175,7 +175,7 @@ async fn abandoned_request_is_voided_and_does_not_pin_the_journal() {
         "the voided request had no effect"
     );
     let condition = proxied.connection().condition().await.unwrap().unwrap();
-    assert_eq!(condition.engine, "redis");
+    assert_eq!(condition.engine.word(), "redis");
     let total_bytes = (TASKS * DESCRIPTION_BYTES) as u64;
     assert!(
         condition.journal_bytes < total_bytes / 2,
@@ -205,7 +205,7 @@ async fn in_doubt_request_stays_unknown_after_later_failures() {
 
     direct
         .connection()
-        .switch(EngineKind::Files, "human:eve")
+        .switch(EngineKind::Sqlite, "human:eve")
         .await
         .unwrap();
 
@@ -226,7 +226,7 @@ async fn in_doubt_claim_is_withdrawn_when_redis_is_back() {
 
     direct
         .connection()
-        .switch(EngineKind::Files, "human:eve")
+        .switch(EngineKind::Sqlite, "human:eve")
         .await
         .unwrap();
     let claimed = request.await.unwrap();

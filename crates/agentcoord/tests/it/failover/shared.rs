@@ -70,7 +70,7 @@ async fn shared_namespace_switches_to_one_hosts_sqlite_and_back() {
     let connection = operator.connection().clone();
     operator.close().await.unwrap();
 
-    connection.switch(EngineKind::Files, EVE).await.unwrap();
+    connection.switch(EngineKind::Sqlite, EVE).await.unwrap();
     let refused = open_session(&there).await;
     assert!(
         matches!(&refused, Err(Error::Unavailable { reason, .. }) if reason.contains("closed")),
@@ -102,9 +102,9 @@ async fn call_overtaken_by_a_switch_continues_on_sqlite() {
     let opening = tokio::spawn(async move { late.opened().await.map(|opened| opened.serving.engine) });
     assert!(proxy.wait_held(1, TEST_TIMEOUT));
 
-    connection.switch(EngineKind::Files, EVE).await.unwrap();
+    connection.switch(EngineKind::Sqlite, EVE).await.unwrap();
     proxy.release_requests();
-    assert_eq!(opening.await.unwrap().unwrap(), EngineKind::Files);
+    assert_eq!(opening.await.unwrap().unwrap(), EngineKind::Sqlite);
 }
 
 #[tokio::test]

@@ -50,7 +50,7 @@ async fn sqlite_never_serves_a_stream_that_has_grown_on_redis() {
     task.complete(()).await.unwrap();
 
     server.kill9();
-    wait_for_backend(&coord, EngineKind::Files).await;
+    wait_for_backend(&coord, EngineKind::Sqlite).await;
     assert_eq!(read_all(&coord, &task).await, ["gap all"]);
 }
 

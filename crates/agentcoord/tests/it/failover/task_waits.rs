@@ -33,7 +33,7 @@ async fn wait_follows_its_tasks_to_sqlite_and_back() {
 
     complete(&coord, &first, 1).await;
     server.kill9();
-    wait_for_backend(&coord, EngineKind::Files).await;
+    wait_for_backend(&coord, EngineKind::Sqlite).await;
     complete(&coord, &second, 2).await;
     assert_eq!(outcome_names(&during_outage.await.unwrap()), ["completed"]);
 

@@ -81,7 +81,7 @@ async fn replica_gets_every_change_before_it_is_trimmed() {
 
         server.kill9();
         let ada = env.session("ada").await.unwrap();
-        assert_eq!(active_backend(&ada).await, EngineKind::Files);
+        assert_eq!(active_backend(&ada).await, EngineKind::Sqlite);
         assert_eq!(task_titles(&ada).await.len(), 5);
     }
 }

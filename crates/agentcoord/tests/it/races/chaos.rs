@@ -219,7 +219,7 @@ async fn wait_for_redis(connection: &Connection) {
 
     wait::until_ok_async("Redis to become active", async || {
         match connection.condition().await.unwrap() {
-            Some(condition) if condition.engine == "redis" && condition.phase == "serving" => Ok(()),
+            Some(condition) if condition.engine.word() == "redis" && condition.phase == "serving" => Ok(()),
             other => Err(other),
         }
     })

@@ -122,7 +122,7 @@ impl Worker {
         let session = match &self.redis_url {
             Some(url) if self.falls_back => chaos::with_short_timeouts(session.redis_url(url)),
             Some(url) => session.redis_url(url).backend(BackendChoice::Redis).namespace(SHARED),
-            None => session.backend(BackendChoice::Files),
+            None => session.backend(BackendChoice::Sqlite),
         };
         session.await.unwrap()
     }

@@ -133,7 +133,7 @@ async fn simulate(seed: u64) -> BTreeMap<&'static str, u64> {
         supervisor.disturb_in_every_way().await;
         // A busy machine can cause a failover by itself.
         supervisor.switch_backend(EngineKind::Redis, || {}).await;
-        supervisor.switch_backend(EngineKind::Files, || server.kill9()).await;
+        supervisor.switch_backend(EngineKind::Sqlite, || server.kill9()).await;
 
         supervisor.disturb_in_every_way().await;
         let recoveries = [

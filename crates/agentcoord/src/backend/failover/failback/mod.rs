@@ -73,7 +73,7 @@ async fn attempt(host: &Host, past_events: u64) -> Result<Switched> {
     }
     delete_old_generations(host, &copy.writer, new_row.epoch).await;
     Ok(Switched {
-        from: EngineKind::Files,
+        from: EngineKind::Sqlite,
         to: EngineKind::Redis,
         epoch: new_row.epoch,
         records: copy.records,

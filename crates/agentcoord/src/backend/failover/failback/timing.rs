@@ -173,7 +173,7 @@ fn read_fallback_row(host: &Host) -> Result<Option<ModeRow>> {
         return Ok(None);
     };
 
-    let is_sqlite_active = row.engine == ModeEngine::Files && row.phase == Phase::Serving;
+    let is_sqlite_active = row.engine == ModeEngine::Sqlite && row.phase == Phase::Serving;
     Ok((is_sqlite_active && host.backend_choice_in(Some(&row)) == BackendChoice::Fallback).then_some(row))
 }
 

@@ -149,7 +149,7 @@ fn epoch_clock() -> u64 {
 
 fn allowed_backends(host: &Host) -> Engines {
     match host.backend_choice() {
-        BackendChoice::Files => Engines::Files,
+        BackendChoice::Sqlite => Engines::Sqlite,
         BackendChoice::Redis => Engines::Redis,
         BackendChoice::Auto | BackendChoice::Fallback => Engines::Both,
     }
@@ -343,7 +343,7 @@ async fn probe_until_certain(host: &Host, goal: &Goal, known: &Known) -> Result<
     let can_use_sqlite = match purpose {
         ProbePurpose::FirstBackend => known.engines == Engines::Both,
         ProbePurpose::Failover(_) => true,
-        ProbePurpose::Other => known.row.as_ref().is_some_and(|row| row.engine == ModeEngine::Files),
+        ProbePurpose::Other => known.row.as_ref().is_some_and(|row| row.engine == ModeEngine::Sqlite),
     };
 
     loop {

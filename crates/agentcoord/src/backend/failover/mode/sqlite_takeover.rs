@@ -15,7 +15,7 @@ use crate::backend::host::missing_mode_error;
 use crate::backend::host::outage_report::reporting_process;
 use crate::backend::outage::describe_outage;
 
-const FAILOVER: [EngineKind; 2] = [EngineKind::Redis, EngineKind::Files];
+const FAILOVER: [EngineKind; 2] = [EngineKind::Redis, EngineKind::Sqlite];
 
 impl Decision<'_> {
     /// Activates SQLite after applying every journaled change that it lacks. If the journals have a gap, this only

@@ -218,7 +218,7 @@ async fn work(directory: PathBuf) {
     let session = session.state_dir(directory.join("state"));
     let session = match std::env::var(REDIS_VAR) {
         Ok(url) => session.redis_url(url).detection(TEST_TIMEOUT).patience(TEST_TIMEOUT),
-        Err(_) => session.backend(BackendChoice::Files),
+        Err(_) => session.backend(BackendChoice::Sqlite),
     };
     let agent = session.await.unwrap();
     // The handlers' panics are planned, and their backtraces would be slow.
