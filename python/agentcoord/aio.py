@@ -97,7 +97,6 @@ class CoordinationClient:
             raise TypeError(f"to open a session, call CoordinationClient.session({session!r})")
         self._session = session
         self._has_worked = False
-        self._assigned_name: str | None = None
         self.agents: AgentRegistry = AgentRegistry(session)
         self.tasks: TaskQueue = TaskQueue(session)
         self.board: Board = Board(session)
@@ -107,12 +106,7 @@ class CoordinationClient:
     @property
     def name(self) -> str:
         """The agent's name. If the name you asked for was already taken, a number is appended to it."""
-        return self._session.name if self._assigned_name is None else self._assigned_name
-
-    @name.setter
-    def name(self, name: str) -> None:
-        # Subclasses and test doubles assign to this. It doesn't rename the agent.
-        self._assigned_name = name
+        return self._session.name
 
     @classmethod
     @pending
@@ -483,7 +477,7 @@ class CoordinationClient:
         that was saved after it.
         """
         task_id, step = parse.text("task_id", task_id), parse.optional(parse.text, "from_step", from_step)
-        await run(self._session.redrive_task(task_id, parse.flag("from_start", from_start), step))
+        await run(self._session.retry_task(task_id, parse.flag("from_start", from_start), step))
 
     async def retry_tasks(
         self, *, tag: str | None = None, group: str | None = None, error: str | None = None
@@ -493,17 +487,7 @@ class CoordinationClient:
         The arguments are the same as for `cancel_tasks`. Without `error`, it skips those that a person has rejected.
         """
         tag, group = parse.optional(parse.text, "tag", tag), parse.optional(parse.text, "group", group)
-        return await run(_native.redrive_tasks(self._session, tag, group, parse.optional(parse.text, "error", error)))
-
-    async def redrive_task(self, task_id: str, *, from_start: bool = False, from_step: str | None = None) -> None:
-        """The earlier name of `retry_task`."""
-        await self.retry_task(task_id, from_start=from_start, from_step=from_step)
-
-    async def redrive_tasks(
-        self, *, tag: str | None = None, group: str | None = None, error: str | None = None
-    ) -> list[str]:
-        """The earlier name of `retry_tasks`."""
-        return await self.retry_tasks(tag=tag, group=group, error=error)
+        return await run(_native.retry_tasks(self._session, tag, group, parse.optional(parse.text, "error", error)))
 
     async def watch_task(self, task_id: str) -> AsyncIterator[TaskInfo]:
         """Yields a task's current state, and then each progress note and change until it finishes."""

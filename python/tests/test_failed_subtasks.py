@@ -61,7 +61,7 @@ def test_only_the_error_of_its_own_subtask_fails_a_task_at_once(workspace, read,
 
         if status == "failed":
             is_corrupt = False
-            coord.redrive_task(upload)
+            coord.retry_task(upload)
             coord.work(handle, tags="work", until_empty=True)
             assert coord.wait_task(upload).result() == "text"
 

@@ -67,7 +67,7 @@ def test_a_chat_is_retried_in_order_after_an_outage(coord):
 
     ids = coord.create_tasks([NewTask(title, group="chat/42", max_attempts=1) for title in "1234"])
     coord.work(reply_during_outage, until_done=True)
-    assert coord.redrive_tasks(error="no credit") == []
+    assert coord.retry_tasks(error="no credit") == []
     run_guide(coord, "retry_tasks")
 
     replies = []

@@ -92,7 +92,7 @@ def test_a_trip_that_was_undone_stays_undone(coord):
     for _ in range(2):
         assert finish(coord, book_trip, task_id, strict=True).error == "the flight is sold out"
         assert service.calls == ["hotel", "flight", "cancel", "cancel"]
-        coord.redrive_task(task_id)
+        coord.retry_task(task_id)
 
 
 def test_cleanup_around_steps_loses_their_files(coord):

@@ -129,7 +129,7 @@ def test_a_timeout_that_escapes_is_fatal_and_a_retry_waits_again(coord):
     task = finish(coord, handle)
     assert (task.status, task.attempt, task.error_step) == ("failed", 1, "reply")
 
-    coord.redrive_task(task.id)
+    coord.retry_task(task.id)
     coord.send_to_task(task.id, "hello")
     assert finish(coord, handle, task.id).result == "hello"
 
@@ -138,7 +138,7 @@ def test_retrying_a_cancelled_task_starts_its_timeout_again(coord):
     task_id = coord.create_task("chat")
     run_once(coord, lambda task: task.receive("reply", timeout=3600))
     coord.cancel_task(task_id)
-    coord.redrive_task(task_id)
+    coord.retry_task(task_id)
 
     run_once(coord, lambda task: task.receive("reply", timeout=0))
     assert coord.tasks.get(task_id).status == "failed"
@@ -154,7 +154,7 @@ def test_a_retry_gets_the_same_messages(coord, options):
         coord.send_to_task(task_id, message)
     finish(coord, give_up, task_id)
 
-    coord.redrive_task(task_id, **options)
+    coord.retry_task(task_id, **options)
     task = finish(coord, receive_two, task_id)
     assert (task.result, task.unread_messages) == (["a", "b"], ["c"])
 
@@ -170,7 +170,7 @@ def test_a_forgotten_message_comes_back_even_if_a_later_one_stays_read(coord):
         coord.send_to_task(task_id, message)
     finish(coord, give_up, task_id)
 
-    coord.redrive_task(task_id, from_step="first")
+    coord.retry_task(task_id, from_step="first")
     assert coord.tasks.get(task_id).unread_messages == ["a", "c"]
     assert finish(coord, receive_two, task_id).result == ["a", "b"]
 

@@ -187,7 +187,7 @@ def test_task_says_where_it_broke(coord):
     assert workflow["error_location"] == f"{__file__}:{first_line + 3}"
     assert (plain.error_step, plain.error_location) == (None, f"{__file__}:{first_line + 4}")
 
-    coord.redrive_task(ids[0])
+    coord.retry_task(ids[0])
     coord.claim_task().fail("something else")
     assert coord.tasks.get(ids[0]).error_step is None
 
@@ -234,7 +234,7 @@ def test_bulk_change_only_acts_on_what_it_counted(coord, verb):
 
     def agree_slowly():
         spared.append(fail("Timeout after 60 s"))
-        coord.redrive_task(changed)
+        coord.retry_task(changed)
         coord.claim_task_by_id(changed).fail("KeyError", retry=False)
         return "y"
 

@@ -17,7 +17,7 @@ def test_each_cleanup_runs_once_and_before_whatever_waits_for_it(release, backen
         [failed] = coord.tasks.list(tags="index.cleanup", status="failed")
         assert failed.cleanup_of == coord.tasks.find("failed-cleanup")
         assert "the index is down" in failed.error
-        coord.redrive_task(failed.id)
+        coord.retry_task(failed.id)
 
         # The release has only stored the tag of this task's cleanup.
         coord.cancel_task(coord.tasks.find("queued"), "too late")

@@ -49,7 +49,7 @@ def test_cancelling_a_group_reaches_its_old_and_new_tasks_and_no_others(restored
 def test_a_group_finishes_once_its_waiting_task_has_an_answer(restored, group):
     ids = {task.title: task.id for task in restored.tasks.list(group=group)}
     restored.send_to_task(ids[f"{group} waiting"], "Yes")
-    restored.redrive_task(ids[f"{group} failed"])
+    restored.retry_task(ids[f"{group} failed"])
     restored.cancel_task(ids[f"{group} delayed"])
 
     restored.work(lambda task: task.receive("answer") if "waiting" in task.title else None, group, until_empty=True)

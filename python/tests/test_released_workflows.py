@@ -73,7 +73,7 @@ def test_a_finished_section_is_skipped_and_an_unfinished_one_continues(release, 
 def test_a_retry_from_a_section_repeats_the_calls_inside_it(release, backend, home, monkeypatch):
     with restore(release, "sections", backend, home, monkeypatch) as coord:
         [chat] = coord.tasks.list()
-        coord.redrive_task(chat.id, from_step="turn-0")
+        coord.retry_task(chat.id, from_step="turn-0")
         coord.send_to_task(chat.id, "Goodbye")
 
         finish("data/chat_sections.py")
@@ -102,7 +102,7 @@ def test_streams_continue_and_their_cursors_stay_valid(release, backend, home, m
         assert read("finished") == read("interrupted") == draft
 
         coord.send_to_task(ids["waiting"], "Yes")
-        coord.redrive_task(ids["interrupted"])
+        coord.retry_task(ids["interrupted"])
         finish("data/streamed_steps.py")
 
         assert read("waiting") == draft + list_written("reply", "finish")

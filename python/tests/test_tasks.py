@@ -76,7 +76,7 @@ def test_a_key_ignores_the_order_of_a_dict(coord):
         coord.create_task("Order", payload={"mug": 1, "tea": 3}, key="order-7")
 
 
-@pytest.mark.parametrize("method", ["retry_task", "redrive_task"])
+@pytest.mark.parametrize("method", ["retry_task", "retry_task"])
 def test_a_cancelled_task_can_be_redriven(coord, method):
     task_id = coord.create_task("undecided")
 

@@ -224,7 +224,7 @@ def test_a_result_survives_a_mistake_in_its_type(coord, function, advice):
         assert coord.work(lambda task: task.step("get", function), until_empty=True).failed == 1
         error = coord.tasks.get(task_id).error
         assert advice in error and "Rex" not in error
-        coord.redrive_task(task_id)
+        coord.retry_task(task_id)
 
     assert coord.tasks.steps(task_id)[0].result == {"name": "Rex"}
     assert coord.claim_task().step_as(Dog, "get", pytest.fail) == Dog("Rex")
@@ -272,7 +272,7 @@ def test_a_result_is_kept_until_pydantic_is_installed(coord):
     subprocess.run([sys.executable, "-c", program], check=True)
     assert "pip install" in coord.tasks.get(task_id).error
 
-    coord.redrive_task(task_id)
+    coord.retry_task(task_id)
     assert coord.claim_task().step("get", Cat, "another") == Cat("Tom")
 
 

@@ -110,7 +110,7 @@ def test_subtasks_retries_and_schedules_keep_a_shape(coord):
 
     task = new_task(coord, payload=Debit(30))
     task.fail("not yet", retry=False)
-    coord.redrive_task(task.id)
+    coord.retry_task(task.id)
     coord.work(handle, until_done=True)
     assert coord.wait_task(task.id).result_as(Entry) == Debit(30)
 

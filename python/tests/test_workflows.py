@@ -125,9 +125,9 @@ def test_a_denial_fails_the_task_and_a_retry_asks_again(coord):
     task = coord.tasks.get(task_id)
     assert task.status == "failed" and task.error.endswith("rejected by human:ada: too long")
 
-    coord.redrive_task(task_id)
+    coord.retry_task(task_id)
     assert decide("reject", "still too long") == draft
-    coord.redrive_task(task_id, from_start=True)
+    coord.retry_task(task_id, from_start=True)
     assert decide("approve", "better") != draft
     assert coord.wait_task(task_id).result() == "better"
 
@@ -201,7 +201,7 @@ def test_a_call_whose_result_is_lost_is_only_repeated_on_request(coord):
         return object()
 
     def retry(handler, **options):
-        coord.redrive_task(task_id, **options)
+        coord.retry_task(task_id, **options)
         coord.work(handler, until_empty=True)
         return coord.tasks.get(task_id)
 
@@ -239,7 +239,7 @@ def test_a_deploy_cannot_change_which_messages_were_acted_on(coord):
     coord.send_to_task(task_id, ["new"])
     assert "step `message-1`: an earlier run has acted on its message" in serve(list[str]).error
 
-    coord.redrive_task(task_id)
+    coord.retry_task(task_id)
     assert serve(str | list[str]).result == ["accepted", ["new"]]
 
 

@@ -70,11 +70,11 @@ def test_a_retry_reopens_the_subtasks_that_ended_the_task(coord, is_read_in_step
         raise Fatal(", ".join(stored))
 
     task = finish(coord, handle)
-    coord.redrive_task(task.id)
+    coord.retry_task(task.id)
     assert finish(coord, handle, task.id).error == "a 1, b 2"
 
     # Step `a` depends on the subtasks, although they've been saved again since.
-    coord.redrive_task(task.id, from_step="pages")
+    coord.retry_task(task.id, from_step="pages")
     assert finish(coord, handle, task.id).error == "a 2, b 3"
 
 
@@ -91,7 +91,7 @@ def test_a_retry_only_asks_again_if_the_denial_ended_the_task(coord, escapes, re
                 raise
 
     task = finish(coord, handle, verdict="reject")
-    coord.redrive_task(task.id)
+    coord.retry_task(task.id)
     assert finish(coord, handle, task.id).status == "completed"
     assert len(coord.approvals.list()) == requests
     assert (bool(task.warnings), coord.tasks.get(task.id).warnings) == (escapes, [])
@@ -113,7 +113,7 @@ def test_the_advice_after_a_replayed_failure_works(coord, agentcoord):
     task = finish(coord, handle, verdict="reject")
     assert "optional, search" in agentcoord("tasks", "show", task.id)
     with pytest.raises(InvalidInput, match="extras, summary, optional, search"):
-        coord.redrive_task(task.id, from_step="serch")
+        coord.retry_task(task.id, from_step="serch")
     assert coord.tasks.get(task.id) == task
 
     agentcoord(*task.error.split("`")[-2].split()[1:])
@@ -150,7 +150,7 @@ def test_a_likely_mistake_is_reported_or_refused(coord, agentcoord, caplog, mist
     task = finish(coord, handle, strict=strict)
     if strict and mistake != "reaching":
         assert task.status == "failed" and mistake in task.error
-        coord.redrive_task(task.id)
+        coord.retry_task(task.id)
         assert finish(coord, handle, task.id, strict=True).status == "failed"
         assert "act" not in service.calls
     else:

@@ -45,7 +45,7 @@ SEARCHES = {
     "shedule": "guides/flow-control.md",
     "uninst": "getting-started/installation.md",
     "exit codes": "reference/cli.md",
-    "redrive_tasks": "reference/python.md",
+    "retry_tasks": "reference/python.md",
 }
 
 

@@ -22,7 +22,7 @@ pub(crate) fn cancel_tasks(
 }
 
 #[pyfunction]
-pub(crate) fn redrive_tasks(
+pub(crate) fn retry_tasks(
     py: Python<'_>,
     session: &Session,
     tag: Option<String>,
@@ -30,7 +30,7 @@ pub(crate) fn redrive_tasks(
     error: Option<String>,
 ) -> PyResult<Call> {
     let writer = session.writer(py)?;
-    Ok(writer.call(move |client| async move { Ok(client.redrive_tasks(select(tag, group, error)?).await?) }))
+    Ok(writer.call(move |client| async move { Ok(client.retry_tasks(select(tag, group, error)?).await?) }))
 }
 
 fn select(tag: Option<String>, group: Option<String>, error: Option<String>) -> Result<TaskSelection> {

@@ -47,7 +47,7 @@ mod _native {
     #[pymodule_export]
     use super::approval::Approval;
     #[pymodule_export]
-    use super::bulk::{cancel_tasks, redrive_tasks};
+    use super::bulk::{cancel_tasks, retry_tasks};
     #[pymodule_export]
     use super::call::{CallHandle, wait_for_inbox};
     #[pymodule_export]

@@ -340,7 +340,7 @@ impl Session {
         Ok(writer.call(move |client| async move { Ok(client.send_raw_to_task(&id, json, key, trace).await?) }))
     }
 
-    fn redrive_task(&self, py: Python<'_>, id: String, from_start: bool, from_step: Option<String>) -> PyResult<Call> {
+    fn retry_task(&self, py: Python<'_>, id: String, from_start: bool, from_step: Option<String>) -> PyResult<Call> {
         let writer = self.writer(py)?;
         Ok(writer.call(move |client| async move {
             if let Some(step) = from_step {
@@ -353,7 +353,7 @@ impl Session {
             } else if from_start {
                 client.restart_task(&id).await?;
             } else {
-                client.redrive_task(&id).await?;
+                client.retry_task(&id).await?;
             }
             Ok(())
         }))

@@ -165,7 +165,7 @@ async def test_a_waiting_run_continues_or_stops_until_the_change_is_undone(frame
     if task.status == "failed":
         assert "Restore the tool or setting" in task.error
         assert (effects(), len(llm.requests)) == (["refunded A"], 2)
-        ticket.coord.redrive_task(ticket.id)
+        ticket.coord.retry_task(ticket.id)
         await work_once(before.handle)
 
     assert ticket.outcome().result() == "done"

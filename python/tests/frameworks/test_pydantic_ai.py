@@ -164,7 +164,7 @@ async def test_a_result_that_cannot_be_saved_is_fatal_and_its_tool_is_not_repeat
     handler = run(Agent(MODEL, tools=[Tool(lambda order: record(order) and object(), name="odd")]))
     for _ in range(2):
         assert "JSON" in await ticket.fail(handler)
-        coord.redrive_task(ticket.id)
+        coord.retry_task(ticket.id)
     assert effects() == ["A"]
 
 

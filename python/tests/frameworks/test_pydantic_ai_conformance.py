@@ -29,7 +29,7 @@ class Engine:
         return await self.work()
 
     async def recover(self, run, *, after=None):
-        await self.coord.redrive_task(self.task_id, from_step=None if after is None else run.units[after])
+        await self.coord.retry_task(self.task_id, from_step=None if after is None else run.units[after])
         return await self.work()
 
     async def work(self):

@@ -356,7 +356,7 @@ impl Watch<'_, '_> {
     async fn revive_crashed(&mut self, client: &CoordinationClient) -> Result<()> {
         for task in self.run.list_tasks(&[TaskStatus::Dead]).await? {
             if task.crashes >= limits::MAX_CRASHES && self.revived.insert(task.key.clone()) {
-                client.redrive_task(&task.key).await?;
+                client.retry_task(&task.key).await?;
             }
         }
         Ok(())

@@ -39,7 +39,7 @@ impl CoordinationClient {
         self.cancel_selection(&selection.into(), reason).await
     }
 
-    /// [Retries](Self::redrive_task) the failed and dead tasks in a selection, in the order in which they were created,
+    /// [Retries](Self::retry_task) the failed and dead tasks in a selection, in the order in which they were created,
     /// and returns their short IDs. It skips those that a person has rejected, unless you select them by their
     /// [error](TaskSelection::error).
     ///
@@ -49,14 +49,14 @@ impl CoordinationClient {
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
-    /// coord.redrive_tasks(TaskSelection::new(TaskScope::tag("llm")).error("bad gateway")).await?;
+    /// coord.retry_tasks(TaskSelection::new(TaskScope::tag("llm")).error("bad gateway")).await?;
     /// # Ok(coord.close().await?) }
     /// ```
     ///
     /// # Errors
     /// `Invalid` for a bad name or text. After any other error, some of the tasks may have been retried.
-    pub async fn redrive_tasks(&self, selection: impl Into<TaskSelection> + Send) -> Result<Vec<String>> {
-        self.redrive_selection(&selection.into()).await
+    pub async fn retry_tasks(&self, selection: impl Into<TaskSelection> + Send) -> Result<Vec<String>> {
+        self.retry_selection(&selection.into()).await
     }
 
     #[boxed]
@@ -72,7 +72,7 @@ impl CoordinationClient {
     }
 
     #[boxed]
-    async fn redrive_selection(&self, selection: &TaskSelection) -> Result<Vec<String>> {
+    async fn retry_selection(&self, selection: &TaskSelection) -> Result<Vec<String>> {
         let _call = self.begin_call();
         let connection = self.connection();
 

@@ -9,7 +9,7 @@
 //! | create tasks on a schedule | [`schedule`](crate::CoordinationClient::schedule) |
 //! | keep tasks from starting | [`pause_tasks`](crate::CoordinationClient::pause_tasks) |
 //! | cancel many tasks | [`cancel_tasks`](crate::CoordinationClient::cancel_tasks) |
-//! | retry many tasks | [`redrive_tasks`](crate::CoordinationClient::redrive_tasks) |
+//! | retry many tasks | [`retry_tasks`](crate::CoordinationClient::retry_tasks) |
 //! | run related tasks in order, or a few at a time | [`NewTask::group`](crate::NewTask::group) |
 
 mod bulk;

@@ -13,7 +13,7 @@ use crate::monitoring::attention::{error_matches, identify_cause};
 const FAILED_STATUSES: [TaskStatus; 2] = [TaskStatus::Failed, TaskStatus::Dead];
 
 /// The tasks for [`cancel_tasks`](crate::CoordinationClient::cancel_tasks) or
-/// [`redrive_tasks`](crate::CoordinationClient::redrive_tasks). Start from a [`TaskScope`].
+/// [`retry_tasks`](crate::CoordinationClient::retry_tasks). Start from a [`TaskScope`].
 #[derive(Clone, Debug)]
 pub struct TaskSelection {
     /// A task has to be in one of these. If there are none, any task matches.

@@ -213,11 +213,11 @@ impl CoordinationClient {
     ///
     /// # Errors
     /// `NotFound` if the task doesn't exist, or `WrongState` if it's completed or hasn't finished yet.
-    pub async fn redrive_task(&self, id: &str) -> Result<TaskStatus> {
+    pub async fn retry_task(&self, id: &str) -> Result<TaskStatus> {
         Ok(self.run(RedriveTask { key: id.to_owned() }).await?.status)
     }
 
-    /// Like [`CoordinationClient::redrive_task`], but forgets the task's saved steps, and cancels its pending request and
+    /// Like [`CoordinationClient::retry_task`], but forgets the task's saved steps, and cancels its pending request and
     /// unfinished subtasks. This also works on a task that's waiting.
     ///
     /// # Errors

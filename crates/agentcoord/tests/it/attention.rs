@@ -229,7 +229,7 @@ async fn every_task_that_can_never_start_is_listed() {
     assert_eq!(id, &root);
     assert_eq!(titles(&task.dependents), ["left", "right", "join", "last"]);
 
-    ada.redrive_task(&root).await.unwrap();
+    ada.retry_task(&root).await.unwrap();
     assert_eq!(list_needs(&ada, NEVER).await, []);
 }
 
@@ -258,7 +258,7 @@ async fn task_with_a_deleted_dependency_is_listed_and_freed_by_a_retry() {
 
         // While the dependency exists, that's the task to retry.
         ada.cancel_task(&gone, None).await.unwrap();
-        assert!(matches!(ada.redrive_task(&orphan).await, Err(Error::WrongState { .. })));
+        assert!(matches!(ada.retry_task(&orphan).await, Err(Error::WrongState { .. })));
         delete_task_record(&env, &gone);
 
         let needs = list_needs(&ada, NEVER).await;
@@ -266,8 +266,8 @@ async fn task_with_a_deleted_dependency_is_listed_and_freed_by_a_retry() {
         assert!(matches!(&need.reason, Reason::OrphanedTask { dependents, .. } if titles(dependents) == ["behind"]));
         assert_eq!(needs.len(), 2);
 
-        assert_eq!(ada.redrive_task(&orphan).await.unwrap(), TaskStatus::Pending);
-        assert_eq!(ada.redrive_task(&blocked).await.unwrap(), TaskStatus::Blocked);
+        assert_eq!(ada.retry_task(&orphan).await.unwrap(), TaskStatus::Pending);
+        assert_eq!(ada.retry_task(&blocked).await.unwrap(), TaskStatus::Blocked);
         assert_eq!(list_needs(&ada, NEVER).await, []);
 
         ada.settle_task(&other, None).await.unwrap();

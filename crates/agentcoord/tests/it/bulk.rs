@@ -130,7 +130,7 @@ async fn a_retry_goes_in_order_of_creation(env: &TestEnv) {
     for failure in [Failure::retry, Failure::retry, Failure::fatal, Failure::retry] {
         fail_next(&client, failure("bad gateway")).await;
     }
-    assert_eq!(client.redrive_tasks(TaskScope::group("chat")).await.unwrap(), keys);
+    assert_eq!(client.retry_tasks(TaskScope::group("chat")).await.unwrap(), keys);
 
     for key in &keys {
         let task = client.claim_task([]).await.unwrap().unwrap();

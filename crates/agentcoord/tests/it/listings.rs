@@ -13,7 +13,7 @@ on_both_backends!(a_page_shows_a_live_task_once_however_it_moves);
 fn swap(env: &TestEnv, retried: &str, cancelled: &str) {
     let swap = async {
         let other = env.session("other").await.unwrap();
-        other.redrive_task(retried).await.unwrap();
+        other.retry_task(retried).await.unwrap();
         other.cancel_task(cancelled, None).await.unwrap();
         other.close().await.unwrap();
     };

@@ -60,7 +60,7 @@ async fn cancelling_a_task_notifies_its_holder(env: &TestEnv) {
     cancelled.unwrap();
     assert!(matches!(task.complete(()).await, Err(Error::Stale { owner: None, .. })));
 
-    assert_eq!(two.redrive_task(&key).await.unwrap(), TaskStatus::Pending);
+    assert_eq!(two.retry_task(&key).await.unwrap(), TaskStatus::Pending);
     assert_eq!(claim_next(&one).await.attempt(), 1);
 
     one.close().await.unwrap();

@@ -102,7 +102,7 @@ async fn wait_outlasts_retries_but_not_a_redrive(env: &TestEnv) {
         task.fail(Failure::retry(reason)).await.unwrap();
         catch_up(&coord).await;
     }
-    coord.redrive_task(&flaky).await.unwrap();
+    coord.retry_task(&flaky).await.unwrap();
     let second_wait = start_waiting(&coord, &[&flaky]).await;
     complete(&coord, &flaky, 1).await;
     complete(&coord, &slow, 2).await;
@@ -162,7 +162,7 @@ async fn lost_ancestor_makes_a_task_unreachable(env: &TestEnv) {
     assert_eq!(coord.wait_task(&last).await.unwrap(), outcome);
     assert_eq!(coord.wait_task(&last).timeout(Duration::ZERO).await.unwrap(), outcome);
 
-    coord.redrive_task(&second).await.unwrap();
+    coord.retry_task(&second).await.unwrap();
     let outcome = coord.wait_task(&last).timeout(Duration::ZERO).await.unwrap();
     assert!(!outcome.is_finished());
 }

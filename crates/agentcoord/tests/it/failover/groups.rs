@@ -126,7 +126,7 @@ impl Simulation {
         match task.status {
             TaskStatus::Completed => {}
             TaskStatus::Scheduled if !self.random.one_in(5) => drop(self.operator.run(WakeTask { key }).await.unwrap()),
-            status if status.is_retriable() => drop(self.operator.redrive_task(&key).await.unwrap()),
+            status if status.is_retriable() => drop(self.operator.retry_task(&key).await.unwrap()),
             _ => {
                 self.operator.cancel_task(&key, None).await.unwrap();
                 self.running.retain(|task| task.id() != key);

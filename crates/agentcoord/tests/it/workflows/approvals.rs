@@ -65,7 +65,7 @@ async fn approval_never_covers_another_action(env: &TestEnv) {
                 .contains(&format!("its {difference} differs"))
         );
 
-        agent.redrive_task(&id).await.unwrap();
+        agent.retry_task(&id).await.unwrap();
         let task = run_once(&agent, &id, ask_differently).await;
         assert_ne!(awaited_request(&task), awaited_request(&waiting));
     }
@@ -87,7 +87,7 @@ async fn retry_only_repeats_the_last_request(env: &TestEnv) {
     }
     assert_eq!(run_once(&agent, &id, handle).await.status, TaskStatus::Failed);
 
-    agent.redrive_task(&id).await.unwrap();
+    agent.retry_task(&id).await.unwrap();
     let task = run_once(&agent, &id, handle).await;
     assert_eq!(task.wait().unwrap().step, "owner");
     vote(&agent, &task, Ballot::approve()).await;
@@ -108,7 +108,7 @@ async fn retry_asks_again_after_an_expiry_or_a_cancellation(env: &TestEnv) {
     assert!(task.error.as_ref().unwrap().ends_with("expired"), "{task:?}");
 
     for requests in [2, 3] {
-        agent.redrive_task(&id).await.unwrap();
+        agent.retry_task(&id).await.unwrap();
         awaited_request(&run_once(&agent, &id, |task| ask(task, Duration::from_secs(3_600))).await);
         assert_eq!(
             agent.store().await.unwrap().approvals().list(None).await.unwrap().len(),

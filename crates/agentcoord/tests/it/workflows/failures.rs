@@ -76,7 +76,7 @@ async fn a_strict_worker_keeps_a_failure_that_was_undone(env: &TestEnv) {
     };
 
     assert_eq!(book(true).await.status, TaskStatus::Failed);
-    agent.redrive_task(&id).await.unwrap();
+    agent.retry_task(&id).await.unwrap();
     assert_eq!(book(false).await.status, TaskStatus::Failed);
     agent.restart_task_from(&id, "hotel").await.unwrap();
     assert_eq!(step_names(&agent, &book(false).await).await, ["hotel", "flight"]);
@@ -97,7 +97,7 @@ async fn a_retry_reopens_the_subtasks_whose_failure_escaped(env: &TestEnv) {
     };
 
     agent.worker([]).until_empty().run(handle).await.unwrap();
-    agent.redrive_task(&id).await.unwrap();
+    agent.retry_task(&id).await.unwrap();
     assert_eq!(agent.worker([]).until_empty().run(handle).await.unwrap().completed, 2);
 }
 

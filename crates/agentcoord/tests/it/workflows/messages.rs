@@ -53,7 +53,7 @@ async fn retry_reopens_a_timeout_and_a_restart_gets_its_messages_again() {
     let task = test.task().await.unwrap().task;
     assert_eq!(task.status, TaskStatus::Failed);
 
-    test.client().redrive_task(&task.key).await.unwrap();
+    test.client().retry_task(&task.key).await.unwrap();
     test.run().await.unwrap();
     assert_eq!(test.task().await.unwrap().task.status, TaskStatus::Scheduled);
     test.client().restart_task(&task.key).await.unwrap();

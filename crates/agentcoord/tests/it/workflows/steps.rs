@@ -134,14 +134,14 @@ async fn call_whose_result_is_lost_is_only_repeated_on_request(env: &TestEnv) {
         let task = run_once(&agent, &id, pay.clone()).await;
         assert_eq!(task.status, TaskStatus::Failed);
         assert!(task.error.as_ref().unwrap().contains("--from-step refund"));
-        agent.redrive_task(&id).await.unwrap();
+        agent.retry_task(&id).await.unwrap();
     }
     run_once(&agent, &id, pay.clone()).await;
     agent.restart_task_from(&id, "refund").await.unwrap();
     run_once(&agent, &id, pay).await;
     assert_eq!(refund().await.unwrap()[&(1, 2)], 3);
 
-    agent.redrive_task(&id).await.unwrap();
+    agent.retry_task(&id).await.unwrap();
     let task = run_once(&agent, &id, async |task| {
         let receipt: Option<String> = task.step("refund", async || ask_model().await.map(Some)).await?;
         assert_eq!(receipt, None);

@@ -59,7 +59,7 @@ pub(crate) async fn wait_for_call_log(task: &Task) {
 /// Ends a claim behind its holder's back.
 async fn requeue(client: &CoordinationClient, task: &Task) {
     client.cancel_task(task.id(), None).await.unwrap();
-    client.redrive_task(task.id()).await.unwrap();
+    client.retry_task(task.id()).await.unwrap();
 }
 
 fn describe(chunk: &Chunk) -> String {

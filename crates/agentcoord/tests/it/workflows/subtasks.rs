@@ -53,7 +53,7 @@ async fn retry_repeats_only_the_failed_subtasks(env: &TestEnv) {
     let task = agent.task(&id).await.unwrap().task;
     assert_eq!(task.error.as_deref(), Some("completed failed unreachable"));
 
-    agent.redrive_task(&id).await.unwrap();
+    agent.retry_task(&id).await.unwrap();
     let summary = agent
         .worker([])
         .until_empty()
@@ -104,7 +104,7 @@ async fn subtasks_failure_fails_its_parent_at_once_and_says_nothing_about_an_out
     for id in &parents {
         let task = agent.task(id).await.unwrap().task;
         assert_eq!((task.status, task.attempt), (TaskStatus::Failed, 1), "{:?}", task.error);
-        agent.redrive_task(id).await.unwrap();
+        agent.retry_task(id).await.unwrap();
     }
 
     // A retry by hand runs the subtasks again. This time, one worker sees all five failures.

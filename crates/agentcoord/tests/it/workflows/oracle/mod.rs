@@ -134,7 +134,7 @@ impl Operator<'_> {
                 if !is_planned || *retries > MAX_RETRIES {
                     return Some(Err(error));
                 }
-                self.agent.redrive_task(id).await.unwrap();
+                self.agent.retry_task(id).await.unwrap();
             }
             _ => self.answer(&task).await,
         }
