@@ -17,7 +17,7 @@ agentcoord --json approvals show "$id" >show.json
 same 2.0 "$(field data.approval.payload.version <show.json)"
 same deploy "$(field data.approval.action_type <show.json)"
 digest=$(field data.approval.digest <show.json)
-exits 6 $agent approvals wait "$id" --timeout 0 >/dev/null
+exits 6 $agent approvals wait "$id" --wait 0 >/dev/null
 
 # No agent approves. A person does, and the approval can be used once.
 exits 5 $agent approve "$id" 2>/dev/null
@@ -39,7 +39,7 @@ same "Not yet" "$(field data.approval.note <refused.json)"
 cancelled=$($agent -o id approvals request drop "Drop the new tables" --eligible eve || true)
 same cancelled "$($agent --json approvals cancel "$cancelled" | field data.approval.status)"
 exits 11 $agent approvals wait "$cancelled" >/dev/null
-same 3 "$(agentcoord --json approvals --all --by ann | field data.total)"
+same 3 "$(agentcoord --json approvals --all --agent ann | field data.total)"
 same "$refused" "$(agentcoord -o id approvals list --status rejected)"
 agentcoord approvals statement "$id" | grep -q "$digest"
 

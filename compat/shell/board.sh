@@ -13,7 +13,7 @@ same true "$(agentcoord --json board post "Which database?" "Postgres or SQLite,
     --priority high --tag design --link src/store.rs --key database | field data.duplicate)"
 echo "The nightly build is red" | agentcoord -q board post "Build" -
 same "$thread" "$(agentcoord -o id board --tag design)"
-same "$thread" "$(agentcoord -o id board list --link src/store.rs --by agent:ann)"
+same "$thread" "$(agentcoord -o id board list --link src/store.rs --agent agent:ann)"
 same 2 "$(agentcoord --json board | field data.total)"
 
 # The addressee reads it once.

@@ -18,7 +18,7 @@ same files "$(field meta.backend <lock.json)"
 field data.locks.0.deadline <lock.json >/dev/null
 field meta.now <lock.json >/dev/null
 token=$(field data.token <lock.json)
-handle=$(field data.handle <lock.json)
+handle=$(field data.id <lock.json)
 agentcoord locks verify src/a.rs --token "$token" >/dev/null
 exits 9 agentcoord --json locks verify src/a.rs --token 1 >verify.json
 same false "$(field data.current <verify.json)"
@@ -32,7 +32,7 @@ same ann "$(field error.details.conflicts.0.holder.name <held.json)"
 same "key rotation" "$(field error.details.conflicts.0.intent <held.json)"
 field error.message <held.json >/dev/null
 field error.next.0 <held.json | grep -q "^agentcoord locks wait src/a.rs"
-exits 4 agentcoord --as bob locks wait src/a.rs --timeout 0 2>/dev/null
+exits 4 agentcoord --as bob locks wait src/a.rs --wait 0 2>/dev/null
 exits 4 agentcoord --as bob locks run src/a.rs --wait 0 -- true 2>/dev/null
 exits 75 agentcoord --as bob locks run -E 75 --wait 0 src/a.rs -- true 2>/dev/null
 exits 75 agentcoord --as bob locks run --conflict-exit-code 75 --wait 0 src/a.rs -- true 2>/dev/null
@@ -45,11 +45,11 @@ same ann "$(field data.items.0.holder.name <show.json)"
 same "$token" "$(field data.items.0.token <show.json)"
 same 1 "$(agentcoord --json status | field data.locks.waiting)"
 same src/a.rs "$(agentcoord --as bob --json agents show bob | field data.agent.waiting_for)"
-agentcoord --json locks release --handle "$handle" >released.json
+agentcoord --json locks release --id "$handle" >released.json
 same src/a.rs "$(field data.released.1 <released.json)"
 wait $!
-same "$(agentcoord --json locks --by bob | field data.items.0.token)" "$(cat granted)"
-exits 9 agentcoord locks renew --handle "$handle" 2>/dev/null
+same "$(agentcoord --json locks --agent bob | field data.items.0.token)" "$(cat granted)"
+exits 9 agentcoord locks renew --id "$handle" 2>/dev/null
 agentcoord --as bob --json locks renew --all --ttl 5m | field data.items.0.locks.0.deadline >/dev/null
 same '["src/a.rs"]' "$(env -u AGENTCOORD_AGENT agentcoord --json locks revoke src/a.rs --reason "bob has gone home" --by eve |
     field data.revoked.0.paths)"
@@ -67,7 +67,7 @@ agentcoord locks release --all
 
 # A command below a lock: it finds the token, and its exit code comes back.
 agentcoord locks run docs/ @release --intent "write the notes" --on-loss kill -- sh -c '
-    test -n "$AGENTCOORD_FENCE" && test -n "$AGENTCOORD_LOCK" && test -n "$AGENTCOORD_OWNER" &&
+    test -n "$AGENTCOORD_FENCING_TOKEN" && test -n "$AGENTCOORD_LOCK" && test -n "$AGENTCOORD_OWNER" &&
         agentcoord locks acquire docs/notes.md' >/dev/null
 exits 3 agentcoord locks run docs/ -- sh -c 'exit 3'
 exits 127 agentcoord locks run docs/ -- no-such-program 2>/dev/null
@@ -75,6 +75,6 @@ same 0 "$(agentcoord --json locks | field data.total)"
 
 # Writes below a lock are refused when it has ended.
 fence=$(agentcoord -o id locks acquire docs/)
-agentcoord --fence "$fence" board post "Notes" "They are being written" >/dev/null
+agentcoord --under-lock "$fence" board post "Notes" "They are being written" >/dev/null
 agentcoord locks release docs/
-exits 9 agentcoord --fence "$fence" board post "Notes" "They are written" 2>/dev/null
+exits 9 agentcoord --under-lock "$fence" board post "Notes" "They are written" 2>/dev/null

@@ -7,7 +7,7 @@ agentcoord --json store >store.json
 same files "$(field data.engine <store.json)"
 same false "$(field data.degraded <store.json)"
 same serving "$(field data.phase <store.json)"
-same "$PWD/.git/agentcoord" "$(field data.files.state_dir <store.json)"
+same "$PWD/.git/agentcoord" "$(field data.sqlite.state_dir <store.json)"
 same false "$(agentcoord --json store use sqlite | field data.switched)"
 same 0 "$(agentcoord --json store prune --older-than 1d --keep 10 | field data.tasks)"
 exits 5 agentcoord store recover 2>/dev/null
@@ -70,7 +70,7 @@ same a.txt "$(git show --name-only --format=)"
 git add b.txt
 exits 4 agentcoord --as ann commit --check 2>/dev/null
 agentcoord --as bob commit -m "Add b" --keep b.txt >/dev/null
-same 1 "$(agentcoord --json locks --by bob | field data.total)"
+same 1 "$(agentcoord --json locks --agent bob | field data.total)"
 agentcoord init --remove --yes >/dev/null
 test ! -e .claude/settings.json
 

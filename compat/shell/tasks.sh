@@ -5,7 +5,7 @@ export AGENTCOORD_AGENT=ann
 
 # A task with all its fields.
 agentcoord --json tasks add "Rotate keys" --description "All of them" --priority high --tag ops --tag keys \
-    --max-attempts 2 --backoff 0 --lease 10m --payload '{"count": 3}' --key rotate >task.json
+    --max-attempts 2 --backoff 0 --ttl 10m --payload '{"count": 3}' --key rotate >task.json
 id=$(field data.task.id <task.json)
 same pending "$(field data.task.status <task.json)"
 same 5 "$(field data.task.priority <task.json)"
@@ -13,7 +13,7 @@ same '["keys", "ops"]' "$(field data.task.tags <task.json)"
 same 3 "$(field data.task.payload.count <task.json)"
 same agent:ann "$(field data.task.created_by <task.json)"
 same "$id" "$(agentcoord -o id tasks add "Rotate keys" --description "All of them" --priority high --tag ops \
-    --tag keys --max-attempts 2 --backoff 0 --lease 10m --payload '{"count": 3}' --key rotate)"
+    --tag keys --max-attempts 2 --backoff 0 --ttl 10m --payload '{"count": 3}' --key rotate)"
 exits 5 agentcoord --json tasks add "Another" --key rotate >reused.json 2>&1
 same key_reused "$(field error.details.policy <reused.json)"
 
@@ -49,7 +49,7 @@ same pending "$(field data.task.status <failed.json)"
 same "no access" "$(field data.task.failed_attempts.0.reason <failed.json)"
 agentcoord tasks claim "$id" >/dev/null
 agentcoord tasks release "$id" >/dev/null
-agentcoord tasks claim "$id" --lease 5m >/dev/null
+agentcoord tasks claim "$id" --ttl 5m >/dev/null
 agentcoord --json tasks done "$id" --result '{"keys": ["a", "b"]}' >done.json
 same completed "$(field data.task.status <done.json)"
 same b "$(field data.task.result.keys.1 <done.json)"
@@ -60,7 +60,7 @@ same task "$(field error.details.noun <missing.json)"
 
 # A task that is cancelled, and queued again.
 same cancelled "$(agentcoord --json tasks cancel "$second" --reason "not needed" | field data.task.status)"
-same pending "$(agentcoord --json tasks redrive "$second" | field data.task.status)"
+same pending "$(agentcoord --json tasks retry "$second" | field data.task.status)"
 same "$second" "$(agentcoord -o id tasks claim)"
 agentcoord -q tasks done "$second"
 
@@ -75,7 +75,7 @@ printf -- '# Plan\n- [ ] Clean up\n- [x] Begin\n' >plan.md
 same 1 "$(agentcoord --json tasks import plan.md | field data.created)"
 agentcoord tasks work --tag ci --until-empty --result -- sh -c '
     cat >"$AGENTCOORD_TASK_ID.json"
-    test -n "$AGENTCOORD_FENCE" && test -n "$AGENTCOORD_OWNER" && echo "$AGENTCOORD_TASK" | grep -q attempt
+    test -n "$AGENTCOORD_FENCING_TOKEN" && test -n "$AGENTCOORD_OWNER" && echo "$AGENTCOORD_TASK" | grep -q attempt
     echo "{\"length\": 7}"' 2>/dev/null
 same 2 "$(agentcoord -o id tasks --tag ci --status completed | wc -l | tr -d ' ')"
 built=$(agentcoord -o id tasks --text Build --status completed)

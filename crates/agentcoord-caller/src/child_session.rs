@@ -12,7 +12,7 @@ use crate::agent::IfUnknown;
 use crate::error::CallerError;
 use crate::invocation::Invocation;
 use crate::lock_owner::LockOwner;
-use crate::variables::{AGENT, FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, SESSION};
+use crate::variables::{AGENT, FENCING_TOKEN, LOCK, OWNER, SESSION};
 
 /// A session for this process that hasn't been opened yet.
 #[derive(Debug)]
@@ -72,9 +72,6 @@ pub fn lock_variables(client: &CoordinationClient, number: Token, fencing_token:
         (LOCK, format!("{namespace}/{number}")),
         (OWNER, format_owner(client)),
         (FENCING_TOKEN, fencing_token.to_string()),
-        // These two are older names, which scripts for earlier releases read.
-        (FENCE, fencing_token.to_string()),
-        (FENCE_NAMESPACE, namespace.to_owned()),
     ];
     variables.map(|(name, value)| (name.to_owned(), value)).into()
 }

@@ -40,8 +40,8 @@ pub enum CallerError {
     #[error("{OWNER} refers to a claim on task {0}, which has ended and can't take locks")]
     OwnerClaimEnded(String),
 
-    #[error("{variable} is `{}`, not NAMESPACE/ID; unset it", given.escape_debug())]
-    InvalidLock { variable: &'static str, given: String },
+    #[error("AGENTCOORD_LOCK is `{}`, not NAMESPACE/ID; unset it", given.escape_debug())]
+    InvalidLock { given: String },
 
     #[error("{path} is locked by {holder} on behalf of this command's parent, so {waiter} would wait forever")]
     WouldDeadlock {

@@ -6,7 +6,7 @@ use agentcoord::core::ids::Token;
 use agentcoord_util::environment::Environment;
 
 use crate::error::CallerError;
-use crate::variables::{FENCE, FENCE_NAMESPACE, LOCK};
+use crate::variables::{FENCING_TOKEN, LOCK};
 
 /// A reference to a lock, as `--under-lock` takes it and `locks run` exports it: `ID` or `NAMESPACE/ID`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ pub(crate) fn choose_lock(
     // An explicit lock wins, with one exception: a script that passes its fencing token instead of an id means the
     // enclosing lock.
     let fencing_token = environment
-        .variable(FENCE)
+        .variable(FENCING_TOKEN)
         .and_then(|token| token.parse().ok())
         .map(Token);
     if explicit.is_some_and(|id| Some(id) != fencing_token) {
@@ -71,18 +71,13 @@ pub(crate) fn choose_lock(
 }
 
 fn read_exported_lock(environment: &Environment) -> Result<Option<UnderLock>, CallerError> {
-    let (variable, given) = if let Some(lock) = environment.variable(LOCK) {
-        (LOCK, lock)
-    } else if let Some((namespace, token)) = environment.variable(FENCE_NAMESPACE).zip(environment.variable(FENCE)) {
-        // An older version of `locks run` sets only these two.
-        (FENCE, format!("{namespace}/{token}"))
-    } else {
+    let Some(given) = environment.variable(LOCK) else {
         return Ok(None);
     };
 
     match given.parse::<UnderLock>() {
         Ok(lock) if lock.namespace.is_some() => Ok(Some(lock)),
-        _ => Err(CallerError::InvalidLock { variable, given }),
+        _ => Err(CallerError::InvalidLock { given }),
     }
 }
 
@@ -102,7 +97,7 @@ mod tests {
 
     #[test]
     fn explicit_lock_wins_unless_it_is_the_fencing_token_of_the_enclosing_one() -> Result<(), CallerError> {
-        let enclosing = [(LOCK, "shop/7"), (FENCE, "9")];
+        let enclosing = [(LOCK, "shop/7"), (FENCING_TOKEN, "9")];
 
         assert_eq!(choose(None, &enclosing)?, Some(7));
         assert_eq!(choose(Some("3"), &enclosing)?, Some(3));
@@ -113,7 +108,6 @@ mod tests {
     #[test]
     fn exported_lock_applies_only_in_its_own_namespace() -> Result<(), CallerError> {
         assert_eq!(choose(None, &[(LOCK, "blog/7")])?, None);
-        assert_eq!(choose(None, &[(FENCE_NAMESPACE, "shop"), (FENCE, "7")])?, Some(7));
         assert!(matches!(
             choose(None, &[(LOCK, "7")]),
             Err(CallerError::InvalidLock { .. })

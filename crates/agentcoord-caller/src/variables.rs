@@ -18,12 +18,6 @@ pub const LOCK: &str = "AGENTCOORD_LOCK";
 /// The fencing token of the lock held by `locks run`, or of the claim held by `tasks work`.
 pub const FENCING_TOKEN: &str = "AGENTCOORD_FENCING_TOKEN";
 
-/// The older name of [`FENCING_TOKEN`].
-pub const FENCE: &str = "AGENTCOORD_FENCE";
-
-/// The namespace of the lock whose token is in [`FENCE`]. Together they're an older form of [`LOCK`].
-pub const FENCE_NAMESPACE: &str = "AGENTCOORD_FENCE_NAMESPACE";
-
 /// The task that `tasks work` runs a command for.
 pub const TASK_ID: &str = "AGENTCOORD_TASK_ID";
 

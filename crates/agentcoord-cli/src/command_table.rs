@@ -42,19 +42,16 @@ commands! {
         /// Redirect a team's task, or ask for a change to its result
         Tell(tell, dispatch),
         /// Show what needs your attention and what each agent is doing
-        #[command(aliases = ["ls"])]
         Status(status),
         /// List the approvals, questions and failures that need you
         Inbox(inbox),
         /// Monitor and manage the workspace in a terminal UI
         Top(top, dispatch),
         /// Serve the web dashboard
-        #[command(aliases = ["ui", "web", "dashboard"])]
         Serve(dashboard, dispatch),
         /// Send inbox notifications to your phone, your desktop or a webhook
         Notify(notifications, dispatch),
         /// Show the current agent's name, locks, tasks and messages
-        #[command(aliases = ["whoami"])]
         Me(me),
         /// List and manage file locks
         #[command(alias = "lock")]
@@ -79,29 +76,24 @@ commands! {
         /// Test your own changes in isolation
         Try(r#try),
         /// List, add, claim and complete tasks
-        #[command(alias = "task")]
         Tasks(tasks),
         /// Read and post messages
         Board(board),
         /// List and request approvals
-        #[command(alias = "approval")]
         Approvals(approvals),
         /// Approve an agent's request (people only)
         Approve(approve),
         /// Reject an agent's request (people only)
-        #[command(aliases = ["deny"])]
         Reject(reject),
         /// Read, write and verify the audit log
         Audit(audit),
         /// List agents that are silent or stuck
         Hung(hung),
         /// List and manage agents
-        #[command(alias = "agent")]
         Agents(agents),
         /// Run a command as an agent, and clean up when it exits
         Run(run),
         /// Show recent activity or a file's history
-        #[command(alias = "history")]
         Log(log),
         /// Show the report on a team's run, or sum up recent activity
         Report(report),

@@ -18,7 +18,7 @@ pub(crate) struct Global {
     pub(crate) agent: Option<String>,
     /// Refuse to make changes unless this lock is still held. Get its ID from `locks acquire -o id`. Applies to tasks,
     /// the board, approvals and the audit log [env: AGENTCOORD_LOCK]
-    #[arg(long, value_name = "LOCK", alias = "fence", global = true)]
+    #[arg(long, value_name = "LOCK", global = true)]
     pub(crate) under_lock: Option<UnderLock>,
     /// URL of the Redis server [env: AGENTCOORD_REDIS_URL, REDIS_URL] [default: the workspace's saved URL]
     #[arg(long, value_name = "URL", global = true)]

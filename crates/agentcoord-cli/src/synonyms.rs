@@ -31,7 +31,7 @@ const TIPS: &[(&[&str], &str, &str)] = &[
         "agentcoord agents evict NAME --kill -m REASON",
     ),
     (
-        &["send", "mail", "msg"],
+        &["send", "mail", "msg", "agents message"],
         "to message an agent",
         "agentcoord message NAME TEXT",
     ),
@@ -92,6 +92,11 @@ const TIPS: &[(&[&str], &str, &str)] = &[
         "settings are in TOML files and in variables; to see where and how",
         "agentcoord help settings",
     ),
+    (&["ls"], "to see what everyone is doing", "agentcoord status"),
+    (&["whoami"], "to see your own name, locks and tasks", "agentcoord me"),
+    (&["ui", "web", "dashboard"], "to open the dashboard", "agentcoord serve"),
+    (&["deny"], "to reject a request", "agentcoord reject ID"),
+    (&["history"], "to see recent activity", "agentcoord log"),
     (&["install", "setup"], "to set up the hooks", "agentcoord init"),
 ];
 
@@ -334,7 +339,7 @@ mod tests {
             ("lock run -- make", "lock run -- make"),
             ("lock relase a", "lock relase a"),
             ("lock --mine", "lock --mine"),
-            ("lock --by ann", "lock --by ann"),
+            ("lock --agent ann", "lock --agent ann"),
             ("lock", "lock"),
             ("board post lock unlock", "board post lock unlock"),
             ("--as unlock status", "--as unlock status"),

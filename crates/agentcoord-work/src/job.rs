@@ -8,9 +8,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::task::TaskDetail;
 use agentcoord::worker::{ClaimLost, HandlerResult};
 use agentcoord::{Failure, Task};
-use agentcoord_caller::variables::{
-    AGENT, FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK, OWNER, SESSION, TASK_ID, TASK_TOKEN,
-};
+use agentcoord_caller::variables::{AGENT, FENCING_TOKEN, LOCK, OWNER, SESSION, TASK_ID, TASK_TOKEN};
 use agentcoord_land::{Queue, State, Submission, Withdrawal, describe_outcome};
 use agentcoord_system::signals::{self, Signal};
 use agentcoord_system::supervisor::{Supervised, Supervisor};
@@ -154,13 +152,12 @@ impl<F: FrontEnd> Job<F> {
         let token = task.token().to_string();
         command
             .env(FENCING_TOKEN, &token)
-            .env(FENCE, &token)
             .env(TASK_TOKEN, &token)
             .env(AGENT, task.client().name())
             .env(SESSION, task.client().session_id().as_str())
             .env(OWNER, task.owner().to_string());
         // The task may outlive a lock that was taken around the worker.
-        command.env_remove(LOCK).env_remove(FENCE_NAMESPACE);
+        command.env_remove(LOCK);
 
         command.stdin(Stdio::piped()).stderr(Stdio::piped());
         // A lone command gets the terminal itself. Behind a pipe, many programs drop their colors and delay output.

@@ -13,7 +13,7 @@ pub(crate) struct AgentFilter {
     #[arg(long)]
     mine: bool,
     /// Only show results for this agent
-    #[arg(long = "agent", aliases = ["by", "claimed-by"], value_name = "NAME")]
+    #[arg(long = "agent", value_name = "NAME")]
     name: Option<String>,
 }
 

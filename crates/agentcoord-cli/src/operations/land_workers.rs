@@ -5,7 +5,7 @@ use std::io::Read;
 use std::process::{Command, Stdio};
 
 use agentcoord::core::ids::Id;
-use agentcoord_caller::variables::{AGENT, FENCE, FENCE_NAMESPACE, FENCING_TOKEN, LOCK};
+use agentcoord_caller::variables::{AGENT, FENCING_TOKEN, LOCK};
 use agentcoord_caller::workspace_variables;
 use agentcoord_land::{LandContext, Queue, Submission, Withdrawal};
 use agentcoord_system::signals::in_background;
@@ -43,7 +43,7 @@ pub(crate) async fn start_worker(
             .envs(submission.agent.as_ref().map(|agent| (AGENT, agent)));
 
         // Any lock that this command runs under may be released long before the landing ends.
-        for name in [LOCK, FENCING_TOKEN, FENCE, FENCE_NAMESPACE] {
+        for name in [LOCK, FENCING_TOKEN] {
             command.env_remove(name);
         }
 

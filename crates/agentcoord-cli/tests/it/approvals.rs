@@ -41,7 +41,7 @@ fn run_approval_scenario(repository: &Repository, terminal: &Terminal) -> Transc
     transcript.run("eve", terminal, &["approvals", "wait", &id]);
     transcript.run("ann", &ann, &["approve", &id]);
     transcript.run("ann", &ann, &["reject", &id, "-m", "no"]);
-    transcript.run("ann", &ann, &["approvals", "wait", &id, "--timeout", "0"]);
+    transcript.run("ann", &ann, &["approvals", "wait", &id, "--wait", "0"]);
 
     transcript.run("eve", terminal, &["approve", &id, "--by", "eve", "-m", "go"]);
     transcript.run("bob", terminal, &["reject", &id, "--by", "bob", "-m", "too late"]);
@@ -230,7 +230,7 @@ fn bad_approval_input_is_refused_and_nothing_is_written() {
         &["approvals", "request", "", "x"],
         &["approvals", "request", "deploy", ""],
         &["approvals", "request", "deploy", "x", "--quorum", "0"],
-        &["approvals", "request", "deploy", "x", "--timeout", "-1"],
+        &["approvals", "request", "deploy", "x", "--ttl", "-1"],
         &["approvals", "request", "deploy", "x", "--payload", "{"],
         &["approvals", "wait", "nope"],
         &["approve"],

@@ -78,7 +78,7 @@ impl Project {
     fn poll_approval(&self, id: &str) -> i32 {
         self.terminal
             .agent("ann")
-            .run(&["approvals", "wait", id, "--timeout", "0"])
+            .run(&["approvals", "wait", id, "--wait", "0"])
             .exit
     }
 }

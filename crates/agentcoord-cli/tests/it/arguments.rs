@@ -70,14 +70,19 @@ fn synonyms_run_or_suggest_the_right_command() {
         .as_str()
         .unwrap()
         .to_owned();
-    assert_eq!(ann.data(&["tasks", "delete", &id])["task"]["status"], "cancelled");
-    assert_eq!(ann.run(&["ls"]).exit, 0);
+    assert_eq!(ann.data(&["tasks", "cancel", &id])["task"]["status"], "cancelled");
+    assert_eq!(ann.run(&["tasks", "ls"]).exit, 0);
     assert_eq!(ann.run(&["message", "ann", "Remember this"]).exit, 0);
 
     let tagged = ann.run(&["tasks", "add", "y", "--tag", "a,b"]);
     assert!(tagged.exit == 0 && tagged.stderr.contains("`a,b` is one tag"));
 
-    let cases: [(&[&str], &str); 9] = [
+    let cases: [(&[&str], &str); 14] = [
+        (&["ls"], "agentcoord status"),
+        (&["whoami"], "agentcoord me"),
+        (&["tasks", "delete", &id], "agentcoord tasks cancel ID"),
+        (&["tasks", "complete"], "agentcoord tasks done ID"),
+        (&["agents", "message", "ben", "hi"], "agentcoord message NAME TEXT"),
         (&["pause"], "agentcoord tasks pause"),
         (
             &["tasks", "add", "x", "--delay", "5s"],
@@ -283,4 +288,42 @@ fn parsed_time_is_echoed_with_its_time_zone() {
             "{time}"
         );
     }
+}
+
+#[test]
+fn as_flag_is_accepted_after_the_subcommand() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let output = terminal.run(&["run", "--as", "amber", "--", "sh", "-c", "echo $AGENTCOORD_AGENT"]);
+    assert_eq!(output.stdout, "amber\n", "{}", output.stderr);
+    assert_eq!(
+        terminal.data(&["agents", "register", "--as", "heron"])["agent"]["name"],
+        "heron"
+    );
+}
+
+#[test]
+fn sqlite_has_one_name_except_in_the_variable_that_the_previous_release_sets() {
+    let repository = Repository::new();
+    let terminal = repository
+        .bare()
+        .variable("AGENTCOORD_REDIS_URL", "redis://127.0.0.1:1");
+
+    for terminal in [
+        terminal.clone().flag("--backend").flag("sqlite"),
+        terminal.clone().variable("AGENTCOORD_BACKEND", "sqlite"),
+        terminal.clone().variable("AGENTCOORD_BACKEND", "files"),
+    ] {
+        let settings = terminal.data(&["config"]);
+        let items = settings["items"].as_array().unwrap();
+        let backend = items.iter().find(|item| item["key"] == "backend").unwrap();
+        assert_eq!(backend["value"], "sqlite");
+        assert_eq!(terminal.data(&["store"])["engine"], "sqlite");
+        assert!(terminal.run(&["status"]).stdout.contains("backend sqlite"));
+    }
+
+    terminal.run(&["--backend", "files", "status"]).assert_exit(2, "sqlite");
+    terminal
+        .run(&["store", "use", "files"])
+        .assert_exit(2, "use redis or sqlite");
 }

@@ -185,7 +185,7 @@ fn fake_repository_in_a_parent_directory_is_ignored() {
     terminal.data(&["tasks", "add", "secret"]);
     assert_eq!(std::fs::read_dir(shared.join(".git/agentcoord")).unwrap().count(), 0);
 
-    let settings = terminal.run(&["config", "show", "--origin"]).stdout;
+    let settings = terminal.run(&["config", "show"]).stdout;
     assert!(
         !settings.contains("10.66.6.6"),
         "configuration above a directory without a repository: {settings}"

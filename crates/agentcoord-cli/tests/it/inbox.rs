@@ -208,7 +208,7 @@ fn task_that_blocks_its_dependents_is_one_inbox_item() {
         "{text}"
     );
 
-    person.data(&["tasks", "redrive", &first]);
+    person.data(&["tasks", "retry", &first]);
     assert!(inbox_rows(&person).is_empty());
 
     let worker = repository.terminal().agent("worker");

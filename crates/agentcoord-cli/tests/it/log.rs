@@ -47,7 +47,7 @@ fn log_of_a_file_names_its_agents_and_commits() {
     let limited = person.data(&["log", "src/", "-n", "2"]);
     assert_eq!(limited["items"].as_array().unwrap().len(), 2);
 
-    let history = person.run(&["history"]).stdout;
+    let history = person.run(&["log"]).stdout;
     assert!(
         history.contains("locked src/c.rs") && history.contains("Read the config"),
         "{history}"

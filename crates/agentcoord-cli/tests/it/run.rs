@@ -72,7 +72,7 @@ fn locks_run_holds_the_lock_until_its_command_exits() {
         "--",
         "sh",
         "-c",
-        "echo $AGENTCOORD_FENCE; exec sleep 600",
+        "echo $AGENTCOORD_FENCING_TOKEN; exec sleep 600",
     ]);
 
     let mut lines = BufReader::new(running.child().stdout.take().unwrap()).lines();
@@ -170,7 +170,7 @@ fn revoked_lock_fences_writes_however_it_is_named() {
     let flags = [
         "--under-lock $AGENTCOORD_LOCK",
         "--under-lock ${AGENTCOORD_LOCK##*/}",
-        "--fence $AGENTCOORD_FENCE",
+        "--under-lock $AGENTCOORD_FENCING_TOKEN",
         "",
     ];
     for flag in flags {

@@ -27,7 +27,6 @@ super::noun! {
         /// End this agent's session, releasing its locks and returning its tasks to the queue
         Deregister(deregister),
         /// Send a message to an agent
-        #[command(alias = "message")]
         Tell(tell),
         /// Temporarily stop reporting an agent as stuck (people only)
         Leave(leave),

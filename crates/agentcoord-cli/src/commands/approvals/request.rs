@@ -41,7 +41,7 @@ pub(crate) struct Args {
     eligible: Vec<String>,
     /// How long people have to decide before the request expires [default: 1h, or --wait if that's longer]
     #[arg(long, value_name = "DURATION", value_parser = duration::parse_positive)]
-    #[arg(alias = "timeout", allow_hyphen_values = true)]
+    #[arg(allow_hyphen_values = true)]
     ttl: Option<Duration>,
     /// Wait up to this long for the decision
     #[arg(long, value_name = "DURATION", default_value = "0", value_parser = duration::parse)]

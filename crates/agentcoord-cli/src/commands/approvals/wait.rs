@@ -21,7 +21,7 @@ pub(crate) struct Args {
     /// Approval ID or unique prefix
     id: String,
     /// Wait up to this long [default: until the request is decided or expires]
-    #[arg(long, alias = "timeout", value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
+    #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     wait: Option<Duration>,
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "PATH|ID")]
     link: Option<String>,
     /// Only list threads started by this agent or person, such as amber or human:ada
-    #[arg(long = "agent", alias = "by", value_name = "NAME")]
+    #[arg(long = "agent", value_name = "NAME")]
     by: Option<String>,
     /// Show at most this many threads
     #[arg(long, value_name = "N", default_value = "50", value_parser = number::between::<u16>(1, 1000))]

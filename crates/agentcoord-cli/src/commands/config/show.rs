@@ -11,11 +11,7 @@ use crate::output::{Grid, Page, Render, Tone, items};
 /// No arguments.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
-pub(crate) struct Args {
-    /// Has no effect, since sources are always shown; scripts written for the first release may pass it
-    #[arg(long = "origin", hide = true)]
-    _origin: bool,
-}
+pub(crate) struct Args {}
 
 /// Every setting.
 #[derive(Debug, Serialize)]

@@ -14,8 +14,6 @@ mod serve;
 mod story;
 mod view;
 
-use std::path::PathBuf;
-
 use agentcoord::backend::BackendChoice;
 use agentcoord::settings::keys::REDIS_URL;
 use agentcoord_system::quote::shell_quote;
@@ -47,15 +45,6 @@ pub(crate) struct Args {
     /// Number of tasks, each of which edits a file
     #[arg(long, value_name = "N", default_value = "200", value_parser = number::between::<u16>(1, 10_000))]
     tasks: u16,
-    /// Has no effect, like the next two; scripts written for the first release may pass them
-    #[arg(long, hide = true)]
-    chaos: bool,
-    /// Has no effect
-    #[arg(long, hide = true)]
-    kill_one: bool,
-    /// Has no effect
-    #[arg(long, value_name = "DIR", hide = true)]
-    repo: Option<PathBuf>,
 }
 
 /// Runs the demo.
@@ -71,13 +60,6 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
 }
 
 async fn run_unattended(context: &Context, args: Args) -> Result<View, CliError> {
-    if args.chaos || args.kill_one || args.repo.is_some() {
-        context.note(
-            "--chaos, --kill-one and --repo have no effect: the demo always kills agents, and works on its own \
-             files without Redis",
-        );
-    }
-
     let sandbox = Sandbox::create(context.environment())?;
     let script = Script {
         agents: args.agents,

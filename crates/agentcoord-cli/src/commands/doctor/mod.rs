@@ -85,13 +85,13 @@ async fn check_backend(context: &Context) -> Vec<Check> {
         Err(error) => {
             let error = CliError::from(error);
             let next_step = error.next.into_iter().next().map(|next| next.command);
-            return vec![Check::problem("store", error.message).with_next_step(next_step)];
+            return vec![Check::problem("backend", error.message).with_next_step(next_step)];
         }
     };
 
     let mut checks = vec![check_health(&connection, &condition).await];
     for risk in &condition.risks {
-        checks.push(Check::warning("store", risk.to_string()).with_next_step(risk.advice("the Redis server")));
+        checks.push(Check::warning("backend", risk.to_string()).with_next_step(risk.advice("the Redis server")));
     }
     // A backend that can't be read has been reported above.
     if !matches!(condition.redis, RedisNow::Away(_)) || condition.engine == EngineKind::Sqlite {
@@ -127,7 +127,7 @@ async fn check_health(connection: &Connection, condition: &Condition) -> Check {
         "Redis"
     };
     let warn = |reason: &str| {
-        Check::warning("store", format!("{backend}: {reason}"))
+        Check::warning("backend", format!("{backend}: {reason}"))
             .with_text(format!("{name}: {reason}"))
             .with_next_step("agentcoord store".to_owned())
     };
@@ -137,7 +137,7 @@ async fn check_health(connection: &Connection, condition: &Condition) -> Check {
     }
 
     if let Err(error) = connection.probe_write_lock().await {
-        return Check::problem("store", CliError::from(error).message);
+        return Check::problem("backend", CliError::from(error).message);
     }
 
     match &condition.redis {
@@ -148,7 +148,7 @@ async fn check_health(connection: &Connection, condition: &Condition) -> Check {
             } else if has_fallback(condition) {
                 warn(condition.reason.as_ref().unwrap_or(outage))
             } else {
-                Check::problem("store", outage).with_next_step("agentcoord store".to_owned())
+                Check::problem("backend", outage).with_next_step("agentcoord store".to_owned())
             }
         }
         // The reason for the failover no longer applies. If the move keeps failing, that command says why.
@@ -161,7 +161,7 @@ async fn check_health(connection: &Connection, condition: &Condition) -> Check {
             warn(condition.reason.as_deref().unwrap_or(default_reason))
         }
         RedisNow::Other(problem) => warn(problem),
-        _ => Check::good("store", backend).with_text(name),
+        _ => Check::good("backend", backend).with_text(name),
     }
 }
 
@@ -184,7 +184,7 @@ fn report_full_redis(condition: &Condition) -> Check {
              prune --older-than 0s --events`; or move the workspace with `agentcoord store use sqlite`",
         )
     };
-    Check::problem("store", format!("Redis is full, so {effect}")).with_next_step(next_step.to_owned())
+    Check::problem("backend", format!("Redis is full, so {effect}")).with_next_step(next_step.to_owned())
 }
 
 /// Checks each coding agent's configuration, completing it first with `--fix`, and then tries its hooks.

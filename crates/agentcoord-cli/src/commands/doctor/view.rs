@@ -60,15 +60,6 @@ impl Check {
         self.text = Some(text.into());
         self
     }
-
-    /// Returns the subject for text output. JSON keeps the released name `store`.
-    fn heading(&self) -> &'static str {
-        if self.subject == "store" {
-            "backend"
-        } else {
-            self.subject
-        }
-    }
 }
 
 impl From<Gap> for Check {
@@ -87,7 +78,7 @@ impl Render for View {
         let width = self
             .checks
             .iter()
-            .map(|check| check.heading().len())
+            .map(|check| check.subject.len())
             .max()
             .unwrap_or_default();
 
@@ -98,7 +89,7 @@ impl Render for View {
                 Verdict::Problem => ("problem", Tone::Bad),
             };
             let text = check.text.as_ref().unwrap_or(&check.message);
-            page.toned(tone, format!("{label:7}  {:width$}  {text}", check.heading()));
+            page.toned(tone, format!("{label:7}  {:width$}  {text}", check.subject));
 
             if let Some(next_step) = &check.next_step {
                 page.toned(Tone::Faint, format!("{:7}  {:width$}  -> {next_step}", "", ""));

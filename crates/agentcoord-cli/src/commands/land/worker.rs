@@ -16,12 +16,6 @@ use crate::output;
 pub(crate) struct Args {
     /// The submission's ID
     submission: String,
-    /// Has no effect; older versions passed it
-    #[arg(long = "task", value_name = "TASK")]
-    _task: Option<String>,
-    /// Has no effect; older versions passed it
-    #[arg(long = "pr")]
-    _pr: bool,
 }
 
 /// Lands the submission, and stores the outcome in the queue.

@@ -22,7 +22,7 @@ pub(super) struct LockSelector {
     #[arg(value_name = "PATH")]
     pub(super) paths: Vec<String>,
     /// Select the lock with this ID (printed by `locks acquire -o id`), including all its paths
-    #[arg(long, value_name = "ID", alias = "handle")]
+    #[arg(long, value_name = "ID")]
     id: Option<u64>,
     /// Select all of this agent's locks
     #[arg(long)]

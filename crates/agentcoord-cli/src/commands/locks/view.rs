@@ -184,8 +184,6 @@ pub(super) struct GrantView {
     pub(super) token: u64,
     /// The lock's ID, for `release --id`.
     pub(super) id: String,
-    /// The same ID under its old field name.
-    handle: String,
     pub(super) reacquired: bool,
 }
 
@@ -217,7 +215,6 @@ impl GrantView {
             locks: grant.paths.iter().map(path).collect(),
             token: grant.token.0,
             id: grant.number.to_string(),
-            handle: grant.number.to_string(),
             reacquired: grant.reacquired,
         }
     }

@@ -29,7 +29,7 @@ pub(crate) struct View {
     reason: Option<String>,
     reported_by: Option<String>,
     redis: RedisView,
-    files: SqliteView,
+    sqlite: SqliteView,
     journal: JournalView,
     risks: Vec<RiskView>,
 }
@@ -92,7 +92,7 @@ impl Render for View {
         });
 
         let redis = self.redis.url.as_ref().map(|url| name_server(url, &self.redis.now));
-        let replica = self.files.lag.map(|lag| match lag {
+        let replica = self.sqlite.lag.map(|lag| match lag {
             0 => "up to date".to_owned(),
             lag => format!(
                 "{} behind Redis; the local journals have the missing changes",
@@ -121,13 +121,13 @@ impl Render for View {
             ("redis", redis),
             ("at risk", Some(risks.join(". ")).filter(|risks| !risks.is_empty())),
             ("replica", replica),
-            ("journals", self.files.lag.map(|_| journal)),
-            ("state dir", Some(self.files.state_dir.clone())),
+            ("journals", self.sqlite.lag.map(|_| journal)),
+            ("state dir", Some(self.sqlite.state_dir.clone())),
             (
                 "disk",
-                self.files.disk_full.then(|| BackendStatus::DISK_FULL.to_owned()),
+                self.sqlite.disk_full.then(|| BackendStatus::DISK_FULL.to_owned()),
             ),
-            ("unseen", self.files.unseen.map(ToOwned::to_owned)),
+            ("unseen", self.sqlite.unseen.map(ToOwned::to_owned)),
         ]);
     }
 
@@ -145,7 +145,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
     let BackendStatus { connection, condition } = context.invocation().backend_status().await?;
 
     let return_after = duration::format_short(duration::millis(connection.config().return_after));
-    let files = SqliteView {
+    let sqlite = SqliteView {
         serves: condition.engine == EngineKind::Sqlite,
         state_dir: settings.state_dir.display().to_string(),
         disk_full: !connection.has_space(),
@@ -179,11 +179,11 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<View, CliError> {
         reason: condition.reason,
         reported_by: condition.reported_by,
         redis: RedisView {
-            serves: !files.serves,
+            serves: !sqlite.serves,
             url,
             now,
         },
-        files,
+        sqlite,
         journal: JournalView {
             bytes: condition.journal_bytes,
             processes: condition.journals,

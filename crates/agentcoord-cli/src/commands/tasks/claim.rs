@@ -33,7 +33,7 @@ pub(crate) struct Args {
     #[arg(long, requires = "wait")]
     until_empty: bool,
     /// How long the claim lasts unless it's extended [default: the task's --ttl, or 1h]
-    #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
+    #[arg(long = "ttl", value_name = "DURATION")]
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
     /// Also switch this worktree to a branch for the task. Landing that branch completes the task [default name: based

@@ -53,7 +53,7 @@ pub(super) struct TaskFields {
     backoff: Option<Duration>,
     /// How long a claim on the task lasts unless it's extended [default: 1h for `tasks claim`, unlimited for
     /// `tasks work`]
-    #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
+    #[arg(long = "ttl", value_name = "DURATION")]
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
     /// Data for the agent, as text or JSON; use @FILE to read a file, or - for stdin

@@ -37,7 +37,7 @@ super::noun! {
     /// The `tasks` subcommands.
     enum Verb {
         /// List tasks by state, then in the order they'll be claimed
-        #[command(aliases = ["ls"])]
+        #[command(visible_alias = "ls")]
         List(list),
         /// Add a task to the queue
         Add(add),
@@ -56,7 +56,6 @@ super::noun! {
         /// Extend a claim before it expires
         Extend(extend),
         /// Complete a task
-        #[command(aliases = ["complete", "finish"])]
         Done(done),
         /// Report that an attempt has failed
         Fail(fail),
@@ -67,15 +66,12 @@ super::noun! {
         /// Change a task's title, description, priority or tags
         Edit(edit),
         /// Cancel a task, even if it's claimed or has failed
-        #[command(aliases = ["delete", "remove", "rm"])]
         Cancel(cancel),
         /// Requeue tasks that failed, were cancelled or ran out of attempts, and reset their attempt counts
-        #[command(aliases = ["redrive"])]
         Retry(retry),
         /// Keep tasks from starting: all of them, or those with a tag or in a group. Running tasks finish
         Pause(pause),
         /// Let paused tasks start again, in their old order
-        #[command(aliases = ["unpause"])]
         Resume(resume),
         /// Send a message to a workflow, for its handler to receive
         Send(send),

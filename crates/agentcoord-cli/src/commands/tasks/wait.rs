@@ -34,7 +34,7 @@ pub(crate) struct Args {
     #[arg(long)]
     any: bool,
     /// Give up after this long; 0 just prints the current outcomes [default: no limit]
-    #[arg(long, alias = "wait", value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
+    #[arg(long, value_name = "DURATION", value_parser = duration::parse, allow_hyphen_values = true)]
     timeout: Option<Duration>,
 }
 

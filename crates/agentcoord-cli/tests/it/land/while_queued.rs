@@ -53,7 +53,7 @@ fn locks_are_released_after_the_worktree_is_removed() {
 
     gate.open();
 
-    project.sh("repo", "agentcoord locks wait f --timeout $PATIENCE");
+    project.sh("repo", "agentcoord locks wait f --wait $PATIENCE");
     assert_eq!(project.show("f"), "new");
 }
 

@@ -139,7 +139,7 @@ fn fenced_claim_is_released_if_the_lock_is_lost_meanwhile() {
     let id = added["task"]["id"].as_str().unwrap().to_owned();
     let token = direct.data(&["locks", "acquire", "src/a.rs"])["token"].to_string();
     proxy.cut_requests(Requests::containing("/description"));
-    let claiming = std::thread::spawn(move || proxied.flag("--fence").flag(&token).run(&["tasks", "claim"]));
+    let claiming = std::thread::spawn(move || proxied.flag("--under-lock").flag(&token).run(&["tasks", "claim"]));
     assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
 
     direct.data(&["locks", "release", "src/a.rs"]);

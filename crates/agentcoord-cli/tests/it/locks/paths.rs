@@ -143,11 +143,11 @@ fn lock_list_can_be_filtered_by_agent_and_limited() {
     assert_eq!(heron.run(&["locks", "acquire", "d"]).exit, 0);
 
     assert_eq!(heron.data(&["locks", "--mine"])["total"], 1);
-    assert_eq!(heron.data(&["locks", "--by", "amber", "--limit", "2"])["total"], 3);
+    assert_eq!(heron.data(&["locks", "--agent", "amber", "--limit", "2"])["total"], 3);
     let output = heron.run(&["locks", "--limit", "1"]).stdout;
     assert!(output.contains("1 of 4") && output.lines().count() == 3, "{output}");
     assert_eq!(
-        heron.data(&["locks", "--by", "nobody"]),
+        heron.data(&["locks", "--agent", "nobody"]),
         json!({"items": [], "total": 0})
     );
 }

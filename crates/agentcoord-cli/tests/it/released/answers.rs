@@ -70,7 +70,7 @@ fn json_fields_and_exit_codes_are_stable() {
     let handle = shapes.run(&ann, "locks acquire", &["a.rs", "--intent", "edit"])["data"]["handle"].to_string();
     shapes.run(&bob, "locks acquire", &["a.rs"]);
     shapes.run(&bob, "locks acquire", &["--any", "a.rs", "c.rs"]);
-    shapes.run(&bob, "locks wait", &["a.rs", "--timeout", "0"]);
+    shapes.run(&bob, "locks wait", &["a.rs", "--wait", "0"]);
     shapes.run(&person, "locks", &[]);
     shapes.run(&person, "locks show", &["a.rs", "b.rs"]);
     shapes.run(&ann, "locks renew", &["a.rs"]);
@@ -100,7 +100,7 @@ fn json_fields_and_exit_codes_are_stable() {
     shapes.run(&bob, "tasks claim", &[&first]);
     shapes.run(&bob, "tasks done", &[&first, "--result", "{}"]);
     shapes.run(&ann, "tasks cancel", &[&second]);
-    shapes.run(&ann, "tasks redrive", &[&second]);
+    shapes.run(&ann, "tasks retry", &[&second]);
     shapes.run(&ann, "tasks show", &[&second]);
     shapes.run(&ann, "tasks show", &["ffff"]);
     shapes.run(&ann, "tasks wait", &[&first, &second, "--timeout", "0"]);
@@ -130,7 +130,7 @@ fn json_fields_and_exit_codes_are_stable() {
     shapes.run(&person, "status", &[]);
     shapes.run(&person, "approvals", &[]);
     shapes.run(&person, "approvals show", &[&approved]);
-    shapes.run(&ann, "approvals wait", &[&approved, "--timeout", "0"]);
+    shapes.run(&ann, "approvals wait", &[&approved, "--wait", "0"]);
     shapes.run(&ann, "approve", &[&approved]);
     shapes.run(&person, "approve", &[&approved]);
     shapes.run(&person, "reject", &[&rejected, "--reason", "no"]);

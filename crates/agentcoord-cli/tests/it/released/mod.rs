@@ -1,7 +1,6 @@
 //! Backward compatibility: scripts and data from earlier releases, which are kept in `compat/`, still work.
 
 mod answers;
-mod flags;
 mod outcomes;
 mod repository;
 mod scripts;

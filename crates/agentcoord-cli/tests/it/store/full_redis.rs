@@ -30,7 +30,7 @@ fn assert_doctor_reports_full_redis(terminal: &Terminal) {
     let output = terminal.run(&["--json", "doctor"]);
     let response: Value = serde_json::from_str(&output.stdout).unwrap();
     let checks = response["data"]["checks"].as_array().unwrap();
-    let check = checks.iter().find(|check| check["about"] == "store").unwrap();
+    let check = checks.iter().find(|check| check["about"] == "backend").unwrap();
 
     assert_eq!((output.exit, &check["verdict"]), (8, &"problem".into()), "{check}");
     assert!(check["next"].as_str().unwrap().contains("maxmemory"), "{check}");

@@ -24,7 +24,7 @@ fn run_retry_scenario(repository: &Repository, terminal: &Terminal) -> Transcrip
         .unwrap()
         .to_owned();
     transcript.run("ben", &ben, &["tasks", "claim", &second]);
-    transcript.run("ben", &ben, &["tasks", "redrive", &second]);
+    transcript.run("ben", &ben, &["tasks", "retry", &second]);
 
     ben.data(&["tasks", "claim"]);
     transcript.run("ben", &ben, &["tasks", "fail", &first, "-m", "no compiler"]);
@@ -36,17 +36,17 @@ fn run_retry_scenario(repository: &Repository, terminal: &Terminal) -> Transcrip
     transcript.run("ann", &ann, &["tasks", "show", &second]);
     transcript.run("ann", &ann, &["audit"]);
 
-    transcript.run("ann", &ann, &["tasks", "redrive", &first]);
+    transcript.run("ann", &ann, &["tasks", "retry", &first]);
     ben.data(&["tasks", "claim"]);
     transcript.run("ann", &ann, &["tasks", "cancel", &first, "-m", "not today"]);
     transcript.run("ann", &ann, &["tasks", "cancel", &first]);
     transcript.run("ben", &ben, &["tasks", "done", &first]);
 
-    ann.data(&["tasks", "redrive", &first]);
+    ann.data(&["tasks", "retry", &first]);
     ben.data(&["tasks", "claim"]);
     transcript.run("ben", &ben, &["tasks", "done", &first]);
     transcript.run("ben", &ben, &["tasks", "show", &second]);
-    transcript.run("ben", &ben, &["tasks", "redrive", &first]);
+    transcript.run("ben", &ben, &["tasks", "retry", &first]);
     transcript
 }
 

@@ -56,12 +56,12 @@ fn run_task_lifecycle(repository: &Repository, terminal: &Terminal) -> Transcrip
         &["tasks", "progress", &first, "-m", "halfway", "--percent", "50"],
     );
     transcript.run("ben", &ben, &["tasks", "extend", &first, "3h"]);
-    transcript.run("ann", &ann, &["tasks", "--by", "ben"]);
+    transcript.run("ann", &ann, &["tasks", "--agent", "ben"]);
 
     transcript.run("ben", &ben, &["tasks", "release", &first]);
     transcript.run("ben", &ben, &["tasks", "claim"]);
     transcript.run("ben", &ben, &["tasks", "fail", &first, "-m", "no access"]);
-    transcript.run("ben", &ben, &["tasks", "claim", &first, "--lease", "10m"]);
+    transcript.run("ben", &ben, &["tasks", "claim", &first, "--ttl", "10m"]);
     transcript.run("ben", &ben, &["tasks", "done", &first, "--result", r#"{"keys":3}"#]);
     transcript.run("ben", &ben, &["tasks", "done", &first]);
 
@@ -443,8 +443,8 @@ fn bad_task_input_is_refused_and_nothing_is_written() {
         &["tasks", "add", "x", "--priority", "6"],
         &["tasks", "add", "x", "--priority", "-1"],
         &["tasks", "add", "x", "--tag", ""],
-        &["tasks", "add", "x", "--lease", "-5"],
-        &["tasks", "add", "x", "--lease", "0"],
+        &["tasks", "add", "x", "--ttl", "-5"],
+        &["tasks", "add", "x", "--ttl", "0"],
         &["tasks", "add", "x", "--max-attempts", "0"],
         &["tasks", "add", "x", "--backoff", "-1s"],
         &["tasks", "add", "x", "--not-before", "some day"],

@@ -132,7 +132,7 @@ fn command_gets_the_whole_task_on_stdin_and_a_size_limited_variable() {
     terminal.data(&["tasks", "add", "large", "--payload", "@payload.json"]);
     let small = add(&terminal, "small");
     let script = r#"cat > "stdin-$AGENTCOORD_TASK_ID"; printf %s "$AGENTCOORD_TASK" > "variable-$AGENTCOORD_TASK_ID"
-        echo "$AGENTCOORD_FENCE""#;
+        echo "$AGENTCOORD_FENCING_TOKEN""#;
 
     let output = work(&terminal, &["--until-empty"], script).finish();
     assert_eq!(output.exit, 0, "{}", output.stderr);
@@ -298,7 +298,7 @@ fn expired_claim_kills_the_command_and_its_children() {
     let terminal = repository.terminal();
     let id = add(&terminal, "hangs");
     let script = "sleep 600 & echo $!; echo $$; wait";
-    let mut worker = work(&terminal, &["--lease", "300ms", "--limit", "1"], script);
+    let mut worker = work(&terminal, &["--ttl", "300ms", "--limit", "1"], script);
 
     // On a very busy machine, the lease can expire before the script has printed both.
     let pids: Vec<String> = lines(&mut worker).take(2).map(Result::unwrap).collect();

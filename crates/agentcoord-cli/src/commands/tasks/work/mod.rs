@@ -84,7 +84,7 @@ pub(crate) struct Args {
     #[arg(long = "capability", value_name = "WORD")]
     capabilities: Vec<String>,
     /// How long each claim lasts unless it's extended [default: the task's --ttl, or unlimited]
-    #[arg(long = "ttl", alias = "lease", value_name = "DURATION")]
+    #[arg(long = "ttl", value_name = "DURATION")]
     #[arg(value_parser = duration::parse_positive, allow_hyphen_values = true)]
     lease: Option<Duration>,
     /// Stop after this many tasks
