@@ -48,8 +48,10 @@
 //! #     assert_eq!(CALLS.fetch_add(1, std::sync::atomic::Ordering::Relaxed), 0);
 //! #     Ok(format!("All about {topic}"))
 //! # }
-//! async fn publish(task: Arc<Task>) -> Result<String, Failure> {
-//!     let draft = task.step("draft", || ask_model(task.title())).await?;
+//! const PUBLISH: Definition<String, String> = Definition::new("publish");
+//!
+//! async fn publish(task: Arc<Task>, topic: String) -> Result<String, Failure> {
+//!     let draft = task.step("draft", || ask_model(&topic)).await?;
 //!     // This can take days. The worker is free meanwhile, and can even be restarted.
 //!     task.approval("review", "Publish the article").payload(&draft).await?;
 //!     Ok(draft)
@@ -58,7 +60,8 @@
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! // A test plays both the worker and the reviewer.
-//! let mut test = TempWorkspace::new()?.test("tides", publish).await?;
+//! let routes = Routes::new().route(PUBLISH, publish);
+//! let mut test = TempWorkspace::new()?.run_routes(PUBLISH.task("tides".to_owned())?, routes).await?;
 //! test.approve().await?;
 //! assert_eq!(test.result::<String>().await?, "All about tides");
 //! # Ok(())

@@ -220,30 +220,6 @@ impl LockBuilder {
         self
     }
 
-    /// Waits until the files are free, without locking them.
-    ///
-    /// They're free once no other lock holds them and no earlier request is waiting for them. This doesn't block later
-    /// requests, so the files may be locked again by the time it returns.
-    ///
-    /// # Errors
-    /// - `Held` if the files didn't become free in time.
-    /// - `Deadlock` if their holder is waiting for one of this lane's locks.
-    /// - `Stale` if the session has ended.
-    ///
-    /// # Cancel safety
-    /// This method is cancel safe. Dropping the future removes the request from the queue.
-    pub async fn until_free(self) -> Result<()> {
-        let request = self.build_request()?;
-        let connection = self.client.connection();
-        let _call = self.client.mark(Mark::Call(request.paths.clone()));
-        let reply = connection.wait_free(self.client.actor(), request.clone().into());
-
-        match self.warn_about_own_locks(&request.paths, reply).await? {
-            Acquire::Free => Ok(()),
-            outcome => Err(self.to_error(&request.paths, outcome)),
-        }
-    }
-
     fn build_request(&self) -> Result<AcquireLock> {
         static NEXT_GUARD_ID: AtomicU64 = AtomicU64::new(1);
 

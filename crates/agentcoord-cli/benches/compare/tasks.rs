@@ -15,8 +15,6 @@ use crate::place::{Place, reaction, session, start_redis, timed};
 use crate::process::Process;
 use crate::{Outcome, Rounds};
 
-/// The lease of each claim.
-const LEASE: Duration = Duration::from_secs(30);
 /// The benchmark's thread blocks for seconds while the other queue works, which must not look like a Redis outage.
 const DETECTION: Duration = Duration::from_secs(30);
 /// A worker's slots on Redis, and on SQLite.
@@ -79,15 +77,6 @@ pub(crate) async fn crowded(place: &Place) -> Outcome<Rounds> {
         .await
 }
 
-/// Completes tasks one after the other, claiming the next in the same call.
-async fn work(client: &CoordinationClient, tasks: usize) -> Outcome<()> {
-    let mut task = client.claim_task([]).lease(LEASE).await?.ok_or("no task")?;
-    for _ in 1..tasks {
-        task = task.complete_and_claim((), []).lease(LEASE).await?.ok_or("no task")?;
-    }
-    Ok(task.complete(()).await?)
-}
-
 /// Completes tasks with one worker. Its handlers do nothing.
 pub(crate) async fn work_in_slots(client: &CoordinationClient, slots: usize, tasks: usize) -> Outcome<()> {
     let worked = client
@@ -125,7 +114,10 @@ pub(crate) async fn on_ten_hosts(place: &Place) -> Outcome<Rounds> {
         let mut rates = [0.0; 2];
         for (crew, rate) in crews.iter().zip(&mut rates) {
             create(&lead, tasks).await?;
-            let taken = timed(try_join_all(crew.iter().map(|worker| work(worker, tasks / ON_HOSTS)))).await?;
+            let taken = timed(try_join_all(
+                crew.iter().map(|worker| work_in_slots(worker, 1, tasks / ON_HOSTS)),
+            ))
+            .await?;
             *rate = tasks as f64 / taken.as_secs_f64();
         }
         rounds.push(rates);
@@ -142,7 +134,7 @@ pub(crate) async fn work_on_order(dir: PathBuf, redis_url: String) -> Outcome<()
         .await?;
     println!("ready");
     for line in std::io::stdin().lines() {
-        work(&client, line?.trim_start_matches("work ").parse()?).await?;
+        work_in_slots(&client, 1, line?.trim_start_matches("work ").parse()?).await?;
         println!("done");
     }
     Ok(client.close().await?)

@@ -15,13 +15,8 @@ use crate::workflow::{CallLogRecord, FailureSite};
 use crate::{Result, boxed};
 
 impl Store {
-    /// Reads the newest `limit` tasks that failed or died after `since`, newest first, and counts the ones left out.
-    #[boxed]
-    pub async fn failures_since(&self, since: WallMs, limit: usize) -> Result<(Vec<Keyed<TaskRecord>>, usize)> {
-        self.refresh_failures(since, limit, Vec::new()).await
-    }
-
-    /// Like [`Store::failures_since`], but if there are many failures, reuses `known` tasks that haven't failed again.
+    /// Reads the newest `limit` tasks that failed or died after `since`, newest first, and counts the ones left out. If
+    /// there are many failures, it reuses `known` tasks that haven't failed again.
     #[doc(hidden)]
     #[boxed]
     pub async fn refresh_failures(

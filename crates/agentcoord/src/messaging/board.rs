@@ -4,16 +4,14 @@ use std::collections::VecDeque;
 use std::future::IntoFuture;
 
 use agentcoord_core::board::{
-    Board, Inbox, Mail, Message, OpenThread, PostMessage, Posted, ReadInbox, ThreadPriority, ThreadStatus, address,
+    Inbox, Mail, OpenThread, PostMessage, Posted, ReadInbox, ThreadPriority, ThreadStatus, address,
 };
-use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::principal::Principal;
 use agentcoord_core::{Error, Result, boxed};
 use tokio::time::Instant;
 
-use crate::backend::connection::Connection;
 use crate::messaging::updates::Updates;
-use crate::session::{BuilderFuture, CloseSignal, CoordinationClient};
+use crate::session::{BuilderFuture, CoordinationClient};
 
 /// The number of messages that a stream fetches at a time.
 const PAGE_SIZE: usize = 32;
@@ -126,30 +124,6 @@ impl CoordinationClient {
             mailbox,
             |mut mailbox| async move { (mailbox.next().await, mailbox) },
         )
-    }
-
-    /// Returns a stream of a thread's messages, starting after message number `after`. Pass 0 to start from the
-    /// beginning.
-    ///
-    /// # Errors
-    /// `NotFound` if no thread matches, or `Ambiguous` if several do.
-    pub async fn follow_thread(&self, thread: &str, after: u64) -> Result<Updates<Message>> {
-        let id = IdPrefix::parse("thread", thread)?;
-        let thread = Board::find(&self.store().await?, &id).await?;
-
-        let feed = ThreadFeed {
-            connection: self.connection().clone(),
-            closing: self.close_signal(),
-            key: thread.key,
-            after,
-            ready: VecDeque::new(),
-        };
-
-        Ok(Updates::new(
-            self,
-            feed,
-            |mut feed| async move { (feed.next().await, feed) },
-        ))
     }
 
     fn principal(&self) -> String {
@@ -293,40 +267,5 @@ impl Mailbox {
             .iter()
             .any(|to| matches!(address::split(to), (Some("role"), _)));
         !is_for_reader && !is_for_role
-    }
-}
-
-/// The state behind a thread's message stream, which delivers each message once.
-struct ThreadFeed {
-    connection: Connection,
-    closing: CloseSignal,
-    key: String,
-    after: u64,
-    ready: VecDeque<Message>,
-}
-
-impl ThreadFeed {
-    async fn next(&mut self) -> Result<Message> {
-        loop {
-            if let Some(message) = self.ready.pop_front() {
-                self.after = message.number;
-                return Ok(message);
-            }
-
-            // A closed session can't wait, but it can still read.
-            let read = |should_wait| {
-                self.connection
-                    .messages_after(&self.key, self.after, PAGE_SIZE, should_wait)
-            };
-            let messages = match self.closing.run_until_closed(read(true)).await {
-                Some(messages) => messages?,
-                None => read(false).await?,
-            };
-
-            if messages.is_empty() {
-                return Err(self.closing.error());
-            }
-            self.ready.extend(messages);
-        }
     }
 }

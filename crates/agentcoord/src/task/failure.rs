@@ -248,7 +248,7 @@ struct PolicyNote(Failure);
 #[error("{0}")]
 pub struct FailureCause(pub(crate) Failure);
 
-/// An error that a handler can return from [`Worker::serve`](crate::worker::Worker::serve): a [`Failure`], an `anyhow::Error`, a
+/// An error that a step or a [route's](crate::worker::Routes) handler can return: a [`Failure`], an `anyhow::Error`, a
 /// boxed error, or any other error that's `Send` and `Sync`.
 pub trait IntoFailure {
     /// Converts the error. It's retryable unless it is or contains a `Failure`, and its reason includes its causes.

@@ -9,7 +9,6 @@
 pub(crate) mod claim_check;
 mod claiming;
 mod cleanup;
-mod complete_and_claim;
 mod creation;
 mod definition;
 pub(crate) mod failure;
@@ -39,8 +38,6 @@ use agentcoord_core::workflow::ParkTask;
 use agentcoord_core::{Error, Result, limits};
 use claim_check::ClaimCheck;
 pub(crate) use claiming::{claim, claim_for_worker};
-pub use complete_and_claim::CompleteAndClaimBuilder;
-pub(crate) use complete_and_claim::EndRequest;
 pub use definition::Definition;
 pub use failure::{Failure, FailureCause, IntoFailure};
 pub(crate) use failure::{Outcome, RetryPolicy, encode_result};
@@ -189,8 +186,7 @@ impl Task {
     }
 
     /// Returns the task to the queue if this handle is dropped while the claim still stands, as happens after an early
-    /// `?`, a panic or a cancellation. The attempt doesn't count. Tasks that you claim through this one, with
-    /// [`Task::complete_and_claim`], behave the same way.
+    /// `?`, a panic or a cancellation. The attempt doesn't count.
     #[must_use]
     pub fn release_on_drop(mut self) -> Self {
         self.releases_on_drop = true;
@@ -383,7 +379,7 @@ impl Task {
         self.is_completed.load(Ordering::Relaxed)
     }
 
-    fn complete_request(&self, result: Option<String>) -> Result<CompleteTask> {
+    pub(crate) fn complete_request(&self, result: Option<String>) -> Result<CompleteTask> {
         let request = CompleteTask::new(self.key(), self.detail.task.id.clone(), self.token(), result);
         request.check_size(&self.detail.task)?;
         Ok(request)
@@ -442,7 +438,7 @@ impl Task {
     }
 
     /// Builds the request that records a failure. Returns `None` if the task should just go back in the queue.
-    fn fail_request(&self, failure: &Failure) -> Result<Option<FailTask>> {
+    pub(crate) fn fail_request(&self, failure: &Failure) -> Result<Option<FailTask>> {
         let retry = match failure.policy() {
             RetryPolicy::Retry => true,
             RetryPolicy::Fatal => false,

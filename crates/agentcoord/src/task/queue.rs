@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::task::{
-    CancelTask, ClaimTask, CreateTaskBatch, CreatedTask, EditTask, NewTask, RedriveTask, SettleTask, TaskDetail,
-    TaskSpec, TaskStatus,
+    CancelTask, ClaimTask, CreateTaskBatch, CreatedTask, EditTask, NewTask, RedriveTask, TaskDetail, TaskSpec,
+    TaskStatus,
 };
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::RestartTask;
@@ -191,18 +191,6 @@ impl CoordinationClient {
         self.run(request).await?;
         self.connection().finish_cancelling().await;
         Ok(())
-    }
-
-    /// Marks a task that no agent has started as completed, because the work was done elsewhere.
-    ///
-    /// # Errors
-    /// `NotFound` if the task doesn't exist, or `WrongState` if an agent has started it or it has already finished.
-    pub async fn settle_task(&self, id: &str, note: Option<String>) -> Result<()> {
-        let request = SettleTask {
-            key: id.to_owned(),
-            note,
-        };
-        self.run(request).await.map(drop)
     }
 
     /// Retries a failed, cancelled or dead task, by returning it to the queue with a full set of attempts. Returns its

@@ -18,7 +18,7 @@ use crate::session::{CoordinationClient, SessionBuilder};
 /// ```
 ///
 /// Tokio's paused time isn't supported. Leases, retries and timeouts follow the real clock, which other processes share.
-/// To skip a workflow's waits, use [`TempWorkspace::test`].
+/// To skip a workflow's waits, use [`TempWorkspace::run_routes`].
 #[derive(Clone, Debug)]
 pub struct TempWorkspace {
     dir: Arc<TempDir>,

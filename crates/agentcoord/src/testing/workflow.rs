@@ -1,48 +1,46 @@
 //! Runs a workflow in a unit test.
 
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::approval::ApprovalDetail;
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::task::{TaskDetail, TaskSpec};
 use agentcoord_core::{Result, boxed};
-use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::driver::{TestDriver, refuse};
 use crate::backend::connection::Ballot;
 use crate::session::{CoordinationClient, SessionBuilder};
-use crate::task::{IntoFailure, Task};
 use crate::testing::temporary::TempWorkspace;
-use crate::worker::{Routes, Worker, WorkerSummary};
-
-type Serve = Box<dyn Fn(Worker) -> BoxFuture<'static, Result<WorkerSummary>> + Send + Sync>;
+use crate::worker::{RouteTable, Routes};
 
 /// A task that a test takes from one wait to the next.
 ///
 /// Each method that acts returns once the task and its subtasks are waiting or finished. They run in a real,
-/// [strict](Worker::strict) worker, which retries a failed attempt at once.
+/// [strict](crate::worker::Worker::strict) worker, which retries a failed attempt at once.
 ///
 /// ```
 /// use std::sync::Arc;
 /// use std::time::Duration;
 ///
+/// use agentcoord::prelude::*;
 /// use agentcoord::testing::TempWorkspace;
-/// use agentcoord::{Failure, Task};
 ///
-/// async fn refund(task: Arc<Task>) -> Result<u32, Failure> {
+/// const REFUND: Definition<u64, u32> = Definition::new("refund");
+///
+/// async fn refund(task: Arc<Task>, order: u64) -> Result<u32, Failure> {
 ///     let amount: u32 = task.receive("amount").await?;
-///     task.approval("refund", "Refund the order").payload(&amount).await?;
+///     task.approval("refund", format!("Refund order {order}")).payload(&amount).await?;
 ///     task.sleep("cooling-off", Duration::from_secs(3 * 86_400)).await?;
 ///     Ok(amount)
 /// }
 ///
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> agentcoord::Result<()> {
-/// let mut test = TempWorkspace::new()?.test("Refund", refund).await?;
+/// let routes = Routes::new().route(REFUND, refund);
+/// let mut test = TempWorkspace::new()?.run_routes(REFUND.task(7)?, routes).await?;
 /// test.send(40).await?;
 /// test.approve().await?;
 /// test.skip_wait().await?;
@@ -53,7 +51,7 @@ pub struct WorkflowTest {
     client: CoordinationClient,
     id: String,
     driver: TestDriver,
-    serve: Serve,
+    routes: RouteTable,
 }
 
 impl fmt::Debug for WorkflowTest {
@@ -65,31 +63,15 @@ impl fmt::Debug for WorkflowTest {
 }
 
 impl TempWorkspace {
-    /// Creates a task, and runs `handler` on it and its subtasks, up to their first waits.
+    /// Creates a task, and runs the handlers of `routes` on it, its subtasks and its cleanup, up to their first waits.
     ///
     /// The worker has the capabilities that `task` requires. Only its session skips time, so don't open any others.
-    pub async fn test<H, F, T, E>(self, task: impl Into<TaskSpec>, handler: H) -> Result<WorkflowTest>
-    where
-        H: FnOnce(Arc<Task>) -> F + Clone + Send + Sync + 'static,
-        F: Future<Output = Result<T, E>> + Send + 'static,
-        T: Serialize + 'static,
-        E: IntoFailure + 'static,
-    {
-        let serve: Serve = Box::new(move |worker| Box::pin(worker.serve(handler.clone())));
-        self.start_test(task.into(), Vec::new(), serve).await
-    }
-
-    /// Like [`TempWorkspace::test`], with the handlers of some [definitions](crate::task::Definition). Cleanups run
-    /// too.
     pub async fn run_routes<S>(self, task: impl Into<TaskSpec>, routes: Routes<S>) -> Result<WorkflowTest> {
-        let table = routes.into_table();
-        let tags = table.tags();
-        let serve: Serve = Box::new(move |worker| Box::pin(worker.run_table(table.clone())));
-        self.start_test(task.into(), tags, serve).await
+        self.start_test(task.into(), routes.into_table()).await
     }
 
     #[boxed]
-    async fn start_test(self, spec: TaskSpec, tags: Vec<String>, serve: Serve) -> Result<WorkflowTest> {
+    async fn start_test(self, spec: TaskSpec, routes: RouteTable) -> Result<WorkflowTest> {
         let client = spec
             .task
             .requires
@@ -98,8 +80,8 @@ impl TempWorkspace {
             .await?;
         let mut test = WorkflowTest {
             id: client.create_task(spec).await?.key,
-            driver: TestDriver::for_tags(client.clone(), tags),
-            serve,
+            driver: TestDriver::for_tags(client.clone(), routes.tags()),
+            routes,
             client,
         };
         test.run().await?;
@@ -117,7 +99,8 @@ impl WorkflowTest {
     /// Runs whatever is ready. You only need this after changing something through [`Self::client`].
     pub async fn run(&mut self) -> Result<()> {
         while self.driver.has_work().await? {
-            (self.serve)(self.client.worker([]).strict().limit(1)).await?;
+            let worker = self.client.worker([]).strict().limit(1);
+            worker.run_table(self.routes.clone()).await?;
         }
         Ok(())
     }

@@ -45,7 +45,7 @@ use tokio::task::JoinSet;
 use tracing::Instrument;
 
 use crate::session::{CoordinationClient, ReopeningClient};
-use crate::task::{Failure, Fate, IntoFailure, Tags, Task, encode_result};
+use crate::task::{Failure, Fate, Tags, Task, encode_result};
 use crate::workflow::run::WorkerMode;
 
 type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -209,19 +209,7 @@ impl Worker {
         self
     }
 
-    /// Sets a callback to run after each failed attempt is recorded. It receives the task, the reason and the longest
-    /// possible delay before the next attempt, which is `None` if the task won't be retried.
-    pub fn on_failure(self, callback: impl Fn(&Task, &str, Option<Duration>) + Send + Sync + 'static) -> Self {
-        self.on_fate(move |task, fate| match fate {
-            Fate::Retried(reason, delay) => callback(task, reason, Some(*delay)),
-            Fate::Dead(reason) | Fate::Failed(reason) | Fate::Lost { reason, is_dead: true } => {
-                callback(task, reason, None);
-            }
-            _ => {}
-        })
-    }
-
-    /// Like [`Worker::on_failure`], which it replaces, but for every claim.
+    /// Sets a callback that learns what became of each claim, once that has been recorded.
     #[doc(hidden)]
     pub fn on_fate(mut self, callback: impl Fn(&Task, &Fate) + Send + Sync + 'static) -> Self {
         self.config.on_fate = Box::new(callback);
@@ -275,15 +263,16 @@ impl Worker {
     }
 
     /// Drops any running handlers and returns their tasks to the queue when `release` resolves. `release` isn't polled
-    /// until the worker stops claiming. By default, handlers can take as long as they need.
+    /// until the worker stops claiming.
+    #[doc(hidden)]
     pub fn release_when(mut self, release: impl Future<Output = ()> + Send + 'static) -> Self {
         self.release = Box::pin(release);
         self
     }
 
     /// Gives running handlers this long to finish once the worker stops claiming. After that, they're dropped, and
-    /// their tasks return to the queue without using up an attempt. This is shorthand for [`Worker::release_when`] with
-    /// a timer. A handler that's waiting for a lock uses up this time too.
+    /// their tasks return to the queue without using up an attempt. A handler that's waiting for a lock uses up this
+    /// time too. By default, handlers can take as long as they need.
     pub fn grace(self, grace: Duration) -> Self {
         // The async block keeps the timer from starting until it's first polled.
         self.release_when(async move { tokio::time::sleep(grace).await })
@@ -313,45 +302,6 @@ impl Worker {
             Box::pin(async move { encode_result(&running.await?).map_err(Failure::fatal) })
         });
         self.run_traced(start).await
-    }
-
-    /// Like [`Worker::run`], but the handler is cloned for each task, and can return any error.
-    ///
-    /// That suits an `async move` closure that captures shared state, such as a clone of the client. It has to name its
-    /// error type somewhere, as in `anyhow::Ok(value)` or `Ok::<_, Failure>(value)`:
-    ///
-    /// ```
-    /// # #[tokio::main(flavor = "current_thread")]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
-    /// # coord.create_task(agentcoord::NewTask::titled("Greet").tag("greet").payload("Ada")?).await?;
-    /// let client = coord.clone();
-    /// let worker = coord.worker("greet").until_empty().serve(async move |task| {
-    ///     let name: String = task.payload()?;
-    ///     client.working_on(format!("Greeting {name}")).await?;
-    ///     anyhow::Ok(format!("Hello, {name}"))
-    /// });
-    /// assert_eq!(worker.await?.completed, 1);
-    /// # Ok(coord.close().await?) }
-    /// ```
-    ///
-    /// # Errors
-    /// The same as [`Worker::run`].
-    ///
-    /// # Cancel safety
-    /// The same as [`Worker::run`].
-    pub async fn serve<H, F, T, E>(self, handler: H) -> Result<WorkerSummary>
-    where
-        H: FnOnce(Arc<Task>) -> F + Clone + Send + Sync + 'static,
-        F: Future<Output = Result<T, E>> + Send + 'static,
-        T: Serialize + 'static,
-        E: IntoFailure,
-    {
-        let run = move |task| {
-            let running = handler.clone()(task);
-            async move { running.await.map_err(E::into_failure) }
-        };
-        self.run(run).await
     }
 
     /// Like [`Worker::run`], for the tasks of some [definitions](crate::task::Definition). They supply the tags, so

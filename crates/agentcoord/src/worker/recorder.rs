@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::error::Refusal;
+use agentcoord_core::task::EndTask;
 use agentcoord_core::{Error, Result, boxed};
 
 use super::batch::{Batcher, Entry};
@@ -11,7 +12,7 @@ use super::claim_guard::ClaimGuard;
 use super::pace::{ClaimPermit, Pace};
 use super::phase::{Phase, Phases};
 use crate::session::CoordinationClient;
-use crate::task::{ClaimStatus, EndRequest, Failure, Fate, Outcome, RetryPolicy, Task};
+use crate::task::{ClaimStatus, Failure, Fate, Outcome, RetryPolicy, Task};
 
 /// How often a delegated claim is checked. Nothing wakes the worker when it ends or comes back.
 const DELEGATION_POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -91,20 +92,12 @@ impl Recorder {
         outcome: &Outcome,
         permit: &mut ClaimPermit<'_>,
     ) -> Result<Receipt> {
-        let end = match guard.task.end_request(outcome)? {
-            EndRequest::Batched(end) => end,
-            EndRequest::PutBack(failure) => {
-                guard.task.put_back(failure).await?;
-                // The reason isn't stored with the task, so log it instead.
-                if *failure.policy() == RetryPolicy::PutBack {
-                    let reason = failure.reason();
-                    tracing::info!(task = guard.task.id(), reason, "returned a task to the queue");
-                }
-                return Ok(Receipt {
-                    is_recorded: true,
-                    next: None,
-                });
-            }
+        let end = match outcome {
+            Ok(result) => EndTask::Complete(guard.task.complete_request(result.clone())?),
+            Err(failure) => match guard.task.fail_request(failure)? {
+                Some(request) => EndTask::Fail(request),
+                None => return put_back(&guard.task, failure).await,
+            },
         };
         // The backend would refuse the whole batch because of one invalid outcome.
         end.validate()?;
@@ -171,4 +164,19 @@ impl Recorder {
             () = self.phases.wait_for(Phase::Finishing) => Fate::Delegated,
         }
     }
+}
+
+/// Returns a task to the queue, which takes a request of its own.
+async fn put_back(task: &Task, failure: &Failure) -> Result<Receipt> {
+    task.put_back(failure).await?;
+
+    // The reason isn't stored with the task, so log it instead.
+    if *failure.policy() == RetryPolicy::PutBack {
+        let reason = failure.reason();
+        tracing::info!(task = task.id(), reason, "returned a task to the queue");
+    }
+    Ok(Receipt {
+        is_recorded: true,
+        next: None,
+    })
 }

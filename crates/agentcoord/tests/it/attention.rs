@@ -6,6 +6,7 @@ use agentcoord::core::board::{ThreadStatus, UpdateThread};
 use agentcoord::core::limits;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::Actor;
+use agentcoord::core::task::SettleTask;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::monitoring::attention::{self, Backlog, BlockedTask, HungAgent, Need, NeedKind, Reason};
 use agentcoord::{CoordinationClient, Error, Failure, NewTask};
@@ -270,7 +271,12 @@ async fn task_with_a_deleted_dependency_is_listed_and_freed_by_a_retry() {
         assert_eq!(ada.retry_task(&blocked).await.unwrap(), TaskStatus::Blocked);
         assert_eq!(list_needs(&ada, NEVER).await, []);
 
-        ada.settle_task(&other, None).await.unwrap();
+        ada.run(SettleTask {
+            key: other.clone(),
+            note: None,
+        })
+        .await
+        .unwrap();
         ada.claim_task_by_id(&blocked).await.unwrap();
     }
 }

@@ -74,28 +74,6 @@ async fn message_wakes_its_recipient_by_name_or_role() {
 }
 
 #[tokio::test]
-async fn thread_can_be_followed_from_any_message() {
-    for env in [TestEnv::sqlite(), TestEnv::redis()] {
-        let (ada, bob) = open_sessions(&env).await;
-        let thread = ada.post_thread("a question", "one").await.unwrap().thread;
-        ada.reply(&thread, "two").await.unwrap();
-
-        let mut feed = bob.follow_thread(&thread, 1).await.unwrap();
-        let waiting = tokio::spawn(async move {
-            let second = feed.next().await.unwrap().content;
-            (second, feed.next().await.unwrap().content)
-        });
-
-        ada.reply(&thread, "three").await.unwrap();
-        let received = without_timers(waiting).await.unwrap();
-        assert_eq!(received, ("two".to_owned(), "three".to_owned()));
-
-        ada.close().await.unwrap();
-        bob.close().await.unwrap();
-    }
-}
-
-#[tokio::test]
 async fn mailbox_is_a_stream() {
     let env = TestEnv::sqlite();
     let (ada, bob) = open_sessions(&env).await;

@@ -93,14 +93,13 @@ async fn locks_and_permits_are_never_left_behind(env: &TestEnv) {
     let rival = env.session("rival").await.unwrap();
     let mut random = Random::new(3);
 
-    for round in 0..ROUNDS * 3 {
+    for round in 0..ROUNDS * 2 {
         let lock = rival.lock_file("a").wait(TEST_TIMEOUT).await.unwrap();
         let permit = rival.semaphore("model", 1).acquire().await.unwrap();
         let hand_over = async { (lock.release().await.unwrap(), permit.release().await.unwrap()) };
         let request = async {
-            match round % 3 {
+            match round % 2 {
                 0 => client.lock_file("a").wait(TEST_TIMEOUT).await?.release().await,
-                1 => client.lock_file("a").wait(TEST_TIMEOUT).until_free().await,
                 _ => client.semaphore("model", 1).acquire().await?.release().await,
             }
         };
@@ -139,7 +138,7 @@ async fn claims_never_strand_a_task_or_use_up_an_attempt(env: &TestEnv) {
                     .map(|task| drop(task.release_on_drop())),
                 2 => {
                     let task = client.claim_task(tag).await?.unwrap().release_on_drop();
-                    task.complete_and_claim(1, tag).await.map(drop)
+                    task.complete(1).await
                 }
                 _ => client
                     .worker(tag)
@@ -169,7 +168,6 @@ async fn streams_lose_and_repeat_nothing(env: &TestEnv) {
     let writer = env.session("writer").await.unwrap();
     let thread = writer.post_thread("News", "0").to("@reader").await.unwrap().thread;
     let mut mailbox = reader.mailbox();
-    let mut feed = reader.follow_thread(&thread, 0).await.unwrap();
     let mut events = reader.events(None).await.unwrap();
     let mut raw_events = reader.connection().events(None);
     raw_events.begin().await.unwrap();
@@ -184,11 +182,7 @@ async fn streams_lose_and_repeat_nothing(env: &TestEnv) {
         let mut last = [None; 2];
         for number in 0..ROUNDS {
             let mail = repeat(&mut random, async || mailbox.next().await.unwrap()).await;
-            let message = repeat(&mut random, async || feed.next().await.unwrap()).await;
-            assert_eq!(
-                [mail.message.content.parse(), message.content.parse()],
-                [Ok(number), Ok(number)]
-            );
+            assert_eq!(mail.message.content.parse(), Ok(number));
 
             let event = repeat(&mut random, async || events.next().await.unwrap()).await;
             let raw_event = repeat(&mut random, async || raw_events.next().await.unwrap()).await;

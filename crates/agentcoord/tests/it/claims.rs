@@ -48,7 +48,8 @@ async fn claim_returns_the_stored_task(env: &TestEnv) {
         ..detailed_task("second")
     };
     session.create_task(dependent).await.unwrap();
-    let next = task.complete_and_claim((), ["a"]).await.unwrap().unwrap();
+    task.complete(()).await.unwrap();
+    let next = session.claim_task(["a"]).await.unwrap().unwrap();
     assert_matches_stored(&session, &next).await;
     assert_eq!(next.detail().depends_on.len(), 1);
 

@@ -6,6 +6,7 @@ use agentcoord::task::TaskStatus;
 use agentcoord::{CoordinationClient, Error, Failure, NewTask, Noun, Result};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
+use crate::support::cloning;
 use crate::test_env::TestEnv;
 
 on_both_backends!(
@@ -38,9 +39,7 @@ async fn closing_a_session_ends_its_waits(env: &TestEnv) {
     let client = env.session("agent").await.unwrap();
     let task = client.create_task("Never runs").await.unwrap();
     let approval = client.request_approval("deploy", "Ship it").await.unwrap();
-    let thread = client.post_thread("Quiet", "Nobody replies").await.unwrap().thread;
     let mut mailbox = client.mailbox();
-    let mut feed = client.follow_thread(&thread, 1).await.unwrap();
     let mut events = client.events(None).await.unwrap();
 
     // The first round is waiting as the session closes, and the second starts afterwards.
@@ -55,7 +54,6 @@ async fn closing_a_session_ends_its_waits(env: &TestEnv) {
                 async { client.wait_task(&task).await.map(drop) },
                 async { approval.decision().await.map(drop) },
                 async { mailbox.next().await.map(drop) },
-                async { feed.next().await.map(drop) },
                 async { client.lock_file("a").wait(TEST_TIMEOUT).await.map(drop) },
                 async { client.claim_task("none").wait(TEST_TIMEOUT).await.map(drop) },
                 last_event,
@@ -74,7 +72,7 @@ async fn closing_a_session_ends_its_waits(env: &TestEnv) {
 
         let (waits, closed) = tokio::join!(tokio::time::timeout(TEST_TIMEOUT, waits), close);
         closed.unwrap();
-        let outcomes: [Result<()>; 7] = waits.unwrap().into();
+        let outcomes: [Result<()>; 6] = waits.unwrap().into();
         assert!(outcomes.iter().all(is_closed), "{outcomes:?}");
     }
 }
@@ -88,10 +86,10 @@ async fn closing_only_releases_a_workers_tasks_for_free(env: &TestEnv) {
     let _own = client.claim_task([]).await.unwrap().unwrap();
 
     let (started, mut starts) = tokio::sync::mpsc::unbounded_channel();
-    let mut worker = Box::pin(client.worker([]).concurrency(4).serve(async move |_| {
+    let mut worker = Box::pin(client.worker([]).concurrency(4).run(cloning(async move |_| {
         started.send(()).unwrap();
         std::future::pending::<Result<(), Failure>>().await
-    }));
+    })));
     for _ in 0..2 {
         tokio::select! {
             stopped = &mut worker => panic!("{stopped:?}"),
@@ -118,7 +116,7 @@ async fn close_by_a_handler_counts_as_a_crash(env: &TestEnv) {
 
     let own = client.clone();
     assert!(is_closed(
-        &client.worker([]).serve(async move |_| own.close().await).await
+        &client.worker([]).run(cloning(async move |_| own.close().await)).await
     ));
     assert_eq!(client.task(id.id()).await.unwrap().task.crashes, 1);
 }
@@ -131,7 +129,6 @@ async fn closed_session_can_still_read(env: &TestEnv) {
         .await
         .unwrap();
     client.claim_task([]).await.unwrap().unwrap().complete(7).await.unwrap();
-    let thread = client.post_thread("News", "Hello").await.unwrap().thread;
     client.close().await.unwrap();
 
     assert_eq!(client.wait_task(&ids[0]).await.unwrap().result::<u8>().unwrap(), 7);
@@ -144,8 +141,6 @@ async fn closed_session_can_still_read(env: &TestEnv) {
             .unwrap()
             .is_finished()
     );
-    let mut feed = client.follow_thread(&thread, 0).await.unwrap();
-    assert_eq!(feed.next().await.unwrap().content, "Hello");
     events.next().await.unwrap();
 }
 
@@ -158,9 +153,10 @@ async fn dropped_task_is_only_released_on_request(env: &TestEnv) {
     let claim = async || client.claim_task([]).wait(TEST_TIMEOUT).await.unwrap().unwrap();
 
     drop(claim().await);
-    let first = claim().await.release_on_drop();
-    drop(first.complete_and_claim((), []).await.unwrap());
-    drop(first);
+    let completed = claim().await.release_on_drop();
+    completed.complete(()).await.unwrap();
+    drop(completed);
+    drop(claim().await.release_on_drop());
 
     let again = claim().await;
     assert_eq!((again.id(), again.attempt()), (ids[2].id(), 1));
@@ -199,7 +195,7 @@ async fn panic_in_a_callback_leaves_no_task_claimed(env: &TestEnv) {
         let worker = client
             .worker([])
             .concurrency(slots)
-            .on_failure(|_, _, _| panic!("in the callback"));
+            .on_fate(|_, _| panic!("in the callback"));
         let stopped = worker.run(async |_| Err::<(), _>(Failure::fatal("broken"))).await;
         assert!(matches!(stopped, Err(Error::Backend { .. })), "{stopped:?}");
 

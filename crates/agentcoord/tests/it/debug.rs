@@ -15,6 +15,7 @@ use agentcoord::testing::TempWorkspace;
 use agentcoord_testkit::redis_server::RedisServer;
 use walkdir::{DirEntry, WalkDir};
 
+use crate::support::start_workflow;
 use crate::test_env::TestEnv;
 
 const PASSWORD: &str = "hunter2-correct-horse";
@@ -121,19 +122,14 @@ async fn debug_is_short_and_hides_the_password() {
     check!(limiter, limiter.take(1), limiter.take(1).await.unwrap());
     check!(client.schedule("digest", "@daily", "Write the digest"));
     check!(semaphore, semaphore.acquire(), semaphore.acquire().await.unwrap());
-    check!(
-        task,
-        client.claim_task([]),
-        task.complete_and_claim((), []),
-        client.worker([])
-    );
+    check!(task, client.claim_task([]), client.worker([]));
     check!(
         client.send_to_task("id", "hello"),
         task.receive::<String>("turn"),
         agentcoord::testing::TestDriver::new(client.clone())
     );
     let handler = async |_| Ok::<_, agentcoord::Failure>(());
-    check!(TempWorkspace::new().unwrap().test("Work", handler).await.unwrap());
+    check!(start_workflow("Work", handler).await);
     check!(client.wait_task(&id), client.wait_tasks(vec![&id; 1_000]));
     check!(
         client.watch_task(id.as_ref()).await.unwrap(),

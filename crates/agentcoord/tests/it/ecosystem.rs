@@ -11,6 +11,7 @@ use anyhow::Context;
 use tracing::Instrument;
 
 use crate::log::Log;
+use crate::support::{WORKFLOW, start_workflow};
 
 async fn open_session() -> CoordinationClient {
     TempWorkspace::new().unwrap().session("agent").await.unwrap()
@@ -27,10 +28,9 @@ async fn with_boxed_error(_: Arc<Task>) -> Result<(), Box<dyn Error + Send + Syn
 #[tokio::test]
 async fn reason_keeps_the_causes_of_any_error() {
     let client = open_session().await;
-    let tasks = ["Work"; 6].map(|title| NewTask::titled(title).max_attempts(1));
+    let tasks = ["Work"; 3].map(|title| NewTask::titled(title).max_attempts(1));
     let ids = client.create_tasks(tasks.into()).await.unwrap();
     let once = || client.worker([]).limit(1);
-    let captured = Arc::new(read_config);
 
     once().run(async |_| Ok(read_config()?)).await.unwrap();
     once()
@@ -39,12 +39,6 @@ async fn reason_keeps_the_causes_of_any_error() {
         .unwrap();
     once()
         .run(async |task| with_boxed_error(task).await.map_err(IntoFailure::into_failure))
-        .await
-        .unwrap();
-    once().serve(with_boxed_error).await.unwrap();
-    once().serve(async move |_| captured()).await.unwrap();
-    once()
-        .serve(async |_| read_config().map_err(Failure::fatal))
         .await
         .unwrap();
 
@@ -86,7 +80,7 @@ fn failure_survives_any_trip_through_anyhow() {
 #[tokio::test]
 async fn outcomes_can_be_returned_as_json() {
     let handler = async |task: Arc<Task>| Ok::<_, Failure>(task.approval("ship", "Ship it").await?);
-    let mut test = TempWorkspace::new().unwrap().test("Ship", handler).await.unwrap();
+    let mut test = start_workflow("Ship", handler).await;
     test.approve().await.unwrap();
 
     let approval: serde_json::Value = test.result().await.unwrap();
@@ -132,7 +126,10 @@ async fn each_task_runs_in_a_child_span() {
 async fn step_has_a_span_under_a_task_that_names_its_parent() {
     let mut log = Log::open();
     let handler = async |task: Arc<agentcoord::Task>| match task.parent_id() {
-        None => task.subtasks("split", [NewTask::titled("child")]).await.map(drop),
+        None => task
+            .subtasks("split", [NewTask::titled("child").tag(WORKFLOW)])
+            .await
+            .map(drop),
         Some(_) => {
             task.step("fetch", async || {
                 tracing::info!("in the step");
@@ -141,11 +138,7 @@ async fn step_has_a_span_under_a_task_that_names_its_parent() {
             .await
         }
     };
-    let test = agentcoord::testing::TempWorkspace::new()
-        .unwrap()
-        .test("parent", handler)
-        .await
-        .unwrap();
+    let test = start_workflow("parent", handler).await;
 
     let line = log.wait_for_line("in the step").await;
     assert!(

@@ -10,6 +10,7 @@ use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use rustix::process::Signal;
 
 use crate::child::Process;
+use crate::support::cloning;
 use crate::test_env::TestEnv;
 
 const THRESHOLD: Duration = Duration::from_millis(1_500);
@@ -27,7 +28,7 @@ async fn only_the_hung_handler_is_named(env: &TestEnv) {
     lead.create_tasks(titles.map(NewTask::titled).into()).await.unwrap();
 
     let client = env.session("worker").await.unwrap();
-    let worker = client.worker([]).concurrency(8).serve(async move |task| {
+    let worker = client.worker([]).concurrency(8).run(cloning(async move |task| {
         match task.title() {
             "reports" => loop {
                 let task = task.clone();
@@ -45,7 +46,7 @@ async fn only_the_hung_handler_is_named(env: &TestEnv) {
             _ => {}
         }
         pending::<Result<(), Failure>>().await
-    });
+    }));
     let _worker = tokio::spawn(worker);
 
     // This one starts last, so the others would be listed by the time that it is.

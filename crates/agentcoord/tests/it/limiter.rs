@@ -12,6 +12,7 @@ use agentcoord_testkit::wait;
 use futures_util::future::try_join_all;
 use futures_util::poll;
 
+use crate::support::cloning;
 use crate::test_env::TestEnv;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -169,14 +170,14 @@ async fn short_waits_add_up(env: &TestEnv) {
     let key = client.create_task("Ask many times").await.unwrap().key;
 
     let (report, mut reports) = tokio::sync::mpsc::channel(1);
-    let working = tokio::spawn(client.worker([]).lease(HOUR).serve(async move |_| {
+    let working = tokio::spawn(client.worker([]).lease(HOUR).run(cloning(async move |_| {
         let started = Instant::now();
         for _ in 0..40 {
             limiter.take(0).await?;
         }
         report.send(started.elapsed()).await?;
         std::future::pending::<anyhow::Result<()>>().await
-    }));
+    })));
 
     let waited = reports.recv().await.unwrap();
     wait::until_async("the waits to count", async || {

@@ -22,7 +22,6 @@ mod cancellation;
 mod child;
 mod claims;
 mod closing;
-mod complete_and_claim;
 mod crashes;
 mod debug;
 mod definitions;

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use agentcoord::approval::{Ballot, Decision};
 use agentcoord::core::json::JsonText;
-use agentcoord::testing::TempWorkspace;
 use agentcoord::{Error, Failure, NewTask};
 use futures_util::future::try_join_all;
 
+use crate::support::{WORKFLOW, start_workflow};
 use crate::test_env::TestEnv;
 
 const FIRST: &str = r#"{"items":{"tea":2,"mug":1},"notes":["a","b"]}"#;
@@ -107,17 +107,24 @@ async fn a_reordered_request_gets_the_same_approval(env: &TestEnv) {
 #[tokio::test]
 async fn an_old_key_only_passes_to_a_task_with_a_different_payload() {
     const DAY: Duration = Duration::from_secs(86_400);
-    let workspace = TempWorkspace::new().unwrap();
-    let sleeping = workspace.test(order("7", FIRST), async |task| {
+    let sleeping = start_workflow(order("7", FIRST), async |task| {
         Ok::<_, Failure>(task.sleep("wait", 30 * DAY).await?)
     });
-    let mut test = sleeping.await.unwrap();
+    let mut test = sleeping.await;
     test.skip_time(2 * DAY).await.unwrap();
     let first = test.task().await.unwrap().task.key;
 
-    let repeated = test.client().create_task(order("7", REORDERED)).await.unwrap();
+    let repeated = test
+        .client()
+        .create_task(order("7", REORDERED).tag(WORKFLOW))
+        .await
+        .unwrap();
     assert_eq!(repeated.id(), first);
 
-    let other = test.client().create_task(order("7", DIFFERENT)).await.unwrap();
+    let other = test
+        .client()
+        .create_task(order("7", DIFFERENT).tag(WORKFLOW))
+        .await
+        .unwrap();
     assert_ne!(other.id(), first);
 }

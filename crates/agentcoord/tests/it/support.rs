@@ -1,9 +1,51 @@
 //! Helpers that several test modules share.
 
-use agentcoord::CoordinationClient;
+use std::sync::Arc;
+
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::task::{Task, TaskDetail};
+use agentcoord::task::{Definition, IntoFailure};
+use agentcoord::testing::{TempWorkspace, WorkflowTest};
+use agentcoord::worker::Routes;
+use agentcoord::{CoordinationClient, Failure, NewTask};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use serde::Serialize;
+use serde::de::IgnoredAny;
+
+/// The tag that [`start_workflow`] serves.
+pub(crate) const WORKFLOW: &str = "workflow";
+
+/// Lets a worker run an `async move` closure, by cloning it for each task.
+pub(crate) fn cloning<H, F, T, E>(
+    handler: H,
+) -> impl Fn(Arc<agentcoord::Task>) -> BoxFuture<'static, Result<T, Failure>>
+where
+    H: FnOnce(Arc<agentcoord::Task>) -> F + Clone,
+    F: Future<Output = Result<T, E>> + Send + 'static,
+    T: 'static,
+    E: IntoFailure + 'static,
+{
+    move |task| {
+        handler.clone()(task)
+            .map(|result| result.map_err(E::into_failure))
+            .boxed()
+    }
+}
+
+/// Runs a handler on a new task in a temporary workspace, up to its first wait.
+pub(crate) async fn start_workflow<H, F, T, E>(task: impl Into<NewTask>, handler: H) -> WorkflowTest
+where
+    H: FnOnce(Arc<agentcoord::Task>) -> F + Clone + Send + Sync + 'static,
+    F: Future<Output = Result<T, E>> + Send + 'static,
+    T: Serialize + 'static,
+    E: IntoFailure + 'static,
+{
+    let routes = Routes::new().route(Definition::new(WORKFLOW), move |task, _: IgnoredAny| handler(task));
+    let workspace = TempWorkspace::new().unwrap();
+    workspace.run_routes(task.into().tag(WORKFLOW), routes).await.unwrap()
+}
 
 /// Reads a task straight from the backend.
 pub(crate) async fn find_task(client: &CoordinationClient, key: &str) -> Task {

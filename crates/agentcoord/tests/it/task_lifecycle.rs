@@ -210,11 +210,6 @@ async fn refused_completion_keeps_the_claim(env: &TestEnv) {
         task.complete(too_long()).await,
         Err(Error::Invalid { field: "result", .. })
     ));
-    let refused = task.complete_and_claim(too_long(), []).await;
-    assert!(
-        matches!(refused, Err(Error::Invalid { field: "result", .. })),
-        "{refused:?}"
-    );
 
     assert_eq!(
         task.fail(Failure::fatal("the result is too long")).await.unwrap(),

@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::Actor;
+use agentcoord::core::task::SettleTask;
 use agentcoord::core::task::{TaskDetail, TaskStatus};
 use agentcoord::task::{OutcomeKind, TaskOutcome};
 use agentcoord::{CoordinationClient, Error, Failure, NewTask};
@@ -172,7 +173,13 @@ async fn settled_task_shields_its_dependents_from_its_ancestors(env: &TestEnv) {
     let [first, second, third, last] = create_chain(&coord).await;
     let wait = start_waiting(&coord, &[&last]).await;
 
-    coord.settle_task(&second, None).await.unwrap();
+    coord
+        .run(SettleTask {
+            key: second.clone(),
+            note: None,
+        })
+        .await
+        .unwrap();
     coord.cancel_task(&first, None).await.unwrap();
     catch_up(&coord).await;
     complete(&coord, &third, ()).await;

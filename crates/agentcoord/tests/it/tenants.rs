@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::log::Log;
-use crate::support::find_task;
+use crate::support::{cloning, find_task};
 use crate::test_env::TestEnv;
 
 const SLOTS: usize = 8;
@@ -40,10 +40,10 @@ async fn a_failing_tenant_backs_off_alone_and_recovers(env: &TestEnv) {
         .worker([])
         .concurrency(SLOTS)
         .until_empty()
-        .serve(async move |task| {
+        .run(cloning(async move |task| {
             anyhow::ensure!(task.group() != Some("acme") || !key.load(Ordering::Relaxed), "401");
             Ok(())
-        });
+        }));
 
     let neighbor = async {
         let line = log.wait_for_line("backing off for 1s").await;
@@ -70,12 +70,12 @@ async fn a_persons_pause_outlasts_a_groups_backoff(env: &TestEnv) {
     let created = agent.create_task_specs((0..6).map(|_| task()).collect()).await.unwrap();
 
     let failures = Arc::new(AtomicUsize::new(0));
-    let worker = agent.worker([]).until_empty().serve(async move |task| {
+    let worker = agent.worker([]).until_empty().run(cloning(async move |task| {
         if failures.fetch_add(1, Ordering::Relaxed) == 4 {
             task.client().pause_tasks(TaskScope::group("acme"), None).await?;
         }
         Err::<(), _>(Failure::retry("401"))
-    });
+    }));
     assert_eq!(wait::for_future("the worker", worker).await.unwrap().failed, 5);
 
     log.wait_for_line("only for the group `acme`").await;

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask, TaskDetail, TaskStatus};
+use agentcoord::task::Fate;
 use agentcoord::worker::WorkerSummary;
 use agentcoord::{CoordinationClient, Error, Failure, Task};
 use agentcoord_testkit::TEST_TIMEOUT;
@@ -183,20 +184,21 @@ async fn until_empty_retries_its_failed_tasks(env: &TestEnv) {
 
     let failures = Arc::new(Mutex::new(Vec::new()));
     let recorded = Arc::clone(&failures);
-    let on_failure = move |task: &Task, reason: &str, pause: Option<Duration>| {
-        recorded.lock().unwrap().push((
-            task.title().to_owned(),
-            task.attempt(),
-            reason.to_owned(),
-            pause.is_some(),
-        ));
+    let on_fate = move |task: &Task, fate: &Fate| {
+        let (reason, is_retried) = match fate {
+            Fate::Retried(reason, _) => (reason.clone(), true),
+            Fate::Dead(reason) => (reason.clone(), false),
+            _ => return,
+        };
+        let failure = (task.title().to_owned(), task.attempt(), reason, is_retried);
+        recorded.lock().unwrap().push(failure);
     };
 
     let worker = agent
         .worker([])
         .concurrency(2)
         .until_empty()
-        .on_failure(on_failure)
+        .on_fate(on_fate)
         .run(|task| async move {
             if task.title() == "mends" && task.attempt() == 2 {
                 Ok(())

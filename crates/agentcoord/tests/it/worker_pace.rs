@@ -15,7 +15,7 @@ use agentcoord_testkit::wait;
 use tokio::sync::Barrier;
 
 use crate::log::Log;
-use crate::support::{show_task, wait_for_claimant};
+use crate::support::{cloning, show_task, wait_for_claimant};
 use crate::test_env::TestEnv;
 use crate::worker::create_tasks;
 
@@ -280,10 +280,14 @@ async fn task_that_timed_out_under_another_worker_does_not_run_alone(env: &TestE
 
     let barrier = Arc::new(Barrier::new(2));
     let agent = env.session("new").await.unwrap();
-    let worker = agent.worker([]).concurrency(2).until_empty().serve(async move |_| {
-        barrier.wait().await;
-        anyhow::Ok(())
-    });
+    let worker = agent
+        .worker([])
+        .concurrency(2)
+        .until_empty()
+        .run(cloning(async move |_| {
+            barrier.wait().await;
+            anyhow::Ok(())
+        }));
 
     assert_eq!(wait::for_future("both tasks", worker).await.unwrap().completed, 2);
     let slow = show_task(&agent, &tasks[0]).await;
@@ -307,10 +311,10 @@ async fn one_tags_outage_does_not_hold_up_another(env: &TestEnv) {
         .worker(["chat", "embed"])
         .concurrency(3)
         .until_empty()
-        .serve(async move |task| {
+        .run(cloning(async move |task| {
             anyhow::ensure!(task.title() == "chat" || provider.load(Ordering::Relaxed), "503");
             Ok(())
-        });
+        }));
 
     let outage = async {
         log.wait_for_line("backing off for 1s").await;

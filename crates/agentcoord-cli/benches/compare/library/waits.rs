@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use agentcoord::backend::BackendChoice;
+use agentcoord::core::task::SettleTask;
 use agentcoord::{CoordinationClient, NewTask};
 use futures_util::future::try_join_all;
 use tokio::task::JoinSet;
@@ -119,7 +120,13 @@ pub(crate) async fn wait_on_order(dir: PathBuf, redis_url: String) -> Outcome<()
     tokio::time::sleep(SETTLE).await;
     let used = resident_bytes()?.saturating_sub(before);
 
-    try_join_all(ids.iter().map(|id| client.settle_task(id, None))).await?;
+    try_join_all(ids.iter().map(|id| {
+        client.run(SettleTask {
+            key: id.clone(),
+            note: None,
+        })
+    }))
+    .await?;
     for outcome in waits.join_all().await {
         outcome?.result::<()>()?;
     }

@@ -92,12 +92,8 @@ pub struct Health {
     pub is_frozen: bool,
 }
 
-/// Lists the incidents. Tasks and schedules only count once they've been held up for `stuck_after`.
-pub async fn list_incidents(connection: &Connection, stuck_after: Duration) -> Result<Vec<Incident>> {
-    Ok(read_health(connection, stuck_after).await?.incidents)
-}
-
-/// Like [`list_incidents`], but also says how each tag is doing.
+/// Lists the incidents, and says how each tag is doing. Tasks and schedules only count once they've been held up for
+/// `stuck_after`.
 #[doc(hidden)]
 #[boxed]
 pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Result<Health> {

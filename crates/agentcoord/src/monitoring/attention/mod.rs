@@ -27,9 +27,9 @@ pub use self::agents::detect_hang;
 pub use self::causes::{error_matches, identify_cause};
 pub use self::failures::FailureGroup;
 use self::failures::RecentFailures;
+pub use self::incident::Incident;
 #[doc(hidden)]
 pub use self::incident::{Health, read_health};
-pub use self::incident::{Incident, list_incidents};
 pub use self::landings::{FAILED_LANDING_TAG, report_failed_landing};
 pub use self::need::{BlockedTask, HungAgent, Need, NeedKind, Reason, UnfinishedTask};
 pub use self::overdue::{Holdup, OverdueTasks, Stall};

@@ -12,6 +12,7 @@ use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use tokio::sync::Barrier;
 use tokio::time::{Instant, timeout_at};
 
+use crate::support::cloning;
 use crate::test_env::TestEnv;
 
 async fn wait_for_tickets(events: &mut Updates<StreamItem>, count: usize) {
@@ -43,7 +44,9 @@ async fn lost_waits_continue_and_a_worker_keeps_all_its_slots() {
     let all_running = Arc::new(Barrier::new(SLOTS));
     let worker = agent.worker("work").concurrency(SLOTS).limit(SLOTS as u64);
     let (summary, unlimited, limited, locked, ()) = tokio::join!(
-        worker.serve(async move |_| agentcoord::Result::<_>::Ok(all_running.wait().await.is_leader())),
+        worker.run(cloning(async move |_| agentcoord::Result::<_>::Ok(
+            all_running.wait().await.is_leader()
+        ))),
         agent.claim_task("claim").wait(Duration::MAX),
         agent.claim_task("claim").wait(TEST_TIMEOUT),
         agent.lock_file("a").wait(Duration::MAX),

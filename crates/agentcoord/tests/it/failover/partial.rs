@@ -216,12 +216,11 @@ async fn in_doubt_request_stays_unknown_after_later_failures() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn in_doubt_claim_is_withdrawn_when_redis_is_back() {
     let (_server, proxy, _env, direct, proxied) = setup_with(only_redis).await;
-    proxied.create_task(NewTask::titled("first")).await.unwrap();
-    let second = proxied.create_task(NewTask::titled("second")).await.unwrap().key;
-    let first = proxied.claim_task([]).await.unwrap().unwrap();
+    let id = proxied.create_task(NewTask::titled("Work")).await.unwrap().key;
 
-    proxy.cut_replies(Requests::containing("task_turn"));
-    let request = tokio::spawn(async move { first.complete_and_claim((), []).await.map(drop) });
+    proxy.cut_replies(Requests::containing("task_claim"));
+    let claimer = proxied.clone();
+    let request = tokio::spawn(async move { claimer.claim_task([]).await.map(drop) });
     assert!(proxy.wait_cuts(1, TEST_TIMEOUT));
 
     direct
@@ -240,7 +239,7 @@ async fn in_doubt_claim_is_withdrawn_when_redis_is_back() {
         .unwrap();
 
     let task = wait::until_ok_async("the claim to be withdrawn", async || {
-        let task = find_task(&direct, &second).await;
+        let task = find_task(&direct, &id).await;
         if task.status == TaskStatus::Pending {
             Ok(task)
         } else {

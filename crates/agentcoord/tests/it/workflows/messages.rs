@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord::task::TaskStatus;
-use agentcoord::testing::TempWorkspace;
 use agentcoord::workflow::WorkflowError;
 use agentcoord::{Failure, Task};
+
+use crate::support::start_workflow;
 
 const DAY: Duration = Duration::from_secs(86_400);
 
@@ -25,7 +26,7 @@ async fn chat(task: Arc<Task>) -> Result<Vec<Option<String>>, Failure> {
 
 #[tokio::test]
 async fn messages_and_timeouts_are_replayed_in_order() {
-    let mut test = TempWorkspace::new().unwrap().test("Chat", chat).await.unwrap();
+    let mut test = start_workflow("Chat", chat).await;
     test.send("early").await.unwrap();
     test.send("also early").await.unwrap();
     test.approve().await.unwrap();
@@ -46,7 +47,7 @@ async fn retry_reopens_a_timeout_and_a_restart_gets_its_messages_again() {
         let first: u32 = task.receive("first").await?;
         Ok::<_, Failure>(first + task.receive::<u32>("second").timeout(DAY).await?)
     };
-    let mut test = TempWorkspace::new().unwrap().test("Add", add).await.unwrap();
+    let mut test = start_workflow("Add", add).await;
     test.skip_wait().await.unwrap_err();
     test.send(1).await.unwrap();
     test.skip_wait().await.unwrap();

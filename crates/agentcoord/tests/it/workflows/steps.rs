@@ -13,7 +13,7 @@ use agentcoord_testkit::wait;
 use anyhow::Context;
 
 use super::{ask_model, run_once, step_names};
-use crate::support::find_task;
+use crate::support::{cloning, find_task};
 use crate::test_env::TestEnv;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -70,7 +70,7 @@ async fn errors_keep_their_meaning_inside_anyhow(env: &TestEnv) {
             .await
             .unwrap()
             .key;
-        let worker = agent.worker([]).limit(1).serve(async |task| {
+        let worker = agent.worker([]).limit(1).run(cloning(async |task| {
             let failure = match task.title() {
                 "snooze" => Failure::snooze(HOUR, "busy"),
                 "fatal" => Failure::fatal("hopeless"),
@@ -78,7 +78,7 @@ async fn errors_keep_their_meaning_inside_anyhow(env: &TestEnv) {
                 _ => return task.sleep("pause", HOUR).await.context("in a tool"),
             };
             task.step("ask", async || Err(failure)).await.context("in a tool")
-        });
+        }));
         worker.await.unwrap();
 
         let task = find_task(&agent, &id).await;

@@ -12,6 +12,7 @@ use anyhow::Context;
 
 use super::run_once;
 use crate::log::Log;
+use crate::support::cloning;
 use crate::test_env::TestEnv;
 
 on_both_backends!(
@@ -85,7 +86,7 @@ async fn subtasks_failure_fails_its_parent_at_once_and_says_nothing_about_an_out
             .max_attempts(if title == "down" { 1 } else { 3 });
         agent.create_task(task).await.unwrap().key
     };
-    let run = async |count| agent.worker("job").limit(count).serve(handle).await.unwrap();
+    let run = async |count| agent.worker("job").limit(count).run(cloning(handle)).await.unwrap();
     let parents = [create("plain").await, create("in a step").await];
     run(2).await;
 
@@ -130,7 +131,7 @@ async fn other_errors_after_a_failed_subtask_are_retried(env: &TestEnv) {
     let job = |title| NewTask::titled(title).max_attempts(2).backoff(Duration::ZERO);
     let created = agent.create_tasks(vec![job("notify"), job("wait")]).await.unwrap();
 
-    let worker = agent.worker([]).until_empty().serve(async move |task| {
+    let worker = agent.worker([]).until_empty().run(cloning(async move |task| {
         if task.title() == "part" {
             return Err(Failure::fatal("corrupt"));
         }
@@ -142,7 +143,7 @@ async fn other_errors_after_a_failed_subtask_are_retried(env: &TestEnv) {
             )));
         }
         Ok(task.client().wait_task(&stranger).await?.result::<()>()?)
-    });
+    }));
     worker.await.unwrap();
 
     for job in created {

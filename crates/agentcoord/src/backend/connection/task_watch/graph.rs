@@ -249,7 +249,7 @@ fn dependency_state(dependency: &Dependency) -> DependencyState {
 
 #[cfg(test)]
 mod tests {
-    use agentcoord_core::task::NewTask;
+    use agentcoord_core::task::{NewTask, SettleTask};
     use tokio::sync::mpsc::unbounded_channel;
 
     use super::*;
@@ -271,7 +271,12 @@ mod tests {
         graph.refresh(&store).await?;
 
         // A read can see the cancellation before either event arrives.
-        coord.settle_task(&chain[2], None).await?;
+        coord
+            .run(SettleTask {
+                key: chain[2].clone(),
+                note: None,
+            })
+            .await?;
         coord.cancel_task(&chain[0], None).await?;
         graph.mark_stale(chain[1].clone());
         graph.refresh(&store).await?;
