@@ -2,9 +2,6 @@
 //!
 //! The client turns a call's cost into a *price*, which is how long the quota takes to earn that much. A limiter only
 //! stores how far ahead each quota has been spent, so there's nothing to configure, and an idle one stores nothing.
-//!
-//! Clients use `limiter/admit`, which charges a call as it starts. Earlier releases reserve a later time instead, with
-//! [`TakeQuota`]. Both spend the same quotas.
 
 mod admission;
 mod usage;
@@ -43,62 +40,6 @@ pub(crate) struct LimiterRecord {
     pub(crate) oldest_since: LeaseMs,
     /// When it's forgotten.
     pub(crate) oldest_until: LeaseMs,
-}
-
-/// Reserves the earliest time at which a limiter's quotas allow a call.
-///
-/// # Behavior
-/// - `calls_are_spaced_by_their_price_after_a_burst`.
-/// - `a_call_larger_than_the_burst_goes_first_and_pays_later`.
-/// - `calls_that_waited_for_tokens_stay_within_the_requests`.
-/// - `a_call_that_cannot_wait_is_not_charged`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct TakeQuota {
-    /// The limiter.
-    pub name: String,
-    /// The price of one request, in microseconds.
-    pub requests: u64,
-    /// The price of the call's tokens, in microseconds.
-    pub tokens: u64,
-    /// How far ahead a quota may be spent without waiting, in microseconds.
-    pub burst: u64,
-    /// The longest acceptable delay, in milliseconds.
-    pub wait: u64,
-}
-
-impl TakeQuota {
-    /// Creates a request that costs nothing, and accepts any delay.
-    #[must_use]
-    pub fn new(name: impl Into<String>) -> Self {
-        Self {
-            name: name.into(),
-            wait: limits::DURATION,
-            ..Self::default()
-        }
-    }
-}
-
-impl Verb for TakeQuota {
-    const NAME: &'static str = "limiter/take";
-    type Reply = QuotaTaken;
-
-    fn validate(&self) -> Result<()> {
-        check::name_like("name", &self.name, "claude")?;
-        check::range("price", self.requests.max(self.tokens), 0, MAX_PRICE)?;
-        check::range("burst", self.burst, 0, MAX_PRICE)?;
-        check::range("wait", self.wait, 0, limits::DURATION)
-    }
-}
-
-/// The outcome of a [`TakeQuota`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct QuotaTaken {
-    /// Whether the delay was acceptable. If not, nothing was charged.
-    pub is_reserved: bool,
-    /// How long the call has to wait, in milliseconds.
-    pub delay: u64,
 }
 
 /// Corrects what a limiter has charged, or pauses it.

@@ -23,7 +23,6 @@ mod settle;
 mod spec;
 mod status;
 mod turn;
-mod update;
 mod wake;
 
 use std::ops::Deref;
@@ -61,7 +60,6 @@ pub use status::TaskStatus;
 pub use turn::{EndTask, NextTasks, TurnTasks, Turned};
 #[doc(hidden)]
 pub use turn::{FilteredTurn, SkippedGroup};
-pub use update::UpdateTask;
 pub use wake::WakeTask;
 
 use crate::error::{Error, Result};

@@ -41,7 +41,6 @@ pub struct WaitingCall {
 /// - `younger_calls_wait_behind_the_oldest_caller_for_two_seconds_at_a_time`.
 /// - `a_caller_that_leaves_or_cannot_wait_holds_nobody_up`.
 /// - `a_waiting_call_that_asks_a_little_late_wastes_no_quota`.
-/// - `admitted_and_reserved_calls_share_one_quota`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct AdmitCalls {

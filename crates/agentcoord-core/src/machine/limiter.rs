@@ -2,7 +2,7 @@
 
 use crate::limiter::{
     ASKING_DELAY, AdjustQuota, AdmitCalls, CallsAdmitted, ChargeCorrected, CorrectCharge, LimiterRecord, MAX_PRICE,
-    MICROS_PER_MS, OLDEST_CALLER_TTL, QuotaAdjusted, QuotaTaken, SURPLUS_TTL, TakeQuota, WaitingCall,
+    MICROS_PER_MS, OLDEST_CALLER_TTL, QuotaAdjusted, SURPLUS_TTL, WaitingCall,
 };
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::time::LeaseMs;
@@ -106,27 +106,6 @@ pub(super) fn correct(txn: &mut Transaction<'_>, request: CorrectCharge) -> Tran
     Ok(ChargeCorrected {
         surplus: limiter.surplus,
     })
-}
-
-pub(super) fn take(txn: &mut Transaction<'_>, request: TakeQuota) -> TransactionResult<QuotaTaken> {
-    txn.require_principal()?;
-    let mut limiter = load(txn, &request.name)?;
-
-    // A call that's larger than the burst would never fit, so it starts once the earlier ones have been paid for.
-    let fits_at = |spent: u64, price: u64| spent.saturating_sub(request.burst.saturating_sub(price));
-    let start = (txn.now.max(limiter.paused_until) * MICROS_PER_MS)
-        .max(fits_at(limiter.requests, request.requests))
-        .max(fits_at(limiter.tokens, request.tokens));
-
-    let delay = start.div_ceil(MICROS_PER_MS) - txn.now;
-    let is_reserved = delay <= request.wait;
-    if is_reserved {
-        // Charge from the start rather than from now. Otherwise, calls that wait for one quota could overrun the other.
-        limiter.requests = limiter.requests.max(start) + request.requests;
-        limiter.tokens = limiter.tokens.max(start) + request.tokens;
-        save(txn, &request.name, &limiter)?;
-    }
-    Ok(QuotaTaken { is_reserved, delay })
 }
 
 /// This needs no live session, because the provider has counted the call either way.

@@ -14,6 +14,7 @@ use crate::{check, limits};
 ///
 /// # Behavior
 /// - `an_edit_changes_only_the_fields_it_was_given`.
+/// - `an_updated_task_keeps_its_claim_and_its_place`.
 /// - `an_edited_priority_moves_a_task_in_the_queue`.
 /// - `an_edited_tag_hands_the_task_to_a_waiting_agent`.
 /// - `an_invalid_edit_changes_nothing`.
@@ -83,15 +84,8 @@ impl EditTask {
 }
 
 /// Derives the name that a changed description is stored under from its content.
-pub(super) fn description_name(description: &str) -> String {
+fn description_name(description: &str) -> String {
     format!("description-{}", &sha256(description.as_bytes())[..16])
-}
-
-pub(super) fn description_blob(task: &Id, name: Option<&str>, description: Option<&str>) -> Vec<Blob> {
-    match (name, description) {
-        (Some(name), Some(description)) => vec![Blob::new("task", task, name, description.as_bytes())],
-        _ => Vec::new(),
-    }
 }
 
 impl Verb for EditTask {
@@ -111,6 +105,9 @@ impl Verb for EditTask {
     }
 
     fn blobs(&self) -> Vec<Blob> {
-        description_blob(&self.id, self.text.as_deref(), self.description.as_deref())
+        match (&self.text, &self.description) {
+            (Some(name), Some(description)) => vec![Blob::new("task", &self.id, name, description.as_bytes())],
+            _ => Vec::new(),
+        }
     }
 }

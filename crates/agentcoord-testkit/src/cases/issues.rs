@@ -1,9 +1,9 @@
 //! Tasks that come from issues, and tasks whose content changes.
 
 use agentcoord_core::Error;
-use agentcoord_core::task::{CreateTasks, Issue, NewTask, TaskStatus, UpdateTask};
+use agentcoord_core::task::{CreateTasks, EditTask, Issue, NewTask, TaskStatus};
 
-use crate::actor::{Scene, assert_refused, expect_claimed, expect_waiting, strings};
+use crate::actor::{Scene, assert_refused};
 use crate::assert_err;
 
 fn issue_task(number: u32, title: &str, body: &str) -> NewTask {
@@ -21,6 +21,12 @@ fn issue_task(number: u32, title: &str, body: &str) -> NewTask {
     }
 }
 
+fn edit_issue(number: u32, title: &str, body: &str) -> EditTask {
+    EditTask::new(Issue::task_id(number))
+        .title(title)
+        .description(Some(body.to_owned()))
+}
+
 /// Checks that a claimed task can be updated: its holder keeps it, and its description is replaced. A text with a new
 /// name replaces the old one.
 pub async fn an_updated_task_keeps_its_claim_and_its_place(scene: Scene) {
@@ -30,12 +36,12 @@ pub async fn an_updated_task_keeps_its_claim_and_its_place(scene: Scene) {
     ada.create_titled("third").await;
     let claim = ada.claim().await;
 
-    for (key, task) in [
-        (&key, issue_task(42, "Parse times", "two")),
-        (&second, issue_task(43, "Print times", "same")),
+    for (key, edit) in [
+        (&key, edit_issue(42, "Parse times", "two")),
+        (&second, edit_issue(43, "Print times", "same")),
     ] {
         let before = scene.csn().await;
-        let status = ada.run(UpdateTask::new(key.clone(), task)).await.expect("known").status;
+        let status = ada.run(edit).await.expect("known").status;
         assert_eq!(status, scene.task(key).await.status);
         assert_eq!(scene.events(before).await[0].gone.len(), 1, "the old text is deleted");
     }
@@ -49,7 +55,7 @@ pub async fn an_updated_task_keeps_its_claim_and_its_place(scene: Scene) {
     ada.complete(&claim).await.expect("still claimed");
     assert_eq!(ada.claim().await.key, second);
 
-    let again = UpdateTask::new(second.clone(), issue_task(43, "Print all", "same"));
+    let again = edit_issue(43, "Print all", "same");
     let before = scene.csn().await;
     ada.run(again).await.expect("known");
     assert!(
@@ -58,30 +64,9 @@ pub async fn an_updated_task_keeps_its_claim_and_its_place(scene: Scene) {
     );
     assert_eq!(scene.detail(&second).await.description.as_deref(), Some("same"));
 
-    let without_text = NewTask {
-        description: None,
-        ..issue_task(43, "Print", "")
-    };
-    ada.run(UpdateTask::new(second.clone(), without_text))
-        .await
-        .expect("known");
+    let without_text = EditTask::new(Issue::task_id(43)).description(None);
+    ada.run(without_text).await.expect("known");
     assert_eq!(scene.detail(&second).await.description, None);
-}
-
-/// Checks that a pending task immediately goes to an agent that's waiting for one of its new tags.
-pub async fn retagged_task_goes_to_a_waiting_agent(scene: Scene) {
-    let ada = scene.agent("ada").await;
-    let grace = scene.human("grace").await;
-    let key = grace.create(issue_task(42, "Parse", "text")).await;
-    let ticket = expect_waiting(ada.wait_claim(&["bug"]).await);
-
-    let labelled = NewTask {
-        tags: strings(&["bug"]),
-        ..issue_task(42, "Parse", "text")
-    };
-
-    grace.run(UpdateTask::new(key.clone(), labelled)).await.expect("known");
-    assert_eq!(expect_claimed(ada.confirm_task(&ticket).await).key, key);
 }
 
 /// Checks that an issue has only one task, even if several agents create it, and that the task can be found by issue
@@ -103,8 +88,6 @@ pub async fn an_issue_has_one_task(scene: Scene) {
         .collect();
     assert_eq!(found, [None, Some((key, TaskStatus::Pending))]);
 
-    let unknown = ada
-        .run(UpdateTask::new("ffffffff".to_owned(), issue_task(42, "Parse", "text")))
-        .await;
+    let unknown = ada.run(edit_issue(41, "Parse", "text")).await;
     assert_err!(unknown, Error::NotFound { .. });
 }

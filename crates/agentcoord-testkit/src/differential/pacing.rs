@@ -1,6 +1,6 @@
 //! Random requests for limiters and schedules.
 
-use agentcoord_core::limiter::{AdjustQuota, AdmitCalls, CorrectCharge, MAX_PRICE, TakeQuota, WaitingCall};
+use agentcoord_core::limiter::{AdjustQuota, AdmitCalls, CorrectCharge, MAX_PRICE, WaitingCall};
 use agentcoord_core::limits;
 use agentcoord_core::schedule::{BidForSchedule, RemoveSchedule, RunSchedule, SetSchedule};
 use agentcoord_core::task::NewTask;
@@ -13,7 +13,7 @@ impl Generator {
         let name = self.pick(&["model", "model", "zoë/\"eu\""]);
 
         match self.random.below(20) {
-            12..17 => {
+            0..3 | 12..17 => {
                 let line = self.pick(&["one", "two"]);
                 let calls = (0..self.random.below(4)).map(|_| self.pick_call()).collect();
                 let name = self.pick(&[name, "admitted"]);
@@ -23,14 +23,6 @@ impl Generator {
                 let tokens = self.pick_price().cast_signed() / 2 - self.pick_price().cast_signed();
                 let mut body = CorrectCharge::new(self.pick(&[name, "admitted"]), tokens);
                 body.unused_requests = self.pick_price();
-                self.encode(actor, body)
-            }
-            0..3 => {
-                let mut body = TakeQuota::new(name);
-                body.requests = self.pick_price();
-                body.tokens = self.pick_price();
-                body.burst = self.pick_price();
-                body.wait = [0, 20_000, limits::DURATION][self.random.below(3)];
                 self.encode(actor, body)
             }
             3..5 => {

@@ -6,7 +6,7 @@ use agentcoord_core::op::Actor;
 use agentcoord_core::task::{
     AssignTask, Backoff, CancelTask, CancelTasks, ClaimTask, CompleteTask, ConfirmTask, DelegateTask, EditTask,
     EndTask, ExtendTask, FailTask, FilteredTurn, Issue, NewTask, NextTasks, ProgressTask, ProlongTask, RedriveTask,
-    ReleaseTask, SettleTask, SkippedGroup, SnoozeTask, StartTask, TurnTasks, UpdateTask, WakeTask, WithdrawTask,
+    ReleaseTask, SettleTask, SkippedGroup, SnoozeTask, StartTask, TurnTasks, WakeTask, WithdrawTask,
 };
 
 use super::flow::CLEANUP_TAG;
@@ -213,16 +213,11 @@ impl Generator {
         self.encode(actor, turn)
     }
 
-    /// Returns a change to a task, sometimes with another task's ID.
+    /// Returns a change to a task.
     fn update(&mut self) -> Request {
         let actor = self.pick_actor();
         let known = self.known.task_ids.pick(&mut self.random);
         let id = known.unwrap_or_else(|| self.random.id());
-        let key = if self.random.one_in(12) {
-            self.pick_task()
-        } else {
-            id.to_string()
-        };
 
         let number = u32::try_from(self.random.below(9)).unwrap_or(0);
         let issue = Issue {
@@ -233,31 +228,20 @@ impl Generator {
         };
         let description = format!("text {}", self.random.below(3));
 
-        if self.random.one_in(2) {
-            let priority = u8::try_from(1 + self.random.below(5)).unwrap_or(3);
-            let tags = self.pick_strings(&TAGS, 2);
+        let priority = u8::try_from(1 + self.random.below(5)).unwrap_or(3);
+        let tags = self.pick_strings(&TAGS, 2);
 
-            let mut edit = EditTask::new(id);
-            edit.title = self.maybe(2, format!("task {number}"));
-            edit.priority = self.maybe(2, priority);
-            edit.issue = self.maybe(2, issue);
-            if let Some(tags) = self.maybe(2, tags) {
-                edit = edit.tags(tags);
-            }
-            if self.random.one_in(2) {
-                edit = edit.description(self.maybe(2, description));
-            }
-            return self.encode(actor, edit);
+        let mut edit = EditTask::new(id);
+        edit.title = self.maybe(2, format!("task {number}"));
+        edit.priority = self.maybe(2, priority);
+        edit.issue = self.maybe(2, issue);
+        if let Some(tags) = self.maybe(2, tags) {
+            edit = edit.tags(tags);
         }
-
-        let task = NewTask {
-            id,
-            tags: self.pick_strings(&TAGS, 2),
-            issue: self.maybe(2, issue),
-            description: self.maybe(2, description),
-            ..NewTask::titled(format!("task {number}"))
-        };
-        self.encode(actor, UpdateTask::new(key, task))
+        if self.random.one_in(2) {
+            edit = edit.description(self.maybe(2, description));
+        }
+        self.encode(actor, edit)
     }
 
     pub(super) fn task_request(&mut self) -> Request {

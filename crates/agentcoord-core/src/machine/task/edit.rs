@@ -1,14 +1,14 @@
-//! Changes to what a task is about: some of its fields with `edit`, or all of them with `update`.
+//! Changes to what a task is about.
 
 use super::claimed::changed_reply;
 use super::dispatch::make_ready;
 use super::group::find_membership;
 use super::placement::{enqueue, leave_line};
-use crate::error::{Noun, Refusal};
+use crate::error::Noun;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
 use crate::task::facts::flow::set_group_tag;
-use crate::task::{EditTask, TaskChanged, TaskStatus, UpdateTask};
+use crate::task::{EditTask, TaskChanged, TaskStatus};
 
 pub(in crate::machine) fn edit(txn: &mut Transaction<'_>, request: EditTask) -> TransactionResult<TaskChanged> {
     txn.require_principal()?;
@@ -21,26 +21,6 @@ pub(in crate::machine) fn edit(txn: &mut Transaction<'_>, request: EditTask) -> 
     if request.text.is_some() || request.remove_description {
         replace_description(txn, &mut task, request.text);
     }
-
-    put_edited(txn, key, task)
-}
-
-pub(in crate::machine) fn update(txn: &mut Transaction<'_>, request: UpdateTask) -> TransactionResult<TaskChanged> {
-    txn.require_principal()?;
-    let (key, mut task) = txn.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
-    // The description is stored under the ID.
-    if task.id != request.id {
-        return Err(Refusal::NotFound {
-            noun: Noun::Task,
-            id: request.id.to_string(),
-        }
-        .into());
-    }
-
-    task.title = request.title;
-    task.tags = request.tags;
-    task.issue = request.issue;
-    replace_description(txn, &mut task, request.text);
 
     put_edited(txn, key, task)
 }

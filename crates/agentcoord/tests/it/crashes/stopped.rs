@@ -6,7 +6,7 @@ use std::time::Duration;
 use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::{CreateTasks, TaskQueue, UpdateTask};
+use agentcoord::core::task::{CreateTasks, EditTask, TaskQueue};
 use agentcoord::{Error, NewTask};
 use agentcoord_testkit::wait;
 
@@ -233,7 +233,6 @@ async fn text_deleted_and_rewritten_during_a_failback_is_copied() {
         requires: vec!["rare".into()],
         ..NewTask::titled("no worker can claim it")
     };
-    let key = task.id.as_str()[..8].to_owned();
     scenario
         .observer
         .run(&person, CreateTasks::new(vec![task.clone()]))
@@ -241,15 +240,8 @@ async fn text_deleted_and_rewritten_during_a_failback_is_copied() {
         .unwrap();
 
     for text in ["first", "second", "first"] {
-        let edited = NewTask {
-            description: Some(text.into()),
-            ..task.clone()
-        };
-        scenario
-            .observer
-            .run(&person, UpdateTask::new(key.clone(), edited))
-            .await
-            .unwrap();
+        let edit = EditTask::new(task.id.clone()).description(Some(text.into()));
+        scenario.observer.run(&person, edit).await.unwrap();
     }
 
     scenario.victim().resume();
