@@ -47,7 +47,7 @@ pub(crate) async fn run(role: &str) -> Result<()> {
 
 async fn plan(coord: CoordinationClient) -> Result<()> {
     let sections = REPORT.iter().map(|text| SUMMARIZE.task(text.to_string()));
-    let sections = coord.create_task_specs(sections.collect::<Result<_>>()?).await?;
+    let sections = coord.create_tasks(sections.collect::<Result<_>>()?).await?;
     let join = COMBINE.task(())?.title("Combine the summaries");
     let join = coord.create_task(join.depends_on_all(&sections)).await?;
     println!("Waiting for the workers");

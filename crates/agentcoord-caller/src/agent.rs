@@ -9,7 +9,7 @@
 //! get a notice about it.
 
 use agentcoord::backend::Store;
-use agentcoord::core::agent::{Identity, Register, RegisterAgent, UpdateAgent};
+use agentcoord::core::agent::{Identity, Register, UpdateAgent};
 use agentcoord::core::boxed;
 use agentcoord::core::ids::{Id, SHORT_ID};
 use agentcoord::core::op::Actor;
@@ -48,10 +48,11 @@ impl Invocation {
         }
 
         let shell = Conversation::from_parent_shell().ok_or(CallerError::NoAgent)?;
-        let registration = RegisterAgent::generated(Register {
+        let registration = Register {
             key: shell.key,
+            is_generated: true,
             ..self.new_registration(&shell.name, DEFAULT_ROLE)
-        });
+        };
         let caller = self.register_and_cache(&shell.name, registration).await?;
 
         self.report(&Notice::NameAssigned(caller.name.clone()));
@@ -266,8 +267,8 @@ impl Invocation {
         is_from_flag || !looks_generated
     }
 
-    async fn register_and_cache(&self, name: &str, registration: RegisterAgent) -> Result<Caller, CallerError> {
-        let host_key = registration.register.key.clone();
+    async fn register_and_cache(&self, name: &str, registration: Register) -> Result<Caller, CallerError> {
+        let host_key = registration.key.clone();
         let caller = self.register(registration).await?;
 
         self.cache_agent(name, &host_key, &caller.agent, &caller.session)

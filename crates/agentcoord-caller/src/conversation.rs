@@ -6,7 +6,7 @@
 use std::cell::LazyCell;
 
 use agentcoord::backend::state_file::CacheFile;
-use agentcoord::core::agent::{ProcessIdentity, Register, RegisterAgent};
+use agentcoord::core::agent::{ProcessIdentity, Register};
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
 use agentcoord::internal::process::{self, Liveness};
@@ -115,11 +115,10 @@ impl Conversation {
 
     /// Builds the request for one of this conversation's agents, noting whether its name is the generated one.
     #[must_use]
-    pub fn registration(&self, register: Register) -> RegisterAgent {
-        if register.name == self.name {
-            RegisterAgent::generated(register)
-        } else {
-            register.into()
+    pub fn registration(&self, register: Register) -> Register {
+        Register {
+            is_generated: register.name == self.name,
+            ..register
         }
     }
 

@@ -52,7 +52,7 @@ impl McpAgent {
                 metadata: None,
                 ..local
             };
-            invocation.register(registration.into()).await?;
+            invocation.register(registration).await?;
         }
         Ok(Self {
             name,

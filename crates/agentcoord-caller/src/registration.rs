@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use agentcoord::core::agent::{Identity, Register, RegisterAgent, SessionKind};
+use agentcoord::core::agent::{Identity, Register, SessionKind};
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::Actor;
 use agentcoord::core::{boxed, limits};
@@ -71,20 +71,22 @@ impl Invocation {
             parent: None,
             resume: true,
             metadata: detect_location(self.environment()).and_then(|location| location.to_metadata()),
+            is_generated: false,
+            former_name: None,
         }
     }
 
     /// Builds the request for an agent of this conversation, if there is one.
-    pub fn to_request(&self, register: Register) -> RegisterAgent {
+    pub fn to_request(&self, register: Register) -> Register {
         match self.conversation() {
             Some(conversation) => conversation.registration(register),
-            None => register.into(),
+            None => register,
         }
     }
 
     /// Registers an agent, or resumes the session that it already has.
     #[boxed]
-    pub async fn register(&self, registration: RegisterAgent) -> Result<Caller, CallerError> {
+    pub async fn register(&self, registration: Register) -> Result<Caller, CallerError> {
         let registered = self.connection().await?.run(&Actor::System, registration).await?;
         tracing::debug!(name = registered.name, session = %registered.session, "registered an agent");
 

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use agentcoord::backend::Connection;
-use agentcoord::core::agent::SendHeartbeat;
+use agentcoord::core::agent::Heartbeat;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Token;
 use agentcoord::core::op::Actor;
@@ -27,7 +27,7 @@ impl Invocation {
     async fn report_task_progress(&self) {
         if let Some((worker, token)) = self.find_worker_claim()
             && let Some(connection) = self.existing_connection()
-            && let Err(error) = connection.run(&worker, SendHeartbeat::for_one(token, None)).await
+            && let Err(error) = connection.run(&worker, Heartbeat::for_one(token, None)).await
         {
             // The command's own result doesn't depend on this.
             tracing::debug!(%error, "could not report progress");

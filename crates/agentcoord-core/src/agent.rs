@@ -7,10 +7,10 @@ mod workers;
 
 use async_trait::async_trait;
 pub use handlers::{
-    BackoffReport, FullPulseRecord, HandlerPulse, HandlerReport, HungTask, SendHeartbeat, WorkerActivity, WorkerPulse,
+    BackoffReport, HandlerPulse, HandlerReport, Heartbeat, HungTask, PulseRecord, WorkerActivity, WorkerPulse,
     WorkerReport,
 };
-pub use record::{AgentRecord, PulseRecord, SessionRecord};
+pub use record::{AgentRecord, SessionRecord};
 pub use runs::{EndedRun, RunEnding, TagRuns};
 use serde::{Deserialize, Serialize};
 pub(crate) use workers::WorkerRecord;
@@ -56,6 +56,10 @@ pub struct ProcessIdentity {
 /// # Behavior
 /// - `same_name_is_two_agents`: two processes with the same name get separate sessions and never share ownership.
 /// - `shell_agent_resumes_its_session`: with `resume`, the same name and key map to the same session.
+/// - `generated_name_stays_with_its_conversation`; `generated_name_is_reused_only_without_its_mail`.
+/// - `reply_skips_a_later_holder_of_a_generated_name`.
+/// - `numbered_name_finds_the_same_agent`.
+/// - `returning_process_keeps_its_name`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Register {
     /// The ID to give the agent if it's new.
@@ -88,40 +92,6 @@ pub struct Register {
     pub resume: bool,
     /// Arbitrary metadata, as a JSON object.
     pub metadata: Option<String>,
-}
-
-impl Verb for Register {
-    const NAME: &'static str = "agent/register";
-    type Reply = Registered;
-
-    fn validate(&self) -> Result<()> {
-        check::name("name", &self.name)?;
-        check::name("role", &self.role)?;
-        check::text("key", &self.key, limits::KEY_BYTES)?;
-        check::text_opt("working_on", self.working_on.as_deref(), limits::NOTE_BYTES)?;
-        check::names("capabilities", &self.capabilities, limits::CAPABILITIES)?;
-        check::text("host", &self.host, limits::TITLE_BYTES)?;
-        check::duration("ttl", Some(self.ttl))?;
-        check::text_opt("metadata", self.metadata.as_deref(), limits::NOTE_BYTES)
-    }
-}
-
-/// Registers a new agent, or a new session for an existing one, under a chosen or generated name.
-///
-/// If the name was chosen, this is equivalent to a plain [`Register`].
-///
-/// # Behavior
-/// - `generated_name_stays_with_its_conversation`
-/// - `generated_name_is_reused_only_without_its_mail`
-/// - `reply_skips_a_later_holder_of_a_generated_name`
-/// - `numbered_name_finds_the_same_agent`
-/// - `returning_process_keeps_its_name`
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct RegisterAgent {
-    /// The agent and its session.
-    #[serde(flatten)]
-    pub register: Register,
     /// Whether the name was generated. Unrelated conversations can get the same name by chance, so a generated name
     /// never takes over an agent or inbox that belongs to a different [key](Register::key).
     #[serde(default)]
@@ -131,41 +101,27 @@ pub struct RegisterAgent {
     pub former_name: Option<String>,
 }
 
-impl RegisterAgent {
-    /// Creates a registration under a generated name.
-    #[must_use]
-    pub fn generated(register: Register) -> Self {
-        Self {
-            register,
-            is_generated: true,
-            former_name: None,
-        }
-    }
-}
-
-impl From<Register> for RegisterAgent {
-    fn from(register: Register) -> Self {
-        Self {
-            register,
-            is_generated: false,
-            former_name: None,
-        }
-    }
-}
-
-impl Verb for RegisterAgent {
-    const NAME: &'static str = Register::NAME;
+impl Verb for Register {
+    const NAME: &'static str = "agent/register";
     type Reply = Registered;
 
     fn validate(&self) -> Result<()> {
         if let Some(former) = &self.former_name
-            && *former != self.register.name
+            && *former != self.name
         {
-            let prefix = format!("{}-", self.register.name);
+            let prefix = format!("{}-", self.name);
             let invalid = || Error::invalid("former_name", former, "the configured name, with or without a suffix");
             check::name("former_name", former.strip_prefix(&prefix).ok_or_else(invalid)?)?;
         }
-        self.register.validate()
+
+        check::name("name", &self.name)?;
+        check::name("role", &self.role)?;
+        check::text("key", &self.key, limits::KEY_BYTES)?;
+        check::text_opt("working_on", self.working_on.as_deref(), limits::NOTE_BYTES)?;
+        check::names("capabilities", &self.capabilities, limits::CAPABILITIES)?;
+        check::text("host", &self.host, limits::TITLE_BYTES)?;
+        check::duration("ttl", Some(self.ttl))?;
+        check::text_opt("metadata", self.metadata.as_deref(), limits::NOTE_BYTES)
     }
 }
 
@@ -180,27 +136,6 @@ pub struct Registered {
     pub name: String,
     /// Whether an existing session was resumed.
     pub resumed: bool,
-}
-
-/// Keeps a session alive, along with its locks and claims. It only adds an event when it moves a deadline.
-///
-/// # Behavior
-/// - `session_ends_without_heartbeat`: once the TTL expires, everything it holds is released.
-/// - `heartbeat_is_not_progress`: a heartbeat alone never resets the progress clock.
-/// - `healthy_sessions_are_never_due`: regular heartbeats keep a session's next check in the future.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Heartbeat {
-    /// Whether the caller has also made progress. Background threads send `false`.
-    pub progress: bool,
-}
-
-impl Verb for Heartbeat {
-    const NAME: &'static str = "agent/heartbeat";
-    type Reply = Beat;
-
-    fn validate(&self) -> Result<()> {
-        Ok(())
-    }
 }
 
 /// The outcome of a heartbeat.

@@ -25,40 +25,26 @@ pub use record::{AuditRecord, Extent, SealRecord};
 /// Appends an entry to the audit log. The entry is stored byte for byte as the client sent it.
 ///
 /// # Behavior
-/// - `audit_sequence_has_no_gaps`.
+/// - `audit_sequence_has_no_gaps`; `audit_entry_can_record_a_loss_of_data`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppendAudit {
     /// The entry, as a JSON object with `id`, `time`, `agent`, `decision_type`, `context`, `reason` and `details`.
-    pub entry: String,
-}
-
-impl Verb for AppendAudit {
-    const NAME: &'static str = "audit/append";
-    type Reply = Appended;
-
-    fn validate(&self) -> Result<()> {
-        check::nonblank_text("entry", &self.entry, limits::BLOB_BYTES)
-    }
-}
-
-/// Appends an entry to the audit log. The entry is stored byte for byte as the client sent it.
-///
-/// Unless it reports a loss of data, this is equivalent to a plain [`AppendAudit`].
-///
-/// # Behavior
-/// - `audit_sequence_has_no_gaps`; `audit_entry_can_record_a_loss_of_data`.
-#[doc(hidden)]
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct AppendAuditEntry {
     pub entry: String,
     /// What the backend has lost, if that's what the entry is about.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loss: Option<String>,
 }
 
-impl Verb for AppendAuditEntry {
-    const NAME: &'static str = AppendAudit::NAME;
+impl AppendAudit {
+    /// Creates the request for an ordinary entry.
+    #[must_use]
+    pub fn new(entry: String) -> Self {
+        Self { entry, loss: None }
+    }
+}
+
+impl Verb for AppendAudit {
+    const NAME: &'static str = "audit/append";
     type Reply = Appended;
 
     fn validate(&self) -> Result<()> {

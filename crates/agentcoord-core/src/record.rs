@@ -34,7 +34,7 @@ macro_rules! with_all_records {
         $then!(
             $crate::record::AgentRecord,
             $crate::record::SessionRecord,
-            $crate::agent::FullPulseRecord,
+            $crate::record::PulseRecord,
             $crate::record::LockRecord,
             $crate::record::LockTicketRecord,
             $crate::record::HandoverRecord,

@@ -9,7 +9,7 @@ use crate::check;
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::op::{Blob, Verb};
-use crate::task::{CreateTaskBatch, CreateTasks, Created, NewTask, TaskOptions, TaskSpec};
+use crate::task::{CreateTasks, Created, NewTask, TaskOptions};
 use crate::time::{LeaseMs, NEVER, WallMs};
 
 /// How long a [bid](BidForSchedule) has to stand, in milliseconds. Every process checks more often than that.
@@ -163,7 +163,7 @@ pub struct RunSchedule {
     /// The task.
     pub task: NewTask,
     /// Its options, if it has any.
-    pub options: Option<TaskOptions>,
+    pub(crate) options: Option<TaskOptions>,
     /// Whether to skip this occurrence if the schedule's last task is unfinished.
     #[serde(default)]
     pub skip_if_unfinished: bool,
@@ -172,8 +172,8 @@ pub struct RunSchedule {
 impl RunSchedule {
     /// Creates the request.
     #[must_use]
-    pub fn new(schedule: SetSchedule, task: impl Into<TaskSpec>) -> Self {
-        let mut sealed = CreateTaskBatch::new(vec![task.into()]);
+    pub fn new(schedule: SetSchedule, task: impl Into<NewTask>) -> Self {
+        let mut sealed = CreateTasks::new(vec![task.into()]);
         Self {
             schedule,
             task: sealed.tasks.remove(0),
@@ -195,7 +195,6 @@ impl Verb for RunSchedule {
             let allowed = "one with no key, start time or dependencies, because a schedule creates it many times";
             return Err(Error::invalid("task", &task.title, allowed));
         }
-        TaskOptions::validate_batch(self.options.as_slice(), std::slice::from_ref(task))?;
         CreateTasks::validate_batch(std::slice::from_ref(task))
     }
 

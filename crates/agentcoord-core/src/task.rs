@@ -13,6 +13,7 @@ mod extras;
 pub mod facts;
 mod group;
 mod issue;
+mod options;
 mod pause;
 mod prolong;
 mod ready;
@@ -20,7 +21,6 @@ mod record;
 mod retry;
 mod setters;
 mod settle;
-mod spec;
 mod status;
 mod turn;
 mod wake;
@@ -41,10 +41,12 @@ pub use dependency::{Blocker, Dependency, DependencyRecord, DependencyState, Dep
 pub use edit::EditTask;
 pub(crate) use extras::TaskExtras;
 #[doc(inline)]
-pub use facts::{Hold, StepWait, TaskFacts, WaitCause};
+pub use facts::{Hold, TaskFacts, Wait, WaitCause};
 pub use group::{Group, Membership};
 pub(crate) use group::{HistoryStart, Roster};
 pub use issue::Issue;
+#[doc(hidden)]
+pub use options::TaskOptions;
 pub use pause::{Pause, PauseTasks, ResumeTasks, SweepTasks, Swept, TaskScope};
 #[doc(hidden)]
 pub use prolong::{ProlongTask, Prolonged};
@@ -55,7 +57,6 @@ pub use record::{FailedAttemptRecord, TaskRecord, TaskTicketRecord};
 pub use retry::{FailTask, RedriveTask};
 use serde::{Deserialize, Serialize};
 pub use settle::SettleTask;
-pub use spec::{CreateTaskBatch, TaskOptions, TaskSpec};
 pub use status::TaskStatus;
 pub use turn::{EndTask, NextTasks, TurnTasks, Turned};
 #[doc(hidden)]
@@ -296,6 +297,7 @@ impl Deref for Task {
 
 /// A task together with its large fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct TaskDetail {
     /// The task.
     pub task: Task,

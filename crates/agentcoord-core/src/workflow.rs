@@ -5,19 +5,19 @@ mod known_steps;
 mod messages;
 mod record;
 mod save_many;
-mod wait;
 
 pub use call_log::{CallLogRecord, FailureSite, RedoStep, SaveCallLog};
 #[doc(hidden)]
 pub use known_steps::KnownSteps;
 pub(crate) use messages::{LetterRecord, MailboxRecord, letter_name};
 pub use messages::{SendToTask, Sent, TaskMessage};
+#[doc(hidden)]
+pub use record::StoredKind;
 pub(crate) use record::{RETRY_KIND, StepRecord, step_key, steps_of, steps_of_kind};
 pub use record::{SavedStep, StepKind};
 #[doc(hidden)]
 pub use save_many::SaveSteps;
 use serde::{Deserialize, Serialize};
-pub use wait::{Awaited, Wait};
 
 use crate::approval::{ApprovalRef, RequestApproval};
 #[doc(hidden)]
@@ -26,8 +26,8 @@ use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix, Token};
 use crate::op::{Blob, Verb};
 #[doc(inline)]
-pub use crate::task::facts::Origin;
-use crate::task::{CreateTaskBatch, CreateTasks, Created, NewTask, TaskChanged, TaskOptions};
+pub use crate::task::facts::{Origin, Wait};
+use crate::task::{CreateTasks, Created, NewTask, TaskChanged, TaskOptions};
 use crate::time::LeaseMs;
 use crate::{check, limits};
 
@@ -49,6 +49,8 @@ pub fn check_name(name: &str) -> Result<()> {
 /// - `only_the_claimer_saves_a_step`.
 /// - `saved_steps_outlive_their_claim`, and a saved result is never replaced.
 /// - `saving_a_step_resets_the_crash_count`.
+/// - `steps_and_waits_record_how_long_they_took`.
+/// - `a_cancelled_run_saves_a_late_step_for_its_cleanup`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SaveStep {
     /// The task's full ID, which the value is stored under.
@@ -56,35 +58,50 @@ pub struct SaveStep {
     /// The claim's token.
     pub token: Token,
     /// The kind of step.
-    pub kind: StepKind,
+    pub kind: StoredKind,
     /// The step's name.
     pub name: String,
     /// How long a wait lasts at most, in milliseconds from now.
     pub timeout: Option<u64>,
-    /// How many subtasks the step has once they've all been created, or the number of the message that ends a sleep.
-    /// A function's result has a number that only replays use, to hand concurrent results over in the same order.
-    pub total: u32,
+    /// The number that its [`StepKind`] carries, or 0.
+    pub(crate) total: u32,
     /// Names the value's blob. Set by [`SaveStep::with_value`].
     pub blob: Option<Id>,
     /// The result or outcome as JSON, which is stored as a blob. A wait has none until it's over.
     #[serde(skip)]
     pub value: Option<String>,
+    /// How long the step's function ran, in milliseconds. The backend times waits itself.
+    #[serde(default)]
+    pub took: u64,
+    /// Whether the step has returned after its claim ended. It's then only saved if the task was cancelled under that
+    /// claim, hasn't been retried, and has a cleanup that has never been claimed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_late: bool,
 }
 
 impl SaveStep {
     /// Creates a request that starts a wait, or starts it again.
     #[must_use]
     pub fn new(id: Id, token: Token, kind: StepKind, name: String) -> Self {
+        let (kind, total) = kind.encode();
         Self {
             id,
             token,
             kind,
             name,
             timeout: None,
-            total: 0,
+            total,
             blob: None,
             value: None,
+            took: 0,
+            is_late: false,
         }
+    }
+
+    /// Sets how long the wait lasts at most.
+    #[must_use]
+    pub fn with_timeout(self, timeout: Option<u64>) -> Self {
+        Self { timeout, ..self }
     }
 
     /// Makes the request finish the step with this JSON value.
@@ -104,6 +121,7 @@ impl Verb for SaveStep {
 
     fn validate(&self) -> Result<()> {
         check_name(&self.name)?;
+        check::range("took", self.took, 0, limits::DURATION)?;
         check::range("subtasks", self.total.into(), 0, limits::SUBTASKS as u64)?;
         if let Some(timeout) = self.timeout.filter(|timeout| *timeout > limits::DURATION) {
             return Err(Error::invalid("duration", format!("{timeout} ms"), "at most ten years"));
@@ -116,56 +134,6 @@ impl Verb for SaveStep {
             Some(blob) => Blob::from_text_fields("task", &self.id, [(blob.as_str(), &self.value)]),
             None => Vec::new(),
         }
-    }
-}
-
-/// A [`SaveStep`] that says how long the step's function ran. The backend times waits itself.
-///
-/// # Behavior
-/// - `only_the_claimer_saves_a_step`.
-/// - `saved_steps_outlive_their_claim`, and a saved result is never replaced.
-/// - `saving_a_step_resets_the_crash_count`.
-/// - `steps_and_waits_record_how_long_they_took`.
-/// - `a_cancelled_run_saves_a_late_step_for_its_cleanup`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct SaveTimedStep {
-    /// The step.
-    #[serde(flatten)]
-    pub save: SaveStep,
-    /// In milliseconds.
-    #[serde(default)]
-    pub took: u64,
-    /// Whether the step has returned after its claim ended. It's then only saved if the task was cancelled under that
-    /// claim, hasn't been retried, and has a cleanup that has never been claimed.
-    #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_late: bool,
-}
-
-impl SaveTimedStep {
-    /// Creates the request.
-    #[must_use]
-    pub fn new(save: SaveStep, took: u64) -> Self {
-        Self {
-            save,
-            took,
-            is_late: false,
-        }
-    }
-}
-
-impl Verb for SaveTimedStep {
-    const NAME: &'static str = SaveStep::NAME;
-    type Reply = StepSaved;
-
-    fn validate(&self) -> Result<()> {
-        check::range("took", self.took, 0, limits::DURATION)?;
-        self.save.validate()
-    }
-
-    fn blobs(&self) -> Vec<Blob> {
-        self.save.blobs()
     }
 }
 
@@ -216,6 +184,7 @@ impl Verb for AskApproval {
 /// - `a_task_only_retries_its_own_failed_subtasks`.
 /// - `cancelling_a_task_cancels_its_request_and_subtasks`, in as many transactions as that takes.
 /// - `pruning_keeps_what_a_task_can_still_replay`.
+/// - `a_parent_waits_for_subtasks_that_wait_their_turn`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpawnSubtasks {
     /// The task's short ID.
@@ -226,10 +195,22 @@ pub struct SpawnSubtasks {
     pub name: String,
     /// The step's latest subtask. If it isn't, Redis has lost an earlier batch, and the request is refused.
     pub after: Option<String>,
-    /// The subtasks to create, as [`CreateTasks::new`] returns them.
+    /// The subtasks to create, as [`SpawnSubtasks::with_tasks`] sets them.
     pub tasks: Vec<NewTask>,
     /// The short IDs of subtasks to retry, if they finished without completing.
     pub retry: Vec<String>,
+    /// The options of `tasks`, in the same order. It's empty if no task has any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub options: Vec<TaskOptions>,
+}
+
+impl SpawnSubtasks {
+    /// Makes the request create the tasks of `batch`.
+    #[must_use]
+    pub fn with_tasks(self, batch: CreateTasks) -> Self {
+        let CreateTasks { tasks, options, .. } = batch;
+        Self { tasks, options, ..self }
+    }
 }
 
 impl Verb for SpawnSubtasks {
@@ -248,6 +229,10 @@ impl Verb for SpawnSubtasks {
                 "no key, because subtasks are only created once anyway",
             ));
         }
+        if self.options.iter().any(|options| options.replace) {
+            let allowed = "false for a subtask; to replace other tasks, call `create_task` in a step";
+            return Err(Error::invalid("replace", "true", allowed));
+        }
         if self.tasks.is_empty() {
             return Ok(());
         }
@@ -256,49 +241,6 @@ impl Verb for SpawnSubtasks {
 
     fn blobs(&self) -> Vec<Blob> {
         self.tasks.iter().flat_map(NewTask::blobs).collect()
-    }
-}
-
-/// Creates or retries up to 100 subtasks with their options, as [`SpawnSubtasks`] does.
-///
-/// # Behavior
-/// - `a_parent_waits_for_subtasks_that_wait_their_turn`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct SpawnBatch {
-    /// The subtasks and their step.
-    #[serde(flatten)]
-    pub spawn: SpawnSubtasks,
-    /// See [`CreateTaskBatch::options`].
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub options: Vec<TaskOptions>,
-}
-
-impl SpawnBatch {
-    /// Makes `spawn` create the tasks of `batch`.
-    #[must_use]
-    pub fn new(spawn: SpawnSubtasks, batch: CreateTaskBatch) -> Self {
-        let CreateTaskBatch { tasks, options, .. } = batch;
-        let spawn = SpawnSubtasks { tasks, ..spawn };
-        Self { spawn, options }
-    }
-}
-
-impl Verb for SpawnBatch {
-    const NAME: &'static str = SpawnSubtasks::NAME;
-    type Reply = Created;
-
-    fn validate(&self) -> Result<()> {
-        if self.options.iter().any(|options| options.replace) {
-            let allowed = "false for a subtask; to replace other tasks, call `create_task` in a step";
-            return Err(Error::invalid("replace", "true", allowed));
-        }
-        TaskOptions::validate_batch(&self.options, &self.spawn.tasks)?;
-        self.spawn.validate()
-    }
-
-    fn blobs(&self) -> Vec<Blob> {
-        self.spawn.blobs()
     }
 }
 
@@ -320,7 +262,7 @@ pub struct ParkTask {
     /// The claim's token.
     pub token: Token,
     /// The kind of wait.
-    pub kind: StepKind,
+    pub kind: StoredKind,
     /// The step's name.
     pub name: String,
     /// The task's note while it waits.
@@ -334,7 +276,7 @@ impl ParkTask {
         Self {
             key,
             token,
-            kind: wait.kind(),
+            kind: StoredKind::from(&wait.cause),
             name: wait.step.clone(),
             note: wait.to_string(),
         }

@@ -71,6 +71,8 @@ impl Custody<'_> {
             parent: None,
             resume: false,
             metadata: None,
+            is_generated: false,
+            former_name: None,
         };
         let holder = self.context.connection().await?.run(&Actor::System, register).await?;
 
@@ -290,7 +292,7 @@ async fn keep_alive(connection: Connection, claim: Claim) -> Infallible {
 
     loop {
         tokio::time::sleep(HEARTBEAT_INTERVAL).await;
-        if let Err(error) = connection.run(&holder, Heartbeat { progress: true }).await {
+        if let Err(error) = connection.run(&holder, Heartbeat::with_progress()).await {
             tracing::info!("could not renew the claim on {}: {error}", claim.key);
         }
     }

@@ -4,9 +4,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use agentcoord::core::limits;
 use agentcoord::core::op::Verb;
-use agentcoord::core::task::{Backoff, CreateTaskBatch, CreateTasks};
+use agentcoord::core::task::{Backoff, CreateTasks};
 use agentcoord::core::time::{WallMs, millis};
-use agentcoord::task::TaskSpec;
 use agentcoord::{Error, NewTask, Result};
 use pyo3::prelude::*;
 
@@ -50,37 +49,38 @@ pub(crate) struct TaskOptions {
 }
 
 impl TaskOptions {
-    pub(crate) fn into_new_task(self) -> Result<TaskSpec> {
+    pub(crate) fn into_new_task(self) -> Result<NewTask> {
         let in_millis = |field, value: Option<f64>| value.map(|value| seconds(field, value).map(millis)).transpose();
 
-        let mut spec = TaskSpec::from(NewTask {
-            not_before: self.start_time()?,
-            priority: priority(&self.priority)?,
-            max_attempts: in_range("max_attempts", self.max_attempts, 1..=1_000)?,
-            backoff: in_millis("backoff", self.backoff)?.map(Backoff::from_pause),
-            lease: in_millis("lease", self.lease)?,
-            description: self.description,
-            tags: self.tags,
-            payload: self.payload,
-            depends_on: self.depends_on,
-            key: self.key,
-            touches: self.touches,
-            requires: self.requires,
-            ..NewTask::titled(self.title)
-        });
-        spec.options.replace = self.replace;
-        spec.options.rerun = self.rerun;
-        spec.options.queue_rerun = self.queue_rerun;
-        spec.options.cleanup = self.cleanup;
-        spec.options.cleanup_attempts = self.cleanup_attempts;
-        spec.options.definition = self.definition;
-        spec.options.payload_defaults = self.payload_defaults;
-        spec.options.trace_context = self.trace_context;
-        spec.options.group = self.group;
+        let not_before = self.start_time()?;
+        let mut task = NewTask::titled(self.title)
+            .priority(priority(&self.priority)?)
+            .max_attempts(in_range("max_attempts", self.max_attempts, 1..=1_000)?);
+        task.not_before = not_before;
+        task.backoff = in_millis("backoff", self.backoff)?.map(Backoff::from_pause);
+        task.lease = in_millis("lease", self.lease)?;
+        task.description = self.description;
+        task.tags = self.tags;
+        task.payload = self.payload;
+        task.depends_on = self.depends_on;
+        task.key = self.key;
+        task.touches = self.touches;
+        task.requires = self.requires;
+
+        let options = task.options_mut();
+        options.replace = self.replace;
+        options.rerun = self.rerun;
+        options.queue_rerun = self.queue_rerun;
+        options.cleanup = self.cleanup;
+        options.cleanup_attempts = self.cleanup_attempts;
+        options.definition = self.definition;
+        options.payload_defaults = self.payload_defaults;
+        options.trace_context = self.trace_context;
+        options.group = self.group;
         if let Some(limit) = self.group_limit {
-            spec.options.group_limit = Some(in_range("group_limit", limit, 1..=limits::GROUP_LIMIT)?);
+            options.group_limit = Some(in_range("group_limit", limit, 1..=limits::GROUP_LIMIT)?);
         }
-        Ok(spec)
+        Ok(task)
     }
 
     fn start_time(&self) -> Result<Option<WallMs>> {
@@ -103,20 +103,17 @@ impl TaskOptions {
 
 /// Converts a batch. A large one takes several requests, so it's checked first: a mistake near its end mustn't leave
 /// the earlier tasks behind.
-pub(crate) fn to_new_tasks(batch: Vec<TaskOptions>) -> Result<Vec<TaskSpec>> {
-    let tasks: Vec<TaskSpec> = batch
+pub(crate) fn to_new_tasks(batch: Vec<TaskOptions>) -> Result<Vec<NewTask>> {
+    let tasks: Vec<NewTask> = batch
         .into_iter()
         .map(TaskOptions::into_new_task)
         .collect::<Result<_>>()?;
 
-    for task in tasks
-        .iter()
-        .skip(CreateTasks::chunk(tasks.iter().map(|spec| &spec.task)))
-    {
+    for task in tasks.iter().skip(CreateTasks::chunk(tasks.iter())) {
         // The library checks the paths of the whole batch up front, once it has resolved them.
         let mut without_paths = task.clone();
-        without_paths.task.touches.clear();
-        CreateTaskBatch::new(vec![without_paths]).validate()?;
+        without_paths.touches.clear();
+        CreateTasks::new(vec![without_paths]).validate()?;
     }
     Ok(tasks)
 }

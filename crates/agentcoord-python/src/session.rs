@@ -10,7 +10,7 @@ use agentcoord::core::board::{Mail, ThreadPriority};
 use agentcoord::core::{json, limits};
 use agentcoord::session::SessionBuilder;
 use agentcoord::settings::{AdoptedRedis, GENERIC_REDIS_VARIABLE, keys};
-use agentcoord::task::TaskSpec;
+use agentcoord::task::NewTask;
 use agentcoord::{CoordinationClient, Error};
 use agentcoord_system::files::real;
 use agentcoord_util::environment::Environment;
@@ -511,7 +511,7 @@ async fn create_tasks(
     let tasks = to_new_tasks(tasks)?;
     let has_shape = |payload: &String| json::strip_shape(payload).len() < payload.len();
     // A queued rerun stores its own payload, even as a duplicate.
-    let is_compared = |spec: &TaskSpec| !spec.options.queue_rerun && spec.task.payload.as_ref().is_some_and(has_shape);
+    let is_compared = |task: &NewTask| !task.options().queue_rerun && task.payload.as_ref().is_some_and(has_shape);
     let is_typed = Vec::from_iter(tasks.iter().map(is_compared));
     let client = writer.first_session();
 

@@ -1,6 +1,6 @@
 //! Readable forms of stored records, for comparing two backends.
 
-use agentcoord_core::agent::FullPulseRecord;
+use agentcoord_core::agent::PulseRecord;
 use agentcoord_core::op::decode;
 use agentcoord_core::record::{
     AgentRecord, ApprovalRecord, AuditRecord, ClientRecord, DependencyRecord, FailedAttemptRecord, HandoverRecord,
@@ -22,7 +22,7 @@ pub fn describe(table: Table, bytes: &[u8]) -> String {
     match table {
         Table::Agent => as_record::<AgentRecord>(bytes),
         Table::Session => as_record::<SessionRecord>(bytes),
-        Table::Pulse => as_record::<FullPulseRecord>(bytes),
+        Table::Pulse => as_record::<PulseRecord>(bytes),
         Table::Lock => as_record::<LockRecord>(bytes),
         Table::LockTicket => as_record::<LockTicketRecord>(bytes),
         Table::Handover => as_record::<HandoverRecord>(bytes),

@@ -3,8 +3,8 @@
 //! This isn't a conformance case, because a harness only has one epoch.
 
 use agentcoord_core::approval::{ApprovalStatus, RequestApproval};
-use agentcoord_core::task::{SnoozeTask, TaskStatus};
-use agentcoord_core::workflow::{Awaited, SaveStep, StepKind};
+use agentcoord_core::task::{SnoozeTask, TaskStatus, WaitCause};
+use agentcoord_core::workflow::StepKind;
 use agentcoord_core::{Error, limits};
 
 use crate::actor::{Scene, TestClient, numbered_tasks};
@@ -60,19 +60,14 @@ pub async fn run(before: &Scene, restart: impl FnOnce() -> Scene) {
 /// Starts a sleep, a wait for a message, a wait for subtasks and a snooze. Returns their tasks.
 async fn start_waits(agent: &TestClient, duration: u64) -> Vec<String> {
     let mut keys = Vec::new();
-    for (kind, total, awaited) in [
-        (StepKind::Sleep, 0, Awaited::Time),
-        (StepKind::Sleep, 1, Awaited::Time),
-        (StepKind::Subtasks, 1, Awaited::Subtasks(1)),
+    for (kind, awaited) in [
+        (StepKind::Sleep, WaitCause::Sleep),
+        (StepKind::Receive { number: 1 }, WaitCause::Message),
+        (StepKind::Subtasks { count: 1 }, WaitCause::Subtasks(1)),
     ] {
         let run = agent.start_workflow().await;
         run.spawn("wait", numbered_tasks(1)).await;
-        let save = SaveStep {
-            total,
-            timeout: Some(duration),
-            ..run.save_request(kind, "wait")
-        };
-        agent.run(save).await.expect("claimed");
+        run.start_wait(kind, "wait", Some(duration)).await;
         assert_eq!(run.park("wait", awaited).await, TaskStatus::Scheduled);
         keys.push(run.claim.key);
     }

@@ -293,11 +293,9 @@ fn fit_in_variable(front_end: &impl FrontEnd, task: &TaskDetail, task_json: &str
         return Ok(without_results);
     }
 
-    let without_texts = TaskDetail {
-        description: None,
-        payload: None,
-        result: None,
-        ..task.clone()
-    };
+    let mut without_texts = task.clone();
+    without_texts.description = None;
+    without_texts.payload = None;
+    without_texts.result = None;
     front_end.encode(without_texts, None)
 }

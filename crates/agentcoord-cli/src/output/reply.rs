@@ -81,7 +81,9 @@ pub(crate) struct ModelReply {
 impl ModelReply {
     pub(crate) fn from_step(step: &SavedStep) -> Self {
         match &step.value {
-            Some(json) if step.kind == StepKind::Step && !step.name.ends_with(RUN_SUMMARY_SUFFIX) => Self::parse(json),
+            Some(json) if matches!(step.kind, StepKind::Step { .. }) && !step.name.ends_with(RUN_SUMMARY_SUFFIX) => {
+                Self::parse(json)
+            }
             _ => Self::default(),
         }
     }

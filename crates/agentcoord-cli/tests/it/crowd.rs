@@ -44,6 +44,8 @@ pub(crate) async fn fill(repository: &Repository) -> agentcoord::Result<()> {
             parent: None,
             resume: true,
             metadata: None,
+            is_generated: false,
+            former_name: None,
         };
         sessions.push(connection.run(&Actor::System, register).await?.session);
     }

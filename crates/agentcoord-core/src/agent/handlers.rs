@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::workers::ANY_TAG;
-use super::{Beat, Heartbeat, TagRuns};
+use super::{Beat, TagRuns};
 use crate::error::Result;
 use crate::ids::Token;
 use crate::op::Verb;
@@ -14,10 +14,8 @@ use crate::{check, limits};
 /// Keeps a session alive, and reports on its handlers. It only adds an event when it moves a deadline, adds a tag or
 /// samples a backlog.
 ///
-/// Without any handlers, this is equivalent to a plain [`Heartbeat`].
-///
 /// # Behavior
-/// - `session_ends_without_heartbeat`; `heartbeat_is_not_progress`.
+/// - `session_ends_without_heartbeat`; `heartbeat_is_not_progress`; `healthy_sessions_are_never_due`.
 /// - `each_handler_has_its_own_progress`; `handler_is_only_excused_by_its_own_wait_or_job`.
 /// - `only_a_lost_worker_leaves_its_tasks_unserved`; `a_successor_closes_a_vacancy`.
 /// - `a_clean_exit_says_whether_the_worker_was_a_service`; `workers_sample_the_backlog_when_it_changes`.
@@ -27,7 +25,7 @@ use crate::{check, limits};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
-pub struct SendHeartbeat {
+pub struct Heartbeat {
     /// Whether the session as a whole has made progress.
     pub progress: bool,
     /// Up to 64 handlers.
@@ -47,7 +45,16 @@ pub struct SendHeartbeat {
     pub runs: Vec<TagRuns>,
 }
 
-impl SendHeartbeat {
+impl Heartbeat {
+    /// Reports that the session as a whole has made progress.
+    #[must_use]
+    pub fn with_progress() -> Self {
+        Self {
+            progress: true,
+            ..Self::default()
+        }
+    }
+
     /// Reports on all of a session's handlers. If there are too many, this keeps those that are most likely to be hung.
     #[must_use]
     pub fn for_all(mut handlers: Vec<HandlerReport>) -> Self {
@@ -78,8 +85,8 @@ impl SendHeartbeat {
     }
 }
 
-impl Verb for SendHeartbeat {
-    const NAME: &'static str = Heartbeat::NAME;
+impl Verb for Heartbeat {
+    const NAME: &'static str = "agent/heartbeat";
     type Reply = Beat;
 
     fn validate(&self) -> Result<()> {
@@ -215,18 +222,17 @@ pub struct HandlerPulse {
 }
 
 record! {
-    /// A [`PulseRecord`](super::PulseRecord) with all its fields. That type has been released, so it can't have more.
+    /// The times of a session's last heartbeat and last progress, and what that heartbeat reported.
     ///
-    /// It does no harm if an older release or a failover drops the others, because the next heartbeat restores them.
+    /// It does no harm if a failover drops the report, because the next heartbeat restores it.
     /// `runs` is only set in a session's [second pulse](TagRuns::pulse_key).
-    #[doc(hidden)]
-    FullPulseRecord {
+    PulseRecord {
         beat: LeaseMs, progress: LeaseMs;;
         handlers: Vec<HandlerPulse>, worker: WorkerPulse, runs: Vec<TagRuns>
     }
 }
 
-impl Record for FullPulseRecord {
+impl Record for PulseRecord {
     const TABLE: Table = Table::Pulse;
 
     fn entries(&self, _key: &str, _out: &mut Vec<Entry>) {}

@@ -177,17 +177,6 @@ impl Record for SessionRecord {
     }
 }
 
-record! {
-    /// The times of a session's last heartbeat and last progress.
-    PulseRecord { beat: LeaseMs, progress: LeaseMs; }
-}
-
-impl Record for PulseRecord {
-    const TABLE: Table = Table::Pulse;
-
-    fn entries(&self, _key: &str, _out: &mut Vec<Entry>) {}
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,8 +1,8 @@
 //! The rules for agents and sessions.
 
 use crate::agent::{
-    Beat, Deregister, Deregistered, EvictAgent, Evicted, FullPulseRecord, HandlerPulse, LeaveAgent, Register,
-    RegisterAgent, Registered, SendHeartbeat, SessionKind, Tick, Ticked, UpdateAgent, WorkerPulse,
+    Beat, Deregister, Deregistered, EvictAgent, Evicted, HandlerPulse, Heartbeat, LeaveAgent, PulseRecord, Register,
+    Registered, SessionKind, Tick, Ticked, UpdateAgent, WorkerPulse,
 };
 use crate::engine::{LEADER, NEW_SESSION};
 use crate::error::{Noun, Policy, Refusal};
@@ -20,13 +20,7 @@ use crate::record::{AgentRecord, InboxRecord, SessionRecord};
 use crate::table::{Range, index};
 use crate::time::NEVER;
 
-pub(super) fn register(txn: &mut Transaction<'_>, request: RegisterAgent) -> TransactionResult<Registered> {
-    let RegisterAgent {
-        register: request,
-        is_generated,
-        former_name,
-    } = request;
-
+pub(super) fn register(txn: &mut Transaction<'_>, request: Register) -> TransactionResult<Registered> {
     if txn.get::<SessionRecord>(request.session.as_str())?.is_some() {
         return Err(Policy::IdTaken.into());
     }
@@ -41,14 +35,14 @@ pub(super) fn register(txn: &mut Transaction<'_>, request: RegisterAgent) -> Tra
         // A command that runs under its agent's name acts for that agent, instead of becoming a second one with that
         // name.
         Some(parent) if parent.agent.name == request.name => (parent.agent_key, parent.agent),
-        _ => match find_existing_agent(txn, &request, is_generated, former_name)? {
+        _ => match find_existing_agent(txn, &request)? {
             ExistingAgent::Live(key, agent) => return resume_session(txn, key, agent, request),
             ExistingAgent::Ended(key, mut agent) => {
                 reuse_agent(&mut agent, &request);
                 txn.put(&key, &agent)?;
                 (key, agent)
             }
-            ExistingAgent::New(name) => create_agent(txn, &request, is_generated, name)?,
+            ExistingAgent::New(name) => create_agent(txn, &request, name)?,
         },
     };
 
@@ -157,14 +151,9 @@ enum ExistingAgent {
 ///
 /// That's the caller's own agent if its session has ended or the caller resumes it. Failing that, a chosen name takes
 /// over from whichever agent last had it.
-fn find_existing_agent(
-    txn: &mut Transaction<'_>,
-    request: &Register,
-    is_generated: bool,
-    former_name: Option<String>,
-) -> TransactionResult<ExistingAgent> {
+fn find_existing_agent(txn: &mut Transaction<'_>, request: &Register) -> TransactionResult<ExistingAgent> {
     // A caller whose session expired gets its former name back, unless a live agent has it.
-    if let Some(name) = former_name {
+    if let Some(name) = request.former_name.clone() {
         let Some(entry) = txn.scan(&Range::under(&["name", &name]), 1)?.pop() else {
             return Ok(ExistingAgent::New(Some(name)));
         };
@@ -194,7 +183,7 @@ fn find_existing_agent(
 
         let may_resume = is_own && request.resume;
         // Only a name that the caller chose can take over someone else's agent.
-        let may_reuse = is_own || !is_generated;
+        let may_reuse = is_own || !request.is_generated;
         if is_live && may_resume {
             return Ok(ExistingAgent::Live(key, agent));
         }
@@ -244,13 +233,12 @@ fn resolve_parent(txn: &mut Transaction<'_>, parent: &Owner) -> TransactionResul
 fn create_agent(
     txn: &mut Transaction<'_>,
     request: &Register,
-    is_generated: bool,
     name: Option<String>,
 ) -> TransactionResult<(String, AgentRecord)> {
     let key = txn.allocate_key::<AgentRecord>(&request.agent, |record| &record.id)?;
     let name = match name {
         Some(name) => name,
-        None => allocate_name(txn, &request.name, &key, is_generated)?,
+        None => allocate_name(txn, &request.name, &key, request.is_generated)?,
     };
     let agent = AgentRecord {
         id: request.agent.clone(),
@@ -267,7 +255,7 @@ fn create_agent(
 
     let inbox = Principal::Agent(&agent.name).to_string();
     // A chosen name continues its inbox. In a new inbox, earlier messages to the agent's role don't count as unread.
-    if is_generated || txn.get::<InboxRecord>(&inbox)?.is_none() {
+    if request.is_generated || txn.get::<InboxRecord>(&inbox)?.is_none() {
         let read = txn.state.seq;
         txn.put(&inbox, &InboxRecord { read })?;
     }
@@ -300,7 +288,7 @@ pub(super) fn has_mail(txn: &mut Transaction<'_>, name: &str) -> TransactionResu
     Ok(!txn.scan(&Range::under(&["inbox", &address]), 1)?.is_empty())
 }
 
-pub(super) fn heartbeat(txn: &mut Transaction<'_>, request: SendHeartbeat) -> TransactionResult<Beat> {
+pub(super) fn heartbeat(txn: &mut Transaction<'_>, request: Heartbeat) -> TransactionResult<Beat> {
     let actor = txn.require_actor_without_heartbeat()?;
     // A heartbeat alone isn't progress, because the thread that sends it keeps running while the agent is hung.
     txn.record_actor_heartbeat(&actor, request.progress)?;
@@ -328,8 +316,8 @@ fn postpone_check(txn: &mut Transaction<'_>, key: &str, session: &SessionRecord)
     Ok(())
 }
 
-fn record_handlers(txn: &mut Transaction<'_>, session: &str, request: &SendHeartbeat) -> TransactionResult<()> {
-    let Some(mut pulse) = txn.get::<FullPulseRecord>(session)? else {
+fn record_handlers(txn: &mut Transaction<'_>, session: &str, request: &Heartbeat) -> TransactionResult<()> {
+    let Some(mut pulse) = txn.get::<PulseRecord>(session)? else {
         return Ok(());
     };
     let mut earlier = pulse.handlers.take().unwrap_or_default();

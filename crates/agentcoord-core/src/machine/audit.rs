@@ -1,6 +1,6 @@
 //! The rules for the append-only audit log.
 
-use crate::audit::{AppendAuditEntry, Appended, DataLoss, SealAudit, Sealed};
+use crate::audit::{AppendAudit, Appended, DataLoss, SealAudit, Sealed};
 use crate::error::Policy;
 use crate::limits::SEAL_RUN;
 use crate::machine::transaction::{Transaction, TransactionResult};
@@ -8,7 +8,7 @@ use crate::op::Actor;
 use crate::record::{AuditRecord, SealRecord};
 use crate::time::NEVER;
 
-pub(super) fn append(txn: &mut Transaction<'_>, request: AppendAuditEntry) -> TransactionResult<Appended> {
+pub(super) fn append(txn: &mut Transaction<'_>, request: AppendAudit) -> TransactionResult<Appended> {
     if matches!(txn.call.actor, Actor::Session(_)) {
         txn.require_actor()?;
     }

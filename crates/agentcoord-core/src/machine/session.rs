@@ -1,6 +1,6 @@
 //! Ends sessions, and hands over what they held, a bounded amount per transaction.
 
-use crate::agent::{EXPIRY_REASON, FullPulseRecord, SessionKind};
+use crate::agent::{EXPIRY_REASON, PulseRecord, SessionKind};
 use crate::engine::session_end_topic;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
@@ -100,7 +100,7 @@ pub(super) fn release_holdings(
         // to it.
         session.settling = None;
         txn.put(key, &session)?;
-        txn.delete::<FullPulseRecord>(key)?;
+        txn.delete::<PulseRecord>(key)?;
     }
     Ok(holdings.len() as u64)
 }

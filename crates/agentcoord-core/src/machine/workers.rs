@@ -1,7 +1,7 @@
 //! Records the tags of workers, and what they leave behind.
 
 use crate::agent::{
-    ANY_TAG, FullPulseRecord, LastWorker, SendHeartbeat, SessionKind, TagRuns, Vacancy, WorkerRecord, Workforce,
+    ANY_TAG, Heartbeat, LastWorker, PulseRecord, SessionKind, TagRuns, Vacancy, WorkerRecord, Workforce,
 };
 use crate::key_table::KeyKind;
 use crate::limits;
@@ -38,7 +38,7 @@ pub(super) fn enlist(
     txn: &mut Transaction<'_>,
     key: &str,
     session: &SessionRecord,
-    request: &SendHeartbeat,
+    request: &Heartbeat,
 ) -> TransactionResult<()> {
     let tags = &request.tags;
     if tags.is_empty() {
@@ -97,7 +97,7 @@ pub(super) fn record_runs(txn: &mut Transaction<'_>, key: &str, runs: Vec<TagRun
         return Ok(());
     }
 
-    let pulse = FullPulseRecord {
+    let pulse = PulseRecord {
         beat: txn.now,
         progress: txn.now,
         handlers: None,
@@ -110,7 +110,7 @@ pub(super) fn record_runs(txn: &mut Transaction<'_>, key: &str, runs: Vec<TagRun
 /// Adds an ended session's last report to the records of its tags.
 pub(super) fn keep_runs(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
     let key = TagRuns::pulse_key(key);
-    let Some(pulse) = txn.get::<FullPulseRecord>(&key)? else {
+    let Some(pulse) = txn.get::<PulseRecord>(&key)? else {
         return Ok(());
     };
 
@@ -119,7 +119,7 @@ pub(super) fn keep_runs(txn: &mut Transaction<'_>, key: &str) -> TransactionResu
         stored.merge(&report);
         put_runs(txn, stored)?;
     }
-    txn.delete::<FullPulseRecord>(&key)
+    txn.delete::<PulseRecord>(&key)
 }
 
 /// Counts a crash, if this worker has started since the last one. Otherwise, they were probably lost together.

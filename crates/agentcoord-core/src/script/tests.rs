@@ -8,11 +8,9 @@ use serde::de::{DeserializeOwned, Deserializer, Visitor};
 use serde::forward_to_deserialize_any;
 
 use super::*;
-use crate::agent::Register;
 use crate::key_table::KeyKind;
 use crate::op::Verb;
 use crate::table::Table;
-use crate::workflow::{SaveStep, SpawnSubtasks};
 use crate::{record, time};
 
 /// A deserializer that only records which fields a struct asks for.
@@ -55,18 +53,7 @@ fn list_verbs() -> Vec<(&'static str, Vec<&'static str>)> {
                 vec![$((<crate::$noun::$request>::NAME, field_names::<crate::$noun::$request>())),+]
             };
         }
-    let mut verbs = with_all_verbs!(list);
-
-    // Serde doesn't list the fields of a struct that flattens another.
-    for (name, fields) in &mut verbs {
-        match *name {
-            Register::NAME => *fields = [field_names::<Register>(), vec!["is_generated", "former_name"]].concat(),
-            SaveStep::NAME => *fields = [field_names::<SaveStep>(), vec!["took", "is_late"]].concat(),
-            SpawnSubtasks::NAME => *fields = [field_names::<SpawnSubtasks>(), vec!["options"]].concat(),
-            _ => {}
-        }
-    }
-    verbs
+    with_all_verbs!(list)
 }
 
 fn list_script_files() -> Vec<String> {

@@ -8,8 +8,7 @@ use futures_util::future::{try_join, try_join3, try_join4};
 use super::holdings::Holdings;
 use super::{MAX_CANDIDATES, Store, record_keys};
 use crate::agent::{
-    Agent, AgentRegistry, AgentState, EXPIRY_REASON, FullPulseRecord, HungTask, Identity, SessionKind, Suspect,
-    Suspicion,
+    Agent, AgentRegistry, AgentState, EXPIRY_REASON, HungTask, Identity, PulseRecord, SessionKind, Suspect, Suspicion,
 };
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, Ticket};
@@ -26,7 +25,7 @@ pub(super) struct AgentRows {
     pub(super) key: String,
     pub(super) agent: AgentRecord,
     pub(super) session: SessionRecord,
-    pub(super) heartbeat: Option<FullPulseRecord>,
+    pub(super) heartbeat: Option<PulseRecord>,
 }
 
 impl AgentRows {
@@ -53,7 +52,7 @@ impl AgentRows {
     }
 }
 
-fn is_session_live(session: &SessionRecord, heartbeat: Option<&FullPulseRecord>, state: &State) -> bool {
+fn is_session_live(session: &SessionRecord, heartbeat: Option<&PulseRecord>, state: &State) -> bool {
     session.is_live(heartbeat.map_or(0, |heartbeat| heartbeat.beat), &state.clock)
 }
 
@@ -82,10 +81,7 @@ impl Store {
     }
 
     /// Reads sessions and their heartbeats, in the same order as `ids`.
-    async fn read_sessions(
-        &self,
-        ids: &[String],
-    ) -> Result<(Vec<Option<SessionRecord>>, Vec<Option<FullPulseRecord>>)> {
+    async fn read_sessions(&self, ids: &[String]) -> Result<(Vec<Option<SessionRecord>>, Vec<Option<PulseRecord>>)> {
         // Ending a session deletes its heartbeat. In the other order, one that's closing could seem to have expired.
         let (heartbeats, sessions) = try_join(self.get_all(ids), self.get_all(ids)).await?;
         Ok((sessions, heartbeats))
@@ -141,7 +137,7 @@ impl Store {
         let (agent, session_record, heartbeat, state) = try_join4(
             self.get::<AgentRecord>(key),
             self.get::<SessionRecord>(session.as_str()),
-            self.get::<FullPulseRecord>(session.as_str()),
+            self.get::<PulseRecord>(session.as_str()),
             self.state(),
         )
         .await?;

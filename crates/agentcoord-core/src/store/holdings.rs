@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::{try_join, try_join_all, try_join5};
 
 use super::{Store, record_keys};
-use crate::agent::{FullPulseRecord, HandlerPulse, WorkerPulse};
+use crate::agent::{HandlerPulse, PulseRecord, WorkerPulse};
 use crate::boxed;
 use crate::error::Result;
 use crate::lock::LockPath;
@@ -162,7 +162,7 @@ impl Store {
 
     pub(super) async fn read_handler(&self, task: &TaskRecord) -> Result<Option<HandlerPulse>> {
         let Some(session) = &task.session else { return Ok(None) };
-        let pulse = self.get::<FullPulseRecord>(session.as_str()).await?;
+        let pulse = self.get::<PulseRecord>(session.as_str()).await?;
         let mut handlers = pulse.and_then(|pulse| pulse.handlers).into_iter().flatten();
         Ok(handlers.find(|handler| Some(handler.token) == task.token))
     }
@@ -214,7 +214,7 @@ impl Store {
             self.get_all::<LockRecord>(&lock_keys),
             self.get_all::<LockTicketRecord>(&ticket_keys),
             self.get_keyed::<TaskRecord>(task_keys),
-            self.get_keyed::<FullPulseRecord>(claimants),
+            self.get_keyed::<PulseRecord>(claimants),
             self.get_keyed::<ApprovalRecord>(record_keys(&requested)),
         )
         .await?;

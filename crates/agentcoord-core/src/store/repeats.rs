@@ -12,7 +12,7 @@ use crate::error::Result;
 use crate::key_table::KeyKind;
 use crate::record::ApprovalRecord;
 use crate::request::KeyRecord;
-use crate::task::{NewTask, TaskOptions};
+use crate::task::NewTask;
 use crate::{boxed, json};
 
 /// What an idempotency key was used for.
@@ -23,22 +23,20 @@ struct KeyUse {
 
 impl Store {
     /// Rewrites each sealed task that repeats a stored task, or an earlier one in the list, apart from the order or
-    /// the new defaults in its payload. Returns whether there were any. `options` are as in their request.
+    /// the new defaults in its payload. Returns whether there were any.
     #[doc(hidden)]
     #[boxed]
-    pub async fn align_repeated_tasks(&self, tasks: &mut [NewTask], options: &[TaskOptions]) -> Result<bool> {
+    pub async fn align_repeated_tasks(&self, tasks: &mut [NewTask]) -> Result<bool> {
         let mut uses = self.read_conflicting_uses(tasks).await?;
         let mut has_changed = false;
 
-        let no_options = TaskOptions::default();
-        for (index, task) in tasks.iter_mut().enumerate() {
-            let options = options.get(index).unwrap_or(&no_options);
+        for task in tasks {
             // A queued rerun is never refused, and its own payload has to win.
-            if options.queue_rerun {
+            if task.options.queue_rerun {
                 continue;
             }
             let Some(name) = task.key.clone() else { continue };
-            if let Some(aligned) = uses.get(&name).and_then(|earlier| align_task(task, options, earlier)) {
+            if let Some(aligned) = uses.get(&name).and_then(|earlier| align_task(task, earlier)) {
                 *task = aligned;
                 has_changed = true;
             }
@@ -106,15 +104,16 @@ impl Store {
 }
 
 /// Returns the task with the earlier payload, if they only differ in that payload's order or new defaults.
-fn align_task(task: &NewTask, options: &TaskOptions, earlier: &KeyUse) -> Option<NewTask> {
+fn align_task(task: &NewTask, earlier: &KeyUse) -> Option<NewTask> {
     let payload = task.payload.as_ref()?;
-    if task.digest == earlier.digest || !json::is_same_apart_from(&earlier.payload, payload, &options.payload_defaults)
+    if task.digest == earlier.digest
+        || !json::is_same_apart_from(&earlier.payload, payload, &task.options.payload_defaults)
     {
         return None;
     }
 
     let mut aligned = task.clone();
     aligned.payload = Some(earlier.payload.clone());
-    let aligned = options.seal(aligned);
+    let aligned = aligned.seal();
     (aligned.digest == earlier.digest).then_some(aligned)
 }

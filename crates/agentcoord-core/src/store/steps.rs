@@ -11,9 +11,9 @@ use crate::ids::Id;
 use crate::op::Blob;
 use crate::record::KeyRecord;
 use crate::table::Keyed;
-use crate::task::{TaskRecord, WaitCause};
+use crate::task::TaskRecord;
 use crate::time::{Deadline, WallMs};
-use crate::workflow::{KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, step_key, steps_of};
+use crate::workflow::{KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, StoredKind, step_key, steps_of};
 
 impl Store {
     /// Returns the saved steps of the task with this full ID, in the order they were saved.
@@ -44,13 +44,7 @@ impl Store {
         let Some(wait) = task.facts().wait() else {
             return Ok(None);
         };
-        let kind = match wait.cause {
-            WaitCause::Approval(_) => StepKind::Approval,
-            WaitCause::Subtasks(_) => StepKind::Subtasks,
-            WaitCause::Sleep | WaitCause::Message => StepKind::Sleep,
-        };
-
-        let key = step_key(&task.id, kind.word(), wait.step);
+        let key = step_key(&task.id, StoredKind::from(&wait.cause).word(), &wait.step);
         let stored = self.get::<KeyRecord>(&key).await?;
         stored
             .map(|record| Ok(StepRecord::decode(&key, record)?.at))
@@ -59,7 +53,7 @@ impl Store {
 
     /// Reads when one of a task's waits times out.
     #[doc(hidden)]
-    pub async fn wait_deadline(&self, task: &Id, kind: StepKind, name: &str) -> Result<Option<Deadline>> {
+    pub async fn wait_deadline(&self, task: &Id, kind: StoredKind, name: &str) -> Result<Option<Deadline>> {
         let key = step_key(task, kind.word(), name);
         let stored = self.get::<KeyRecord>(&key).await?;
         stored
@@ -158,15 +152,15 @@ fn build_step(key: &str, record: &StepRecord, value: Option<String>) -> Result<S
         return Err(Error::corrupt(key, "its value is missing"));
     }
 
-    let kind = StepKind::ALL.into_iter().find(|known| known.word() == kind);
+    let kind = StoredKind::ALL.into_iter().find(|known| known.word() == kind);
+    let kind = kind.ok_or_else(|| Error::corrupt(key, "a newer version saved it"))?;
     Ok(SavedStep {
         name: name.to_owned(),
-        kind: kind.ok_or_else(|| Error::corrupt(key, "a newer version saved it"))?,
+        kind: StepKind::decode(kind, record.total),
         saved_at: record.at,
         took: record.took,
         value,
         targets: record.targets().map(str::to_owned).collect(),
-        total: record.total,
         until: record.until,
         deadline: record.deadline(),
         retried_at: None,

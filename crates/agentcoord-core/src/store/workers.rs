@@ -8,7 +8,7 @@ use futures_util::future::{try_join, try_join3};
 
 use super::{FETCH_PAGE_SIZE, Store, record_keys};
 use crate::agent::{
-    ANY_TAG, FullPulseRecord, LastWorker, LiveWorker, SessionKind, TagRuns, UnservedTasks, Vacancy, WorkerActivity,
+    ANY_TAG, LastWorker, LiveWorker, PulseRecord, SessionKind, TagRuns, UnservedTasks, Vacancy, WorkerActivity,
     WorkerPulse, WorkerRecord, Workforce,
 };
 use crate::ids::Id;
@@ -43,7 +43,7 @@ impl Store {
     #[boxed]
     pub async fn worker_activity(&self, workers: &[LiveWorker]) -> Result<Vec<Option<WorkerActivity>>> {
         let keys = Vec::from_iter(workers.iter().map(|worker| worker.session.to_string()));
-        let (pulses, state) = try_join(self.get_all::<FullPulseRecord>(&keys), self.state()).await?;
+        let (pulses, state) = try_join(self.get_all::<PulseRecord>(&keys), self.state()).await?;
         let describe = |pulse: Option<_>| Some(describe_activity(pulse?, &state.clock));
         Ok(pulses.into_iter().map(describe).collect())
     }
@@ -53,7 +53,7 @@ impl Store {
     #[boxed]
     pub async fn reported_runs(&self, workers: &[LiveWorker]) -> Result<Vec<Vec<TagRuns>>> {
         let keys = Vec::from_iter(workers.iter().map(|worker| TagRuns::pulse_key(worker.session.as_str())));
-        let pulses = self.get_all::<FullPulseRecord>(&keys).await?;
+        let pulses = self.get_all::<PulseRecord>(&keys).await?;
         let reports = pulses.into_iter().map(|pulse| pulse.and_then(|pulse| pulse.runs));
         Ok(reports.map(Option::unwrap_or_default).collect())
     }
@@ -188,7 +188,7 @@ impl Store {
     }
 }
 
-fn describe_activity(pulse: FullPulseRecord, clock: &LeaseClock) -> WorkerActivity {
+fn describe_activity(pulse: PulseRecord, clock: &LeaseClock) -> WorkerActivity {
     // A session's own progress includes whatever else its program does. But it's all there is for a plain claim.
     let (reported_at, progress, backoffs) = match pulse.worker {
         Some(WorkerPulse { at, report }) => (at, at.saturating_sub(report.quiet_for), report.backoffs),

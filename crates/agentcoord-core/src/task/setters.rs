@@ -1,15 +1,22 @@
-//! Builder methods for [`NewTask`] and [`TaskSpec`]. Values are validated when the task is created.
+//! Builder methods for [`NewTask`]. Values are validated when the task is created.
 
 use std::time::{Duration, SystemTime};
 
 use serde::Serialize;
 
-use super::{Backoff, NewTask, TaskSpec};
+use super::{Backoff, NewTask};
 use crate::error::Result;
 use crate::json;
 use crate::time::millis;
 
 impl NewTask {
+    /// Sets the title.
+    #[must_use]
+    pub fn title(mut self, title: impl Into<String>) -> Self {
+        self.title = title.into();
+        self
+    }
+
     /// Sets the long description.
     #[must_use]
     pub fn description(mut self, description: impl Into<String>) -> Self {
@@ -118,85 +125,4 @@ impl NewTask {
 /// Clamps times before 1970 to 0, since they're in the past either way.
 fn unix_millis(time: SystemTime) -> u64 {
     time.duration_since(SystemTime::UNIX_EPOCH).map_or(0, millis)
-}
-
-/// Gives [`TaskSpec`] the same setters, so that they can come in any order.
-macro_rules! forward_setters {
-    ($($name:ident($argument:ident: $type:ty)),* $(,)?) => {
-        impl TaskSpec {$(
-            #[doc = concat!("See [`NewTask::", stringify!($name), "()`].")]
-            #[must_use]
-            pub fn $name(mut self, $argument: $type) -> Self {
-                self.task = self.task.$name($argument);
-                self
-            }
-        )*}
-    };
-}
-
-forward_setters! {
-    description(description: impl Into<String>),
-    tag(tag: impl Into<String>),
-    requires(capability: impl Into<String>),
-    priority(priority: u8),
-    depends_on(id: impl Into<String>),
-    depends_on_all(ids: impl IntoIterator<Item = impl AsRef<str>>),
-    touches(path: impl Into<String>),
-    max_attempts(attempts: u32),
-    backoff(backoff: impl Into<Backoff>),
-    lease(lease: Duration),
-    not_before(time: SystemTime),
-    delay(delay: Duration),
-    key(key: impl Into<String>),
-}
-
-impl TaskSpec {
-    /// See [`NewTask::payload()`].
-    ///
-    /// # Errors
-    /// Returns `Invalid` if the value can't be represented as JSON.
-    pub fn payload(mut self, payload: impl Serialize) -> Result<Self> {
-        self.task = self.task.payload(payload)?;
-        Ok(self)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_group_can_be_set_before_any_other_setter() {
-        macro_rules! compare {
-            ($($name:ident $arguments:tt $(.$then:ident $with:tt)?),*) => {{
-                let task = NewTask::titled("Reply");
-                $(assert_eq!(
-                    task.clone().group("chat").$name $arguments $(.$then $with)?,
-                    task.clone().$name $arguments $(.$then $with)?.group("chat"),
-                );)*
-                [$(stringify!($name)),*]
-            }};
-        }
-
-        let compared = compare!(
-            description("Be kind"),
-            payload(7).expect("a number is JSON"),
-            tag("chat"),
-            requires("gpu"),
-            priority(5),
-            depends_on("3225ab01"),
-            depends_on_all(["3225ab01"]),
-            touches("src/"),
-            max_attempts(9),
-            backoff(Duration::from_secs(9)),
-            lease(Duration::from_secs(9)),
-            not_before(SystemTime::UNIX_EPOCH),
-            // Any other delay would depend on the clock.
-            delay(Duration::MAX),
-            key("reply-1")
-        );
-
-        let (setters, _) = include_str!("setters.rs").split_once("\n}\n").expect("the first block");
-        assert_eq!(compared.len(), setters.matches("pub fn ").count(), "add the new setter");
-    }
 }

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::{RETRY_KIND, SaveStep, SavedStep, StepKind, StepRecord, step_key};
+use super::{RETRY_KIND, SaveStep, SavedStep, StepRecord, StoredKind, step_key};
 use crate::ids::Id;
 use crate::limits;
 use crate::table::Keyed;
@@ -32,7 +32,7 @@ pub struct KnownSteps {
 
 impl KnownSteps {
     /// Notes that a step is about to be saved. It does no harm if that never happens.
-    pub fn expect_step(&mut self, task: &Id, kind: StepKind, name: &str) {
+    pub fn expect_step(&mut self, task: &Id, kind: StoredKind, name: &str) {
         let key = step_key(task, kind.word(), name);
         self.settled.remove(&key);
         self.unsettled.insert(key);

@@ -10,7 +10,7 @@ use std::collections::HashSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::record::SavedStep;
+use super::record::{SavedStep, StepKind};
 use crate::error::Result;
 use crate::ids::Id;
 use crate::op::{Blob, Verb};
@@ -116,23 +116,15 @@ pub(crate) fn letter_name(task: &Id, number: u32) -> String {
 }
 
 impl SavedStep {
-    /// Returns whether this is a wait for a message. Its `kind` is then [`Sleep`](super::StepKind::Sleep).
-    #[must_use]
-    pub fn is_receive(&self) -> bool {
-        self.message_number().is_some()
-    }
-
-    /// Returns the name of the method that was called.
-    #[must_use]
-    pub fn method(&self) -> &'static str {
-        if self.is_receive() { "receive" } else { self.kind.word() }
-    }
-
     /// Returns the message that it has received, as JSON.
     #[must_use]
     pub fn message(&self) -> Option<&str> {
-        let list = self.value.as_deref().filter(|_| self.is_receive())?;
-        list.strip_prefix('[')?
+        let StepKind::Receive { .. } = self.kind else {
+            return None;
+        };
+        self.value
+            .as_deref()?
+            .strip_prefix('[')?
             .strip_suffix(']')
             .filter(|json| !json.is_empty())
     }
@@ -141,6 +133,10 @@ impl SavedStep {
     #[must_use]
     pub fn list_read_messages(steps: &[Self]) -> HashSet<u32> {
         let received = steps.iter().filter(|step| step.message().is_some());
-        received.filter_map(Self::message_number).collect()
+        let numbers = received.filter_map(|step| match step.kind {
+            StepKind::Receive { number } => Some(number),
+            _ => None,
+        });
+        numbers.collect()
     }
 }

@@ -13,21 +13,89 @@ use crate::key_table::KeyKind;
 use crate::request::KeyRecord;
 use crate::string_enum::string_enum;
 use crate::table::Range;
+use crate::task::WaitCause;
 use crate::time::{Deadline, LeaseMs, NEVER, WallMs, system_time};
 
+/// The method that a handler called to save a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StepKind {
+    /// A function's result.
+    Step {
+        /// Lets a replay hand concurrent results over in the same order.
+        order: u32,
+    },
+    /// A wait for an approval.
+    Approval,
+    /// A wait for subtasks.
+    Subtasks {
+        /// How many there are once they've all been created.
+        count: u32,
+    },
+    /// A wait for some time to pass.
+    Sleep,
+    /// A wait for a message.
+    Receive {
+        /// The message that it waits for or has received. A task's messages are numbered from 1.
+        number: u32,
+    },
+}
+
+impl StepKind {
+    /// Returns the method's name.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Receive { .. } => "receive",
+            other => other.encode().0.word(),
+        }
+    }
+
+    /// Returns the kind in the step's key, and the `total` in its record.
+    pub(crate) fn encode(self) -> (StoredKind, u32) {
+        match self {
+            Self::Step { order } => (StoredKind::Step, order),
+            Self::Approval => (StoredKind::Approval, 0),
+            Self::Subtasks { count } => (StoredKind::Subtasks, count),
+            Self::Sleep => (StoredKind::Sleep, 0),
+            Self::Receive { number } => (StoredKind::Sleep, number),
+        }
+    }
+
+    pub(crate) fn decode(kind: StoredKind, total: u32) -> Self {
+        match (kind, total) {
+            (StoredKind::Step, order) => Self::Step { order },
+            (StoredKind::Approval, _) => Self::Approval,
+            (StoredKind::Subtasks, count) => Self::Subtasks { count },
+            (StoredKind::Sleep, 0) => Self::Sleep,
+            (StoredKind::Sleep, number) => Self::Receive { number },
+        }
+    }
+}
+
 string_enum! {
-    /// The method that a handler called to save a step.
+    /// The kind in a step's key. Releases call any other kind corrupt.
     #[derive(Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
-    StepKind::word, ALL {
+    StoredKind::word, ALL {
         /// A function's result.
         Step = "step",
         /// A wait for an approval.
         Approval = "approval",
         /// A wait for subtasks.
         Subtasks = "subtasks",
-        /// A wait for some time to pass.
+        /// A wait for some time to pass, or for a message.
         Sleep = "sleep",
+    }
+}
+
+impl From<&WaitCause> for StoredKind {
+    fn from(cause: &WaitCause) -> Self {
+        match cause {
+            WaitCause::Approval(_) => Self::Approval,
+            WaitCause::Subtasks(_) => Self::Subtasks,
+            WaitCause::Sleep | WaitCause::Message => Self::Sleep,
+        }
     }
 }
 
@@ -43,7 +111,7 @@ pub(crate) fn steps_of(task: &Id) -> Range {
     KeyKind::SavedStep.entries_under(task)
 }
 
-pub(crate) fn steps_of_kind(task: &Id, kind: StepKind) -> Range {
+pub(crate) fn steps_of_kind(task: &Id, kind: StoredKind) -> Range {
     KeyKind::SavedStep.entries_under(format_args!("{task}/{}", kind.word()))
 }
 
@@ -124,9 +192,6 @@ pub struct SavedStep {
     pub value: Option<String>,
     /// The short IDs of the approval or the subtasks that it waits for.
     pub targets: Vec<String>,
-    /// A number whose meaning depends on the kind of step. Read it through [`SavedStep::order`],
-    /// [`SavedStep::message_number`] or [`SavedStep::subtask_count`].
-    pub total: u32,
     /// When a sleep ends or a wait times out, on the [lease clock](crate::time). [`NEVER`] means that there's no limit.
     pub until: LeaseMs,
     /// Like `until`, but it also counts the time during which the lease clock was paused.
@@ -139,7 +204,7 @@ impl SavedStep {
     /// Creates a step without any times or targets, for tests.
     #[doc(hidden)]
     #[must_use]
-    pub fn sample(name: &str, kind: StepKind, total: u32, value: Option<&str>) -> Self {
+    pub fn sample(name: &str, kind: StepKind, value: Option<&str>) -> Self {
         Self {
             name: name.to_owned(),
             kind,
@@ -147,7 +212,6 @@ impl SavedStep {
             took: 0,
             value: value.map(str::to_owned),
             targets: Vec::new(),
-            total,
             until: NEVER,
             deadline: NEVER.into(),
             retried_at: None,
@@ -159,25 +223,6 @@ impl SavedStep {
     pub fn saved_at(&self) -> SystemTime {
         system_time(self.saved_at)
     }
-
-    /// Returns the number that a replay uses to put concurrent results in order, if this is a function's result.
-    #[must_use]
-    pub fn order(&self) -> Option<u32> {
-        (self.kind == StepKind::Step).then_some(self.total)
-    }
-
-    /// Returns the number of the message that it waits for or has received, if this is a wait for a message. A task's
-    /// messages are numbered from 1.
-    #[must_use]
-    pub fn message_number(&self) -> Option<u32> {
-        (self.kind == StepKind::Sleep && self.total > 0).then_some(self.total)
-    }
-
-    /// Returns how many subtasks it has once they've all been created, if this is a wait for subtasks.
-    #[must_use]
-    pub fn subtask_count(&self) -> Option<u32> {
-        (self.kind == StepKind::Subtasks).then_some(self.total)
-    }
 }
 
 #[cfg(test)]
@@ -185,19 +230,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_accessor_only_reads_its_own_kind_of_step() {
-        for (kind, total, expected) in [
-            (StepKind::Step, 3, [Some(3), None, None]),
-            (StepKind::Step, 0, [Some(0), None, None]),
-            (StepKind::Sleep, 3, [None, Some(3), None]),
-            (StepKind::Sleep, 0, [None, None, None]),
-            (StepKind::Subtasks, 3, [None, None, Some(3)]),
-            (StepKind::Subtasks, 0, [None, None, Some(0)]),
-            (StepKind::Approval, 0, [None, None, None]),
+    fn each_kind_is_stored_as_releases_expect() {
+        for (kind, word, total) in [
+            (StepKind::Step { order: 3 }, "step", 3),
+            (StepKind::Step { order: 0 }, "step", 0),
+            (StepKind::Receive { number: 3 }, "sleep", 3),
+            (StepKind::Sleep, "sleep", 0),
+            (StepKind::Subtasks { count: 3 }, "subtasks", 3),
+            (StepKind::Subtasks { count: 0 }, "subtasks", 0),
+            (StepKind::Approval, "approval", 0),
         ] {
-            let step = SavedStep::sample("call", kind, total, None);
-            let numbers = [step.order(), step.message_number(), step.subtask_count()];
-            assert_eq!(numbers, expected, "{kind:?} with {total}");
+            let (stored, number) = kind.encode();
+            assert_eq!((stored.word(), number), (word, total));
+            assert_eq!(StepKind::decode(stored, number), kind);
         }
     }
 }

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{SaveTimedStep, StepSaved};
+use super::{SaveStep, StepSaved};
 use crate::error::{Refusal, Result};
 use crate::op::{Blob, Verb};
 use crate::{check, limits};
 
-/// Saves steps of any of the tasks that a session has claimed, as that many [`SaveTimedStep`] requests would.
+/// Saves steps of any of the tasks that a session has claimed, as that many [`SaveStep`] requests would.
 ///
 /// # Behavior
 /// - `a_batch_saves_its_steps_in_order`, and repeating it returns the original reply.
@@ -16,13 +16,13 @@ use crate::{check, limits};
 #[non_exhaustive]
 pub struct SaveSteps {
     /// There can be at most [`limits::TURN`].
-    pub steps: Vec<SaveTimedStep>,
+    pub steps: Vec<SaveStep>,
 }
 
 impl SaveSteps {
     /// Creates the request.
     #[must_use]
-    pub fn new(steps: Vec<SaveTimedStep>) -> Self {
+    pub fn new(steps: Vec<SaveStep>) -> Self {
         Self { steps }
     }
 }
@@ -33,10 +33,10 @@ impl Verb for SaveSteps {
 
     fn validate(&self) -> Result<()> {
         check::range("steps", self.steps.len() as u64, 1, limits::TURN as u64)?;
-        self.steps.iter().try_for_each(SaveTimedStep::validate)
+        self.steps.iter().try_for_each(SaveStep::validate)
     }
 
     fn blobs(&self) -> Vec<Blob> {
-        self.steps.iter().flat_map(SaveTimedStep::blobs).collect()
+        self.steps.iter().flat_map(SaveStep::blobs).collect()
     }
 }

@@ -146,9 +146,7 @@ pub(super) fn complete_failover(
         request: RequestNo(1),
         actor: Actor::System,
         fence: None,
-        body: AppendAudit {
-            entry: audit.replace("{carried}", &events.len().to_string()),
-        },
+        body: AppendAudit::new(audit.replace("{carried}", &events.len().to_string())),
     };
     machine::run(&mut rows, &Call::encode(&op)?, reading)?;
     rows.flush()?;
@@ -176,6 +174,9 @@ fn refresh_heartbeats(txn: &Transaction<'_>, rows: &mut SqliteRows<'_>, reading:
     let heartbeat = PulseRecord {
         beat: clock.now,
         progress: clock.now,
+        handlers: None,
+        worker: None,
+        runs: None,
     }
     .stored()?;
 

@@ -56,10 +56,7 @@ fn data_survives_reopening() {
         let engine = store.engine();
         let agent = Agent::register(engine.clone(), "ada").await;
 
-        let task = NewTask {
-            description: Some("long text".into()),
-            ..NewTask::titled("with text")
-        };
+        let task = NewTask::titled("with text").description("long text");
         let id = task.id.clone();
         let create = CreateTasks::new(vec![task]);
         let created = answer::<CreateTasks>(&engine.step(agent.call(agent.session(), create)).await.unwrap()).unwrap();

@@ -89,6 +89,8 @@ impl Agent {
             parent: None,
             resume: false,
             metadata: None,
+            is_generated: false,
+            former_name: None,
         };
         let _registered = agent.run_as(Actor::System, body).await.unwrap();
         agent

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use agentcoord::Error;
 use agentcoord::backend::{Connection, Store};
-use agentcoord::core::agent::{Register, RegisterAgent};
+use agentcoord::core::agent::Register;
 use agentcoord::core::boxed;
 use agentcoord::core::lock::Lock;
 use agentcoord::core::op::{Actor, sha256};
@@ -259,8 +259,11 @@ async fn identify_by_generated_name(invocation: &Invocation, name: &str) -> Resu
         return Ok((agent.session.into(), agent.name));
     }
 
-    let registration = invocation.new_registration(name, "agent");
-    let caller = invocation.register(RegisterAgent::generated(registration)).await?;
+    let registration = Register {
+        is_generated: true,
+        ..invocation.new_registration(name, "agent")
+    };
+    let caller = invocation.register(registration).await?;
     Ok((caller.session.into(), caller.name))
 }
 
@@ -279,9 +282,10 @@ async fn identify_subagent(
 
     let registration = Register {
         parent: Some(parent),
+        is_generated: true,
         ..invocation.new_registration(&name, SUBAGENT_ROLE)
     };
-    let caller = invocation.register(RegisterAgent::generated(registration)).await?;
+    let caller = invocation.register(registration).await?;
 
     state.update(|state| state.subagents.insert(caller.session.clone()));
     Ok((caller.session.into(), caller.name))

@@ -43,7 +43,7 @@ pub(crate) async fn update_agent(agent: &Agent, update: UpdateAgent) -> Result<(
 
 /// Shows that the agent is making progress, for events that write nothing else.
 pub(crate) async fn send_heartbeat(agent: &Agent) -> Result<()> {
-    let heartbeat = Heartbeat { progress: true };
+    let heartbeat = Heartbeat::with_progress();
     agent.connection.run(&agent.actor(), heartbeat).await?;
     Ok(())
 }

@@ -117,7 +117,7 @@ impl<'a> DiffBuilder<'a> {
                 .filter_map(|&other| Some(ids[other].as_ref()?.to_string()))
                 .collect();
 
-            let task = match self.items.get(slot) {
+            let mut task = match self.items.get(slot) {
                 Some(_) => build_task(slot),
                 None => build_checkpoint(self.file, &depends_on),
             };
@@ -128,7 +128,8 @@ impl<'a> DiffBuilder<'a> {
                 self.record(Mismatch::Bridged, title.clone());
             }
 
-            match seal_and_validate(NewTask { depends_on, ..task }) {
+            task.depends_on = depends_on;
+            match seal_and_validate(task) {
                 Ok(task) => self.diff.new.push(PlannedTask {
                     task,
                     dependency_titles: waits_for.iter().map(|&other| self.title(other)).collect(),
@@ -202,12 +203,9 @@ fn build_checkpoint(file: &str, depends_on: &[String]) -> NewTask {
          are completed."
     );
 
-    NewTask {
-        key: Some(format!("{KEY_PREFIX}{id}")),
-        id,
-        description: Some(description),
-        // It takes no time, and it holds up everything after it.
-        priority: 5,
-        ..NewTask::titled("Checkpoint: nothing to do, just mark it as done")
-    }
+    let mut task = NewTask::titled("Checkpoint: nothing to do, just mark it as done").description(description);
+    task.key = Some(format!("{KEY_PREFIX}{id}"));
+    task.id = id;
+    // It takes no time, and it holds up everything after it.
+    task.priority(5)
 }

@@ -146,9 +146,7 @@ async fn create_tasks(
 ) -> agentcoord::Result<()> {
     while !tasks.is_empty() {
         let count = CreateTasks::chunk(tasks.iter());
-        let request = CreateTasks {
-            tasks: tasks.drain(..count).collect(),
-        };
+        let request = CreateTasks::from_sealed(tasks.drain(..count).collect());
 
         for task in connection.run(actor, request).await?.items {
             report.count_creation(&task);

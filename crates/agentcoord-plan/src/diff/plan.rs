@@ -118,11 +118,9 @@ impl Plan {
 
         builder.add_new_tasks(|index| {
             let identity = ids.allocate(&items[index]);
-            NewTask {
-                id: identity.id,
-                key: Some(identity.idempotency_key),
-                ..desired_task(&items[index])
-            }
+            let mut task = desired_task(&items[index]).key(identity.idempotency_key);
+            task.id = identity.id;
+            task
         });
 
         for task in orphans.iter().filter(|task| task.progress() == Progress::Queued) {
@@ -279,12 +277,10 @@ pub(crate) fn describe_excerpt(title: &str, text: String, context: &str, path: &
 
 /// The task that an item describes, apart from its identity and dependencies.
 pub(crate) fn desired_task(item: &Item) -> NewTask {
-    let defaults = NewTask::titled(item.title.clone());
-    NewTask {
-        description: item.description.clone(),
-        tags: item.tags.clone(),
-        touches: item.touches.clone(),
-        priority: item.priority.unwrap_or(defaults.priority),
-        ..defaults
-    }
+    let mut task = NewTask::titled(item.title.clone());
+    task.priority = item.priority.unwrap_or(task.priority);
+    task.description = item.description.clone();
+    task.tags = item.tags.clone();
+    task.touches = item.touches.clone();
+    task
 }

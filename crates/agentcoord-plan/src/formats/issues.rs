@@ -38,10 +38,9 @@ pub(crate) struct ParsedIssue {
 impl ParsedIssue {
     /// Returns the task, linked to its issue.
     pub(crate) fn to_task(&self) -> NewTask {
-        NewTask {
-            issue: Some(self.issue.clone()),
-            ..self.task.clone()
-        }
+        let mut task = self.task.clone();
+        task.issue = Some(self.issue.clone());
+        task
     }
 
     /// Reads statements such as `Depends on #12`, and task lists of other issues.
@@ -214,14 +213,12 @@ fn parse_issue(fields: Line) -> Result<ParsedIssue, IssueError> {
         .filter(|body| !body.trim().is_empty());
     let labels = fields.labels.unwrap_or_default();
 
-    let task = seal_and_validate(NewTask {
-        id: Issue::task_id(fields.number),
-        // With this key, two concurrent imports create one task, and neither of them fails.
-        key: Some(format!("{KEY_PREFIX}issue/{}", fields.number)),
-        description,
-        tags: labels.iter().take(limits::TAGS).map(label_to_tag).collect(),
-        ..NewTask::titled(fields.title)
-    })?;
+    // With this key, two concurrent imports create one task, and neither of them fails.
+    let mut task = NewTask::titled(fields.title).key(format!("{KEY_PREFIX}issue/{}", fields.number));
+    task.id = Issue::task_id(fields.number);
+    task.description = description;
+    task.tags = labels.iter().take(limits::TAGS).map(label_to_tag).collect();
+    let task = seal_and_validate(task)?;
 
     let issue = Issue {
         number: fields.number,

@@ -6,7 +6,7 @@ use agentcoord::core::json::JsonText;
 use agentcoord::core::limits;
 use agentcoord::core::op::{Verb, sha256};
 use agentcoord::core::task::facts::import::KEY_PREFIX;
-use agentcoord::core::task::{Backoff, CreateTaskBatch, NewTask, TaskOptions, TaskSpec};
+use agentcoord::core::task::{Backoff, CreateTasks, NewTask, TaskOptions};
 use agentcoord_util::duration::{self, DurationError};
 use agentcoord_util::priority::{self, PriorityError};
 use agentcoord_util::timestamp::{self, TimestampError};
@@ -21,7 +21,6 @@ use crate::source::text::{is_blank, normalize_json_whitespace};
 pub(crate) struct ParsedLine {
     /// The sealed task, with placeholders for its dependencies.
     pub(crate) task: NewTask,
-    pub(crate) options: TaskOptions,
     /// The keys and ids that it depends on. They can only be resolved once every line has been read.
     pub(crate) references: Vec<String>,
     /// Whether the task's key comes from the line, rather than being generated.
@@ -122,16 +121,16 @@ pub(crate) fn parse_line(root: &Path, line: Line<'_>) -> Result<Option<ParsedLin
         let error = agentcoord::Error::invalid("rerun", given, "a key to be set as well");
         return Err(LineError::InvalidTask(error));
     }
+    *task.options_mut() = options;
     task.key.get_or_insert_with(|| generate_key(text, line.number));
 
     task.depends_on.sort();
     task.depends_on.dedup();
     let references = task.depends_on.clone();
 
-    let task = seal_with_placeholders(task, &options).map_err(LineError::InvalidTask)?;
+    let task = seal_with_placeholders(task).map_err(LineError::InvalidTask)?;
     Ok(Some(ParsedLine {
         task,
-        options,
         references,
         has_own_key,
     }))
@@ -191,15 +190,13 @@ fn build_options(fields: &TaskFields) -> Result<TaskOptions, LineError> {
 }
 
 fn build_task(root: &Path, fields: TaskFields) -> Result<NewTask, LineError> {
-    let mut task = NewTask {
-        description: fields.description,
-        tags: fields.tags,
-        requires: fields.requires,
-        depends_on: fields.depends_on,
-        payload: fields.payload.map(|payload| payload.to_string()),
-        key: fields.key,
-        ..NewTask::titled(fields.title)
-    };
+    let mut task = NewTask::titled(fields.title);
+    task.description = fields.description;
+    task.tags = fields.tags;
+    task.requires = fields.requires;
+    task.depends_on = fields.depends_on;
+    task.payload = fields.payload.map(|payload| payload.to_string());
+    task.key = fields.key;
 
     if let Some(priority) = fields.priority {
         task.priority = parse_priority(priority)?;
@@ -225,12 +222,10 @@ fn build_task(root: &Path, fields: TaskFields) -> Result<NewTask, LineError> {
 
 /// Seals the task with its references as written, because the ids that they resolve to differ between imports and
 /// mustn't affect the digest. Placeholders then stand in for them, so only their number is validated.
-fn seal_with_placeholders(task: NewTask, options: &TaskOptions) -> agentcoord::Result<NewTask> {
+fn seal_with_placeholders(task: NewTask) -> agentcoord::Result<NewTask> {
     let placeholder = task.id.as_str().to_owned();
 
-    let mut spec = TaskSpec::from(task);
-    spec.options = options.clone();
-    let mut request = CreateTaskBatch::new(vec![spec]);
+    let mut request = CreateTasks::new(vec![task]);
     request.tasks[0].depends_on.fill(placeholder);
     request.validate()?;
     Ok(request.tasks.remove(0))

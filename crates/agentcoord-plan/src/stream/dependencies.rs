@@ -8,7 +8,7 @@ use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::record::KeyRecord;
-use agentcoord::core::task::TaskSpec;
+use agentcoord::core::task::NewTask;
 
 use super::keys::{KeyIndex, LOOKUP_BATCH_KEYS};
 use crate::error::PlanError;
@@ -54,7 +54,7 @@ impl References {
         for reference in parsed.references {
             self.lines.entry(reference).or_default().push(line);
         }
-        if parsed.options.queue_rerun {
+        if parsed.task.options().queue_rerun {
             self.queued_reruns.push(line);
         }
     }
@@ -136,7 +136,7 @@ async fn report_missing_tasks(
 /// A task whose references have been replaced with task ids.
 #[derive(Debug)]
 pub(super) struct ResolvedTask {
-    pub(super) spec: TaskSpec,
+    pub(super) task: NewTask,
     pub(super) depends_on_earlier_line: bool,
 }
 
@@ -191,10 +191,7 @@ impl DependencyResolver {
     /// Resolves a line's references, and remembers its task for later lines. Lines must be passed in order.
     pub(super) fn resolve(&mut self, line: ParsedLine) -> Result<ResolvedTask, ReferenceError> {
         let ParsedLine {
-            mut task,
-            options,
-            references,
-            ..
+            mut task, references, ..
         } = line;
 
         let depends_on_earlier_line = references.iter().any(|reference| self.task_ids.contains_key(reference));
@@ -209,21 +206,19 @@ impl DependencyResolver {
         {
             let is_busy = self.busy_keys.contains(key);
             let is_stuck = self.stuck_keys.remove(key) || (is_busy && follows_stuck_task);
-            if options.rerun && is_stuck {
+            if task.options().rerun && is_stuck {
                 self.stuck_keys.insert(key.clone());
             }
 
-            let is_freed = options.rerun && (is_stuck || !is_busy);
+            let is_freed = task.options().rerun && (is_stuck || !is_busy);
             *task_id = Some(match self.used_keys.remove(key) {
                 Some(used) if used.digest == task.digest && !is_freed => used.key,
                 _ => task.id.as_str().to_owned(),
             });
         }
 
-        let mut spec = TaskSpec::from(task);
-        spec.options = options;
         Ok(ResolvedTask {
-            spec,
+            task,
             depends_on_earlier_line,
         })
     }

@@ -84,19 +84,19 @@ impl KeyCollector {
             line: u32::try_from(line.number).unwrap_or(u32::MAX),
         });
         // A queued rerun may differ from its key's task in any way.
-        if parsed.options.queue_rerun {
+        if parsed.task.options().queue_rerun {
             return;
         }
         self.unchecked.push(UncheckedKey {
             key: key.clone(),
             line: line.number,
             task_digest: parsed.task.digest.clone(),
-            is_rerun: parsed.options.rerun,
+            is_rerun: parsed.task.options().rerun,
         });
-        self.unchecked_tasks.push(NewTask {
-            depends_on: parsed.references.clone(),
-            ..parsed.task.clone()
-        });
+
+        let mut task = parsed.task.clone();
+        task.depends_on = parsed.references.clone();
+        self.unchecked_tasks.push(task);
         self.unchecked_bytes += line.bytes.len();
     }
 
@@ -119,7 +119,7 @@ impl KeyCollector {
         let mut tasks = mem::take(&mut self.unchecked_tasks);
         self.unchecked_bytes = 0;
         if tasks.iter().any(NewTask::has_keyed_payload) {
-            store.align_repeated_tasks(&mut tasks, &[]).await?;
+            store.align_repeated_tasks(&mut tasks).await?;
         }
 
         let keys: Vec<&str> = unchecked.iter().map(|entry| entry.key.as_str()).collect();

@@ -91,10 +91,10 @@ async fn drain_into_preview(
 ) -> agentcoord::Result<()> {
     let keys: Vec<&str> = batch.iter().filter_map(|line| line.task.key.as_deref()).collect();
     let mut existing_tasks = store.held_task_keys(&keys).await?;
-    free_finished_keys(store, &mut existing_tasks, |index| batch[index].options.rerun).await?;
+    free_finished_keys(store, &mut existing_tasks, |index| batch[index].task.options().rerun).await?;
 
     for (line, existing) in batch.drain(..).zip(existing_tasks) {
-        match existing.filter(|record| record.digest == line.task.digest && !line.options.queue_rerun) {
+        match existing.filter(|record| record.digest == line.task.digest && !line.task.options().queue_rerun) {
             Some(_) => preview.report.duplicates += 1,
             None => preview.add(PlannedChange::create(line.task.title, line.references)),
         }

@@ -5,7 +5,7 @@ use std::mem;
 
 use agentcoord::backend::Connection;
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::{CreateTaskBatch, CreateTasks, Created, TaskSpec};
+use agentcoord::core::task::{CreateTasks, Created, NewTask};
 use agentcoord::core::{boxed, limits};
 use tokio::task::JoinHandle;
 
@@ -32,7 +32,7 @@ pub enum TaskIds {
 /// The tasks of consecutive lines.
 #[derive(Debug, Default)]
 struct Batch {
-    tasks: Vec<TaskSpec>,
+    tasks: Vec<NewTask>,
     first_line: usize,
     last_line: usize,
     bytes: usize,
@@ -87,8 +87,8 @@ impl<'a> BatchWriter<'a> {
         batch.last_line = line.number;
         batch.bytes += line.bytes.len();
         // A task can only be created once its dependencies exist, and a group runs in the order of creation.
-        batch.is_ordered |= resolved.depends_on_earlier_line || resolved.spec.options.group.is_some();
-        batch.tasks.push(resolved.spec);
+        batch.is_ordered |= resolved.depends_on_earlier_line || resolved.task.options().group.is_some();
+        batch.tasks.push(resolved.task);
     }
 
     pub(super) fn has_full_batch(&self) -> bool {
@@ -106,8 +106,8 @@ impl<'a> BatchWriter<'a> {
             self.wait_for_responses(max_pending).await?;
 
             // Keep the tasks' digests as they are. They cover the references, rather than the resolved ids.
-            let count = CreateTasks::chunk(batch.tasks.iter().map(|spec| &spec.task));
-            let request = CreateTaskBatch::from_sealed(batch.tasks.drain(..count));
+            let count = CreateTasks::chunk(batch.tasks.iter());
+            let request = CreateTasks::from_sealed(batch.tasks.drain(..count).collect());
 
             let connection = self.connection.clone();
             let actor = self.actor.clone();

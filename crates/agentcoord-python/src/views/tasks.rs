@@ -8,7 +8,7 @@ use agentcoord::core::task::{Task, TaskDetail, TaskFilter, TaskStatus};
 use agentcoord::core::workflow::{CallLogRecord, SavedStep, StepKind, TaskMessage};
 use agentcoord::flow::{Pause, TaskScope};
 use agentcoord::session::ReopeningClient;
-use agentcoord::workflow::{StepWait, WaitCause};
+use agentcoord::workflow::{Wait, WaitCause};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use tokio::sync::Mutex;
@@ -247,8 +247,8 @@ fn detail_record(
     record("TaskDetail", &fields)
 }
 
-fn wait_record(py: Python<'_>, wait: StepWait<'_>) -> PyResult<Object> {
-    let approval = match wait.cause {
+fn wait_record(py: Python<'_>, wait: Wait) -> PyResult<Object> {
+    let approval = match &wait.cause {
         WaitCause::Approval(id) => Some(id),
         _ => None,
     };
@@ -260,12 +260,12 @@ fn wait_record(py: Python<'_>, wait: StepWait<'_>) -> PyResult<Object> {
 
 fn step_record(py: Python<'_>, step: SavedStep) -> PyResult<Object> {
     let is_finished = step.value.is_some();
-    let method = step.method();
+    let method = step.kind.word();
     let (result, approval, subtasks) = match step.kind {
-        StepKind::Step => (step.value, None, Vec::new()),
+        StepKind::Step { .. } => (step.value, None, Vec::new()),
         StepKind::Approval => (None, step.targets.into_iter().next(), Vec::new()),
-        StepKind::Subtasks => (None, None, step.targets),
-        StepKind::Sleep => (step.message().map(str::to_owned), None, Vec::new()),
+        StepKind::Subtasks { .. } => (None, None, step.targets),
+        _ => (step.message().map(str::to_owned), None, Vec::new()),
     };
 
     let fields = fields!(

@@ -202,7 +202,7 @@ async fn lost_reply_is_an_unknown_outcome_and_a_later_request_succeeds() {
 
     // Heartbeats succeed until the server starts sleeping.
     let error = wait::until_ok_async("a heartbeat to fail", async || {
-        let result = client.send(&ann, Heartbeat { progress: false }).await;
+        let result = client.send(&ann, Heartbeat::default()).await;
         result.err().ok_or("it succeeded")
     })
     .await;

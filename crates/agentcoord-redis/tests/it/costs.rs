@@ -17,10 +17,7 @@ use agentcoord_core::task::{
 use crate::server::{Client, Server, acquire, register};
 
 fn tagged_task(title: &str, tag: &str) -> NewTask {
-    NewTask {
-        tags: vec![tag.to_owned()],
-        ..NewTask::titled(title)
-    }
+    NewTask::titled(title).tag(tag)
 }
 
 fn claim_request(tags: &[&str]) -> ClaimTask {
@@ -123,10 +120,7 @@ async fn claim_cost_does_not_depend_on_the_number_of_tags_and_tasks() {
     let (small_cost, first) = measure_claim(&server, &client, &ann, claim_request(&["wanted"])).await;
     let (small_cost_any, second) = measure_claim(&server, &client, &ann, claim_request(&[])).await;
 
-    let others = (0..10_000).map(|n| NewTask {
-        priority: 5,
-        ..tagged_task("other", &format!("tag {n:05}"))
-    });
+    let others = (0..10_000).map(|n| tagged_task("other", &format!("tag {n:05}")).priority(5));
     create_tasks(&client, others.collect()).await;
     let (large_cost, third) = measure_claim(&server, &client, &ann, claim_request(&["wanted"])).await;
     let (large_cost_any, _) = measure_claim(&server, &client, &ann, claim_request(&[])).await;
@@ -154,10 +148,10 @@ async fn claim_cost_does_not_depend_on_tasks_that_need_other_capabilities() {
     let registered = client.send(&Actor::System, body).await.unwrap();
     let ann = Actor::Session(registered.session);
 
-    let gpu_task = |n: usize| NewTask {
-        priority: 5,
-        requires: vec![format!("gpu {n:04}")],
-        ..tagged_task("other", "a")
+    let gpu_task = |n: usize| {
+        let mut task = tagged_task("other", "a").priority(5);
+        task.requires = vec![format!("gpu {n:04}")];
+        task
     };
     create_tasks(
         &client,
@@ -182,9 +176,10 @@ async fn claim_cost_does_not_depend_on_the_number_of_overdue_claims() {
     for count in [50, 1_000] {
         let client = Client::create(&server).await;
         let (ann, _) = client.register("ann").await;
-        let active = (0..count).map(|_| NewTask {
-            lease: Some(5_000),
-            ..tagged_task("active", "a")
+        let active = (0..count).map(|_| {
+            let mut task = tagged_task("active", "a");
+            task.lease = Some(5_000);
+            task
         });
         create_tasks(&client, active.collect()).await;
         for _ in 0..count {
@@ -273,18 +268,20 @@ async fn bulk_create_reads_each_empty_queue_once() {
 
     let tags: Vec<String> = (0..16).map(|tag| format!("tag {tag}")).collect();
     let tasks: Vec<_> = (0..100)
-        .map(|n| NewTask {
-            tags: tags.clone(),
-            ..NewTask::titled(format!("task {n}"))
+        .map(|n| {
+            let mut task = NewTask::titled(format!("task {n}"));
+            task.tags = tags.clone();
+            task
         })
         .collect();
     let measure_create = async || {
         let before = server.command_count().await;
         let fresh = tasks
             .iter()
-            .map(|task| NewTask {
-                id: Id::random(),
-                ..task.clone()
+            .map(|task| {
+                let mut task = task.clone();
+                task.id = Id::random();
+                task
             })
             .collect();
         create_tasks(&client, fresh).await;
@@ -316,10 +313,8 @@ async fn each_dependency_of_a_new_task_costs_one_call() {
     create_tasks(&client, parts).await;
 
     let before = server.command_count().await;
-    let whole = NewTask {
-        depends_on,
-        ..NewTask::titled("whole")
-    };
+    let mut whole = NewTask::titled("whole");
+    whole.depends_on = depends_on;
     create_tasks(&client, vec![whole]).await;
     let calls = server.command_count().await - before;
     assert!(calls <= limits::DEPENDENCIES as u64 + 20, "{calls} calls");

@@ -189,7 +189,15 @@ async fn failback_write_times_out_if_the_server_hangs() {
 }
 
 fn heartbeat_record() -> Vec<u8> {
-    PulseRecord { beat: 1, progress: 1 }.stored().unwrap()
+    PulseRecord {
+        beat: 1,
+        progress: 1,
+        handlers: None,
+        worker: None,
+        runs: None,
+    }
+    .stored()
+    .unwrap()
 }
 
 #[tokio::test]

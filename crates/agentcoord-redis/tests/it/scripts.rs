@@ -170,7 +170,7 @@ async fn uncontended_acquire_takes_at_most_twelve_calls() {
     assert!(complete_calls <= 12, "{complete_calls} calls");
 
     let before = server.command_count().await;
-    client.send(&ann, Heartbeat { progress: false }).await.unwrap();
+    client.send(&ann, Heartbeat::default()).await.unwrap();
     let heartbeat_calls = server.command_count().await - before;
     assert!(heartbeat_calls <= 5, "{heartbeat_calls} calls");
 }
@@ -297,7 +297,7 @@ async fn full_server_refuses_new_data_but_allows_releases() {
     assert!(reason.contains("OOM") && reason.contains("maxmemory"), "{reason}");
     assert_eq!(server.digest().await, digest);
 
-    client.send(&ann, Heartbeat { progress: true }).await.unwrap();
+    client.send(&ann, Heartbeat::with_progress()).await.unwrap();
     client.send(&ann, release(grant.number)).await.unwrap();
 
     let request = dropped.request;
@@ -334,12 +334,12 @@ async fn expired_session_loses_its_locks_to_the_next_waiter() {
     assert_eq!(tick_in, Some(15_000));
 
     advance_half_a_ttl(15_000).await;
-    client.send(&bob, Heartbeat { progress: false }).await.unwrap();
+    client.send(&bob, Heartbeat::default()).await.unwrap();
     advance_half_a_ttl(30_000).await;
     client.send(&Actor::System, Tick { most: 64 }).await.unwrap();
     let confirmed = client.send(&bob, ConfirmLock { ticket }).await.unwrap();
     assert!(matches!(confirmed, Acquire::Granted(_)), "{confirmed:?}");
 
-    let error = client.send(&ann, Heartbeat { progress: false }).await.unwrap_err();
+    let error = client.send(&ann, Heartbeat::default()).await.unwrap_err();
     assert!(matches!(error, Error::Stale { .. }), "{error:?}");
 }

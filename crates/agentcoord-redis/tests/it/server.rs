@@ -258,6 +258,8 @@ pub(crate) fn register(name: &str) -> Register {
         parent: None,
         resume: false,
         metadata: None,
+        is_generated: false,
+        former_name: None,
     }
 }
 

@@ -370,7 +370,7 @@ async fn report_progress(client: &CoordinationClient, output: &Notify) -> Infall
         output.notified().await;
         tokio::time::sleep(PROGRESS_INTERVAL).await;
 
-        if let Err(error) = client.run(Heartbeat { progress: true }).await {
+        if let Err(error) = client.run(Heartbeat::with_progress()).await {
             tracing::debug!(%error, "could not report progress");
         }
     }

@@ -31,12 +31,10 @@ impl RunRecord {
             } else if let Some(request) = &entry.request
                 && entry.outcome.is_none()
             {
-                let task = NewTask {
-                    description: Some(request.text.clone()),
-                    priority: FOLLOW_UP_PRIORITY,
-                    tags: [self.tags(), vec![entry.mark.to_tag(), FOLLOW_UP.to_owned()]].concat(),
-                    ..NewTask::titled(&entry.part.title)
-                };
+                let mut task = NewTask::titled(&entry.part.title)
+                    .description(request.text.clone())
+                    .priority(FOLLOW_UP_PRIORITY);
+                task.tags = [self.tags(), vec![entry.mark.to_tag(), FOLLOW_UP.to_owned()]].concat();
                 has_new_work |= create_once(connection, entry, task).await?;
             }
         }
@@ -60,11 +58,8 @@ impl RunRecord {
     /// A completed task can't change, so a cancelled copy stands for the dropped work from now on.
     async fn queue_as_cancelled(&self, connection: &Connection, entry: &Entry, old: &Task) -> Result<()> {
         let detail = connection.store().await?.tasks().show(&IdPrefix::from(&old.id)).await?;
-        let task = NewTask {
-            description: detail.description,
-            priority: old.priority,
-            ..NewTask::titled(&old.title)
-        };
+        let mut task = NewTask::titled(&old.title).priority(old.priority);
+        task.description = detail.description;
         create_once(connection, entry, task).await?;
 
         let id = entry.mark.derive_task_id();
@@ -86,9 +81,10 @@ impl RunRecord {
 }
 
 /// Returns false if someone else has been faster.
-async fn create_once(connection: &Connection, entry: &Entry, task: NewTask) -> Result<bool> {
+async fn create_once(connection: &Connection, entry: &Entry, mut task: NewTask) -> Result<bool> {
     let id = entry.mark.derive_task_id();
-    let request = CreateTasks::new(vec![NewTask { id: id.clone(), ..task }]);
+    task.id = id.clone();
+    let request = CreateTasks::new(vec![task]);
     let Err(error) = connection.run(&Actor::System, request).await else {
         return Ok(true);
     };

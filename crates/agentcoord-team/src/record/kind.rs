@@ -36,11 +36,11 @@ impl Entry {
             Some(entry) => entry.clone(),
             None => Self::new(Part::named(PartKey::new(CATCH_UP), &title), None),
         };
-        entry.part.task = Some(NewTask {
-            tags: vec![CATCH_UP.to_owned()],
-            description: Some("Keep what both branches intended, and make the check pass.".to_owned()),
-            ..NewTask::titled(title)
-        });
+        entry.part.task = Some(
+            NewTask::titled(title)
+                .tag(CATCH_UP)
+                .description("Keep what both branches intended, and make the check pass."),
+        );
         entry
     }
 

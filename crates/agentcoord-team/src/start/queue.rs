@@ -231,12 +231,12 @@ impl Writer<'_> {
             Some(_) => Id::random(),
             None => entry.mark.generate_task_id(),
         };
-        self.new.push_back(NewTask {
-            id: id.clone(),
-            tags: [new.tags.clone(), self.list_tags(entry)].concat(),
-            depends_on: depends_on.into_iter().collect(),
-            ..new.clone()
-        });
+
+        let mut task = new.clone();
+        task.id = id.clone();
+        task.tags = [new.tags.clone(), self.list_tags(entry)].concat();
+        task.depends_on = depends_on.into_iter().collect();
+        self.new.push_back(task);
         Ok(Some(id.to_string()))
     }
 

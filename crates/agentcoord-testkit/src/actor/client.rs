@@ -13,8 +13,8 @@ use agentcoord_core::op::{Actor, Op, Verb};
 use agentcoord_core::owner::{Lane, Owner};
 use agentcoord_core::store::Store;
 use agentcoord_core::task::{
-    CancelTask, Claim, ClaimRef, ClaimTask, CompleteTask, ConfirmTask, CreateTaskBatch, FailTask, NewTask, RedriveTask,
-    ReleaseTask, TaskChanged, TaskQueue, TaskSpec, WithdrawTask,
+    CancelTask, Claim, ClaimRef, ClaimTask, CompleteTask, ConfirmTask, CreateTasks, FailTask, NewTask, RedriveTask,
+    ReleaseTask, TaskChanged, TaskQueue, WithdrawTask,
 };
 
 use super::outcomes::{expect_claimed, expect_granted};
@@ -123,7 +123,7 @@ impl TestClient {
 
     /// Sends a heartbeat without progress.
     pub async fn heartbeat(&self) {
-        self.run(Heartbeat { progress: false })
+        self.run(Heartbeat::default())
             .await
             .expect("a live session can send a heartbeat");
     }
@@ -195,19 +195,19 @@ impl TestClient {
     }
 
     /// Creates a task and returns its key.
-    pub async fn create(&self, task: impl Into<TaskSpec>) -> String {
+    pub async fn create(&self, task: impl Into<NewTask>) -> String {
         let mut created = self
-            .run(CreateTaskBatch::new(vec![task.into()]))
+            .run(CreateTasks::new(vec![task.into()]))
             .await
             .expect("the task is well-formed");
         created.items.remove(0).key
     }
 
     /// Creates any number of copies of a task, and returns their keys.
-    pub async fn create_copies(&self, task: impl Into<TaskSpec>, count: usize) -> Vec<String> {
+    pub async fn create_copies(&self, task: impl Into<NewTask>, count: usize) -> Vec<String> {
         let task = task.into();
         let mut keys = Vec::new();
-        for batch in CreateTaskBatch::split((0..count).map(|_| task.with_new_id()).collect()) {
+        for batch in CreateTasks::split((0..count).map(|_| task.with_new_id()).collect()) {
             let created = self.run(batch).await.expect("the task is well-formed");
             keys.extend(created.items.into_iter().map(|task| task.key));
         }

@@ -25,6 +25,8 @@ pub fn registration(name: &str) -> Register {
         parent: None,
         resume: false,
         metadata: None,
+        is_generated: false,
+        former_name: None,
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord_core::agent::{Register, RegisterAgent, Tick};
+use agentcoord_core::agent::{Register, Tick};
 use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::{Csn, Token};
 use agentcoord_core::limits;
@@ -100,9 +100,8 @@ impl Scene {
     }
 
     /// Registers an agent with the given registration.
-    pub async fn agent_as(&self, body: impl Into<RegisterAgent>) -> TestClient {
-        let body = body.into();
-        let mut client = TestClient::new(self.harness.peer().await, Actor::System, &body.register.name);
+    pub async fn agent_as(&self, body: Register) -> TestClient {
+        let mut client = TestClient::new(self.harness.peer().await, Actor::System, &body.name);
         let registered = client.run(body).await.expect("a fresh registration is accepted");
         client.become_session(&registered);
         client

@@ -3,9 +3,9 @@
 use agentcoord_core::approval::{ApprovalStatus, RequestApproval};
 use agentcoord_core::ids::Id;
 use agentcoord_core::op::Verb;
-use agentcoord_core::task::{ClaimRef, CreateTasks, NewTask, TaskChanged, TaskStatus};
+use agentcoord_core::task::{ClaimRef, CreateTasks, NewTask, TaskChanged, TaskStatus, WaitCause};
 use agentcoord_core::workflow::{
-    AskApproval, Awaited, ParkTask, RestartTask, SaveStep, SavedStep, SpawnSubtasks, StepKind, Wait,
+    AskApproval, ParkTask, RestartTask, SaveStep, SavedStep, SpawnSubtasks, StepKind, Wait,
 };
 use agentcoord_core::{Result, limits};
 
@@ -69,29 +69,29 @@ impl Run<'_> {
             token: self.claim.token,
             name: name.to_owned(),
             after: after.cloned(),
-            tasks: CreateTasks::new(tasks).tasks,
+            tasks: Vec::new(),
             retry: Vec::new(),
+            options: Vec::new(),
         }
+        .with_tasks(CreateTasks::new(tasks))
     }
 
-    pub(crate) fn park_request(&self, name: &str, awaited: Awaited) -> ParkTask {
-        let step = name.to_owned();
-        ParkTask::new(self.claim.key.clone(), self.claim.token, &Wait { step, awaited })
+    pub(crate) fn park_request(&self, name: &str, cause: WaitCause) -> ParkTask {
+        ParkTask::new(self.claim.key.clone(), self.claim.token, &Wait::new(name, cause))
     }
 
     /// Saves a function's result, and returns the name of its blob.
     pub(crate) async fn save(&self, name: &str, value: &str) -> String {
-        let request = self.save_request(StepKind::Step, name).with_value(value.to_owned());
+        let request = self
+            .save_request(StepKind::Step { order: 0 }, name)
+            .with_value(value.to_owned());
         let blob = request.blobs().remove(0).name;
         self.client.run(request).await.expect("claimed");
         blob
     }
 
     pub(crate) async fn start_wait(&self, kind: StepKind, name: &str, timeout: Option<u64>) {
-        let request = SaveStep {
-            timeout,
-            ..self.save_request(kind, name)
-        };
+        let request = self.save_request(kind, name).with_timeout(timeout);
         self.client.run(request).await.expect("claimed");
     }
 
@@ -102,7 +102,7 @@ impl Run<'_> {
 
     /// Saves a step with these subtasks, and returns their keys.
     pub(crate) async fn spawn(&self, name: &str, tasks: Vec<NewTask>) -> Vec<String> {
-        self.start_wait(StepKind::Subtasks, name, None).await;
+        self.start_wait(StepKind::Subtasks { count: 0 }, name, None).await;
 
         let mut keys = Vec::new();
         for batch in tasks.chunks(limits::CREATE_CHUNK) {
@@ -113,9 +113,9 @@ impl Run<'_> {
         keys
     }
 
-    pub(crate) async fn park(&self, name: &str, awaited: Awaited) -> TaskStatus {
+    pub(crate) async fn park(&self, name: &str, cause: WaitCause) -> TaskStatus {
         self.client
-            .run(self.park_request(name, awaited))
+            .run(self.park_request(name, cause))
             .await
             .expect("claimed")
             .status
@@ -125,7 +125,7 @@ impl Run<'_> {
     pub(crate) async fn wait_for_approval(&self, name: &str) -> String {
         let key = self.ask(name).await;
         assert_eq!(
-            self.park(name, Awaited::Approval(key.clone())).await,
+            self.park(name, WaitCause::Approval(key.clone())).await,
             TaskStatus::Scheduled
         );
         key
@@ -135,7 +135,7 @@ impl Run<'_> {
     pub(crate) async fn wait_for_subtasks(&self, name: &str, tasks: Vec<NewTask>) -> Vec<String> {
         let keys = self.spawn(name, tasks).await;
         assert_eq!(
-            self.park(name, Awaited::Subtasks(keys.len())).await,
+            self.park(name, WaitCause::Subtasks(keys.len())).await,
             TaskStatus::Scheduled
         );
         keys

@@ -136,7 +136,7 @@ pub async fn late_writes_of_an_ended_session_are_stale(scene: Scene) {
     assert_err!(ada.run(lock_request(&["b"])).await, Error::Stale { .. });
     assert_err!(ada.complete(&claim).await, Error::Stale { .. });
     assert_err!(ada.fail(&claim, "late", true).await, Error::Stale { .. });
-    assert_err!(ada.run(Heartbeat { progress: false }).await, Error::Stale { .. });
+    assert_err!(ada.run(Heartbeat::default()).await, Error::Stale { .. });
 
     assert_eq!(scene.csn().await, before);
     let task = scene.task(&task).await.record;
@@ -313,7 +313,7 @@ pub async fn an_unknown_session_is_stale(scene: Scene) {
 
     let before = scene.csn().await;
     assert_err!(client.run(lock_request(&["a"])).await, Error::Stale { .. });
-    assert_err!(client.run(Heartbeat { progress: true }).await, Error::Stale { .. });
+    assert_err!(client.run(Heartbeat::with_progress()).await, Error::Stale { .. });
     assert_eq!(scene.csn().await, before);
 }
 

@@ -4,7 +4,7 @@ use agentcoord_core::Error;
 use agentcoord_core::audit::chain::{HASH_DIGITS, Head};
 use agentcoord_core::audit::label::{self, LABEL_DIGITS, Sought};
 use agentcoord_core::audit::verify::{Place, Stored};
-use agentcoord_core::audit::{AppendAudit, AppendAuditEntry, Extent, SealAudit};
+use agentcoord_core::audit::{AppendAudit, Extent, SealAudit};
 use agentcoord_core::limits;
 use agentcoord_core::time::Clock;
 
@@ -20,7 +20,7 @@ pub async fn audit_sequence_has_no_gaps(scene: Scene) {
             let mut seqs = Vec::new();
             for round in 0..8 {
                 let entry = format!(r#"{{"reason":"{number}/{round}"}}"#);
-                seqs.push(agent.run(AppendAudit { entry }).await.expect("accepted").seq);
+                seqs.push(agent.run(AppendAudit::new(entry)).await.expect("accepted").seq);
             }
             seqs
         }));
@@ -46,7 +46,7 @@ pub async fn audit_entry_is_stored_verbatim(scene: Scene) {
     let person = scene.human("grace").await;
     let entry = "{\"b\": 1.50, \"a\" : [], \"n\": 9007199254740993, \"t\": \"\\u00e9 \u{1F980}\"}".to_owned();
 
-    let appended = person.run(AppendAudit { entry: entry.clone() }).await;
+    let appended = person.run(AppendAudit::new(entry.clone())).await;
     assert_eq!(appended.expect("accepted").seq, 1);
 
     let page = scene.store().audit().read(0, 1).await.expect("readable");
@@ -60,9 +60,7 @@ pub async fn audit_entry_is_stored_verbatim(scene: Scene) {
 pub async fn the_log_is_read_in_pages(scene: Scene) {
     let person = scene.human("grace").await;
     for number in 1..=5 {
-        let request = AppendAudit {
-            entry: format!("{{\"n\":{number}}}"),
-        };
+        let request = AppendAudit::new(format!("{{\"n\":{number}}}"));
         person.run(request).await.expect("accepted");
     }
 
@@ -78,19 +76,16 @@ pub async fn the_log_is_read_in_pages(scene: Scene) {
 /// Checks that a refused append leaves no gap.
 pub async fn a_refused_append_leaves_no_gap(scene: Scene) {
     let ada = scene.agent("ada").await;
-    assert_invalid(ada.run(AppendAudit { entry: " ".to_owned() }).await, "entry");
+    assert_invalid(ada.run(AppendAudit::new(" ".to_owned())).await, "entry");
     let long = "x".repeat(limits::BLOB_BYTES + 1);
-    assert_invalid(ada.run(AppendAudit { entry: long }).await, "entry");
+    assert_invalid(ada.run(AppendAudit::new(long)).await, "entry");
 
-    ada.run(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted");
+    ada.run(AppendAudit::new("{}".to_owned())).await.expect("accepted");
     ada.deregister().await;
-    assert_err!(
-        ada.run(AppendAudit { entry: "{}".to_owned() }).await,
-        Error::Stale { .. }
-    );
+    assert_err!(ada.run(AppendAudit::new("{}".to_owned())).await, Error::Stale { .. });
 
     let grace = scene.human("grace").await;
-    let appended = grace.run(AppendAudit { entry: "{}".to_owned() }).await;
+    let appended = grace.run(AppendAudit::new("{}".to_owned())).await;
     assert_eq!(appended.expect("accepted").seq, 2);
 }
 
@@ -99,9 +94,7 @@ pub async fn backend_timestamps_audit_entries(scene: Scene) {
     let person = scene.human("grace").await;
     let mut times = Vec::new();
     for _ in 0..2 {
-        let request = AppendAudit {
-            entry: "{\"time\":\"1970\"}".to_owned(),
-        };
+        let request = AppendAudit::new("{\"time\":\"1970\"}".to_owned());
         person.run(request).await.expect("accepted");
         times.push(scene.clock().read().wall);
         scene.advance(1_500).await;
@@ -113,9 +106,7 @@ pub async fn backend_timestamps_audit_entries(scene: Scene) {
 
 async fn append_entries(person: &TestClient, count: u64) {
     for n in 0..count {
-        let request = AppendAudit {
-            entry: format!("{{\"n\":{n}}}"),
-        };
+        let request = AppendAudit::new(format!("{{\"n\":{n}}}"));
         person.run(request).await.expect("accepted");
     }
 }
@@ -219,7 +210,7 @@ pub async fn audit_search_filters_by_label(scene: Scene) {
     for n in 1..=last {
         let agent = if n % 100 == 0 { "agent:ada" } else { "agent:bob" };
         let entry = format!(r#"{{"agent":"{agent}","decision_type":"design","n":{n}}}"#);
-        person.run(AppendAudit { entry }).await.expect("accepted");
+        person.run(AppendAudit::new(entry)).await.expect("accepted");
     }
 
     let mut head = Head::START;
@@ -256,7 +247,7 @@ pub async fn audit_search_skips_runs_by_their_summaries(scene: Scene) {
         let kind = if n == 2 * RUN_LENGTH { "vote" } else { "design" };
         let time = format!("2026-01-31T12:0{}:00Z", u8::from(n == RUN_LENGTH));
         let entry = format!(r#"{{"time":"{time}","agent":"agent:{agent}","decision_type":"{kind}"}}"#);
-        person.run(AppendAudit { entry }).await.expect("accepted");
+        person.run(AppendAudit::new(entry)).await.expect("accepted");
     }
 
     let mut head = Head::START;
@@ -315,7 +306,7 @@ pub async fn concurrent_seals_are_stored_once(scene: Scene) {
 /// Checks that an agent cannot seal the log.
 pub async fn agents_do_not_seal(scene: Scene) {
     let ada = scene.agent("ada").await;
-    ada.run(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted");
+    ada.run(AppendAudit::new("{}".to_owned())).await.expect("accepted");
     let mut head = Head::START;
     let body = compute_seals(&scene, &mut head, 1).await;
 
@@ -330,8 +321,7 @@ pub async fn audit_entry_can_record_a_loss_of_data(scene: Scene) {
     let system = scene.system().await;
     let mut reasons = Vec::new();
     for loss in [None, Some("everything"), None] {
-        let mut request = AppendAuditEntry::default();
-        "{}".clone_into(&mut request.entry);
+        let mut request = AppendAudit::new("{}".to_owned());
         request.loss = loss.map(str::to_owned);
         system.run(request).await.expect("accepted");
 

@@ -4,7 +4,7 @@ use agentcoord_core::Error;
 use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::{NewTask, TaskStatus};
-use agentcoord_core::workflow::{CallLogRecord, RedoStep, SaveCallLog, SaveTimedStep, StepKind};
+use agentcoord_core::workflow::{CallLogRecord, RedoStep, SaveCallLog, StepKind};
 
 use super::history::{PRUNE_ALL, prune};
 use crate::actor::{Run, Scene, assert_refused, numbered_tasks};
@@ -145,9 +145,9 @@ pub async fn steps_and_waits_record_how_long_they_took(scene: Scene) {
     let run = ada.start_workflow().await;
     let finish = |kind, name| run.save_request(kind, name).with_value("1".to_owned());
 
-    ada.run(SaveTimedStep::new(finish(StepKind::Step, "draft"), 250))
-        .await
-        .expect("claimed");
+    let mut draft = finish(StepKind::Step { order: 0 }, "draft");
+    draft.took = 250;
+    ada.run(draft).await.expect("claimed");
     run.start_wait(StepKind::Sleep, "pause", Some(1_000)).await;
     scene.advance(2_000).await;
     ada.run(finish(StepKind::Sleep, "pause")).await.expect("claimed");

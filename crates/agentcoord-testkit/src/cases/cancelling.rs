@@ -1,9 +1,7 @@
 //! Cancelling more tasks than fit in one transaction, while workers keep asking for them.
 
-use agentcoord_core::task::{
-    CancelTasks, Claim, CreateTaskBatch, NewTask, PauseTasks, TaskScope, TaskSpec, TaskStatus,
-};
-use agentcoord_core::workflow::{SpawnBatch, StepKind};
+use agentcoord_core::task::{CancelTasks, Claim, CreateTasks, NewTask, PauseTasks, TaskScope, TaskStatus};
+use agentcoord_core::workflow::StepKind;
 use agentcoord_core::{Error, limits};
 
 use crate::actor::{Scene, TestClient, assert_invalid, expect_claimed, expect_waiting, numbered_tasks};
@@ -12,7 +10,7 @@ use crate::assert_err;
 /// Enough to keep several transactions busy.
 const MANY: usize = 5 * limits::WORK_PER_STEP;
 
-fn email() -> TaskSpec {
+fn email() -> NewTask {
     NewTask::titled("Send").group("acme").group_limit(4)
 }
 
@@ -92,11 +90,13 @@ pub async fn cancelling_many_tasks_leaves_other_tasks_and_pauses_alone(scene: Sc
 pub async fn subtasks_of_a_cancelled_task_never_start(scene: Scene) {
     let ada = scene.agent("ada").await;
     let parent = ada.start_workflow().await;
-    parent.start_wait(StepKind::Subtasks, "emails", None).await;
+    parent.start_wait(StepKind::Subtasks { count: 0 }, "emails", None).await;
 
     let mut keys = Vec::new();
-    for batch in CreateTaskBatch::split((0..MANY).map(|_| email().with_new_id()).collect()) {
-        let spawn = SpawnBatch::new(parent.spawn_request("emails", keys.last(), Vec::new()), batch);
+    for batch in CreateTasks::split((0..MANY).map(|_| email().with_new_id()).collect()) {
+        let spawn = parent
+            .spawn_request("emails", keys.last(), Vec::new())
+            .with_tasks(batch);
         let created = ada.run(spawn).await.expect("claimed");
         keys.extend(created.items.into_iter().map(|task| task.key));
     }

@@ -85,10 +85,8 @@ pub async fn claim_takes_priority_then_age(scene: Scene) {
 pub async fn claim_matches_any_tag_and_all_requirements(scene: Scene) {
     let plain = scene.agent("plain").await;
     let capable = scene.capable_agent("able", &["rust", "gpu"]).await;
-    let both = NewTask {
-        requires: strings(&["gpu", "rust"]),
-        ..tagged_task("both", &["backend", "slow"])
-    };
+    let mut both = tagged_task("both", &["backend", "slow"]);
+    both.requires = strings(&["gpu", "rust"]);
     let key = capable.create(both).await;
 
     assert!(

@@ -1,8 +1,8 @@
 //! Cleanup tasks: one follows each ending without completion, and whatever comes next waits for it.
 
 use agentcoord_core::history::EraseRecord;
-use agentcoord_core::task::{Claim, ClaimRef, CreateTaskBatch, NewTask, SettleTask, TaskSpec, TaskStatus};
-use agentcoord_core::workflow::{SaveTimedStep, StepKind};
+use agentcoord_core::task::{Claim, ClaimRef, CreateTasks, NewTask, SettleTask, TaskStatus};
+use agentcoord_core::workflow::StepKind;
 use agentcoord_core::{Error, limits};
 
 use super::history::{PRUNE_ALL, prune};
@@ -11,7 +11,7 @@ use crate::assert_err;
 
 const TAG: &str = "review.cleanup";
 
-fn review() -> TaskSpec {
+fn review() -> NewTask {
     let task = NewTask::titled("Review").max_attempts(1).priority(4);
     task.payload("push").expect("JSON").cleanup(TAG)
 }
@@ -80,7 +80,7 @@ pub async fn a_cleanup_has_the_attempts_that_its_task_asked_for(scene: Scene) {
     let ada = scene.agent("ada").await;
     let with_attempts = |attempts| {
         let mut task = review();
-        task.options.cleanup_attempts = attempts;
+        task.options_mut().cleanup_attempts = attempts;
         task
     };
 
@@ -90,7 +90,7 @@ pub async fn a_cleanup_has_the_attempts_that_its_task_asked_for(scene: Scene) {
         assert_eq!(scene.task(&claim_cleanup(&ada).await.key).await.max_attempts, expected);
     }
 
-    let without_any = CreateTaskBatch::new(vec![with_attempts(Some(0))]);
+    let without_any = CreateTasks::new(vec![with_attempts(Some(0))]);
     assert_invalid(ada.run(without_any).await, "cleanup_attempts");
 }
 
@@ -116,7 +116,7 @@ pub async fn only_a_claim_that_names_its_tag_gets_a_cleanup(scene: Scene) {
     assert_refused(ada.claim_id(&offered.key).await, "not_capable");
     assert_eq!(claim_cleanup(&ada).await.key, offered.key);
 
-    let misnamed = CreateTaskBatch::new(vec![review().cleanup("undo")]);
+    let misnamed = CreateTasks::new(vec![review().cleanup("undo")]);
     assert_invalid(ada.run(misnamed).await, "cleanup");
 }
 
@@ -175,8 +175,10 @@ pub async fn a_cancelled_run_saves_a_late_step_for_its_cleanup(scene: Scene) {
         }
 
         let before = scene.task(&key).await.record;
-        let step = run.save_request(StepKind::Step, "charge").with_value("1".to_owned());
-        let mut late = SaveTimedStep::new(step.clone(), 0);
+        let step = run
+            .save_request(StepKind::Step { order: 0 }, "charge")
+            .with_value("1".to_owned());
+        let mut late = step.clone();
         late.is_late = true;
         if is_saved {
             assert_err!(ada.run(step).await, Error::Stale { .. });

@@ -12,10 +12,9 @@ use crate::actor::{Scene, TestClient, expect_claimed, expect_waiting};
 use crate::assert_err;
 
 fn dependent_task(title: &str, depends_on: &[&str]) -> NewTask {
-    NewTask {
-        depends_on: depends_on.iter().map(|id| (*id).to_owned()).collect(),
-        ..NewTask::titled(title)
-    }
+    let mut task = NewTask::titled(title);
+    task.depends_on = depends_on.iter().map(|id| (*id).to_owned()).collect();
+    task
 }
 
 async fn claim_and_complete(client: &TestClient, key: &str) {
@@ -29,9 +28,10 @@ async fn create_copies(scene: &Scene, client: &TestClient, count: usize, templat
     while keys.len() < count {
         let chunk_size = (count - keys.len()).min(limits::CREATE_CHUNK);
         let tasks = (0..chunk_size)
-            .map(|_| NewTask {
-                id: NewTask::titled("").id,
-                ..template.clone()
+            .map(|_| {
+                let mut task = template.clone();
+                task.id = NewTask::titled("").id;
+                task
             })
             .collect();
         let created = client.run(CreateTasks::new(tasks)).await.expect("accepted");
@@ -62,10 +62,7 @@ pub async fn task_waits_for_its_dependencies(scene: Scene) {
     let bob = scene.agent("bob").await;
     let one = ada.create_titled("one").await;
     let two = ada.create_titled("two").await;
-    let new_task = NewTask {
-        priority: 5,
-        ..dependent_task("last", &[&one, &two])
-    };
+    let new_task = dependent_task("last", &[&one, &two]).priority(5);
     let last = ada.create(new_task).await;
 
     let task = scene.task(&last).await;
@@ -140,26 +137,20 @@ pub async fn dependencies_must_exist(scene: Scene) {
 
     let first = NewTask::titled("first");
     let second = NewTask::titled("second");
-    let itself = NewTask {
-        depends_on: vec![first.id.to_string()],
-        ..first.clone()
-    };
+    let mut itself = first.clone();
+    itself.depends_on = vec![first.id.to_string()];
     assert_err!(ada.run(CreateTasks::new(vec![itself])).await, Error::NotFound { .. });
 
-    let early = NewTask {
-        depends_on: vec![second.id.to_string()],
-        ..first.clone()
-    };
+    let mut early = first.clone();
+    early.depends_on = vec![second.id.to_string()];
     assert_err!(
         ada.run(CreateTasks::new(vec![early, second.clone()])).await,
         Error::NotFound { .. }
     );
     assert_eq!(scene.csn().await, before);
 
-    let late = NewTask {
-        depends_on: vec![first.id.to_string()],
-        ..second
-    };
+    let mut late = second;
+    late.depends_on = vec![first.id.to_string()];
     let created = ada.run(CreateTasks::new(vec![first, late])).await.expect("accepted");
     assert_eq!(scene.task(&created.items[1].key).await.status, TaskStatus::Blocked);
 
@@ -171,10 +162,7 @@ pub async fn dependencies_must_exist(scene: Scene) {
 /// Retrying the dependency can unblock it later.
 pub async fn dependents_of_a_lost_task_stay_blocked(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let fragile = || NewTask {
-        max_attempts: 1,
-        ..NewTask::titled("fragile")
-    };
+    let fragile = || NewTask::titled("fragile").max_attempts(1);
     let failed = ada.create(fragile()).await;
     let dead = ada.create(fragile()).await;
     let cancelled = ada.create_titled("cancelled").await;
@@ -285,10 +273,8 @@ pub async fn unblocked_task_waits_for_its_start_time(scene: Scene) {
     let ada = scene.agent("ada").await;
     let one = ada.create_titled("one").await;
     let index = scene.clock().read().wall + 10_000;
-    let new_task = NewTask {
-        not_before: Some(index),
-        ..dependent_task("last", &[&one])
-    };
+    let mut new_task = dependent_task("last", &[&one]);
+    new_task.not_before = Some(index);
     let last = ada.create(new_task).await;
 
     assert_eq!(scene.task(&last).await.status, TaskStatus::Blocked);
@@ -331,10 +317,8 @@ pub async fn dependents_are_unblocked_in_bounded_transactions(scene: Scene) {
 pub async fn task_waits_for_many_dependencies(scene: Scene) {
     let ada = scene.agent("ada").await;
     let parts = create_copies(&scene, &ada, limits::DEPENDENCIES, &NewTask::titled("part")).await;
-    let new_task = NewTask {
-        depends_on: parts.clone(),
-        ..NewTask::titled("whole")
-    };
+    let mut new_task = NewTask::titled("whole");
+    new_task.depends_on = parts.clone();
     let whole = ada.create(new_task).await;
 
     for part in &parts {

@@ -10,11 +10,10 @@ use crate::actor::{Scene, TestClient, assert_refused, expect_claimed, expect_wai
 use crate::assert_err;
 
 pub(super) fn task_with(title: &str, tags: &[&str], requires: &[&str]) -> NewTask {
-    NewTask {
-        tags: strings(tags),
-        requires: strings(requires),
-        ..NewTask::titled(title)
-    }
+    let mut task = NewTask::titled(title);
+    task.tags = strings(tags);
+    task.requires = strings(requires);
+    task
 }
 
 pub(super) const CAPABILITIES: [&str; 16] = [
@@ -196,10 +195,7 @@ pub async fn task_cursor_survives_queue_changes(scene: Scene) {
 
     let claim = expect_claimed(ada.claim_id(&keys[3]).await.expect("pending"));
     expect_claimed(ada.claim_id(&keys[2]).await.expect("pending"));
-    let new_task = NewTask {
-        priority: 5,
-        ..NewTask::titled("urgent")
-    };
+    let new_task = NewTask::titled("urgent").priority(5);
     ada.create(new_task).await;
 
     let (rest, _) = page(2, cursor.clone(), &[]).await;

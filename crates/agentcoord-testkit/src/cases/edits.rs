@@ -12,11 +12,7 @@ use crate::assert_err;
 pub async fn an_edit_changes_only_the_fields_it_was_given(scene: Scene) {
     let ada = scene.agent("ada").await;
     let grace = scene.human("grace").await;
-    let task = NewTask {
-        description: Some("one".to_owned()),
-        tags: strings(&["old"]),
-        ..NewTask::titled("Parse")
-    };
+    let task = NewTask::titled("Parse").description("one").tag("old");
     let id = task.id.clone();
     let edit = || EditTask::new(id.clone());
     let key = ada.create(task).await;

@@ -59,7 +59,7 @@ pub async fn eviction_ends_every_session_of_an_agent(scene: Scene) {
 
     assert_err!(ada.release(held.number).await, Error::Stale { .. });
     assert_err!(ada.complete(&claim).await, Error::Stale { .. });
-    assert_err!(ada.run(Heartbeat { progress: true }).await, Error::Stale { .. });
+    assert_err!(ada.run(Heartbeat::with_progress()).await, Error::Stale { .. });
     assert_err!(child.run(lock_request(&["c"])).await, Error::Stale { .. });
 }
 

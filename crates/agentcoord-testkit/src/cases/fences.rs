@@ -13,7 +13,7 @@ use crate::actor::{Scene, TestClient, expect_granted, expect_queued, lock_path};
 use crate::assert_err;
 
 fn audit_entry() -> AppendAudit {
-    AppendAudit { entry: "{}".to_owned() }
+    AppendAudit::new("{}".to_owned())
 }
 
 async fn assert_stale_fence(client: &TestClient, fence: Token) {

@@ -1,17 +1,17 @@
 //! Groups: only so many of their tasks are ready or running at once.
 
-use agentcoord_core::task::{CreateTaskBatch, EditTask, Hold, NewTask, SettleTask, TaskFilter, TaskSpec, TaskStatus};
-use agentcoord_core::workflow::{Awaited, SpawnBatch, StepKind};
+use agentcoord_core::task::{CreateTasks, EditTask, Hold, NewTask, SettleTask, TaskFilter, TaskStatus, WaitCause};
+use agentcoord_core::workflow::StepKind;
 use agentcoord_core::{Error, limits};
 
 use crate::actor::{Scene, assert_invalid, assert_refused, expect_claimed, expect_waiting, strings};
 use crate::assert_err;
 
-fn message() -> TaskSpec {
+fn message() -> NewTask {
     NewTask::titled("Reply").group("chat")
 }
 
-fn page(priority: u8, limit: u32) -> TaskSpec {
+fn page(priority: u8, limit: u32) -> NewTask {
     NewTask::titled("Index")
         .priority(priority)
         .group("acme")
@@ -152,7 +152,7 @@ pub async fn an_idempotency_key_covers_the_group_but_not_its_limit(scene: Scene)
         ada.create(task("acme")).await,
         ada.create(task("acme").group_limit(8)).await
     );
-    assert_refused(ada.run(CreateTaskBatch::new(vec![task("other")])).await, "key_reused");
+    assert_refused(ada.run(CreateTasks::new(vec![task("other")])).await, "key_reused");
 }
 
 /// Checks the name and the limit.
@@ -167,9 +167,9 @@ pub async fn a_bad_group_is_refused(scene: Scene) {
         (NewTask::titled("Index").group(longest + "x"), "group"),
         (page(3, 0), "group_limit"),
         (page(3, limits::GROUP_LIMIT + 1), "group_limit"),
-        (TaskSpec::from("Index").group_limit(8), "group_limit"),
+        (NewTask::from("Index").group_limit(8), "group_limit"),
     ] {
-        assert_invalid(ada.run(CreateTaskBatch::new(vec![task])).await, field);
+        assert_invalid(ada.run(CreateTasks::new(vec![task])).await, field);
     }
 }
 
@@ -179,9 +179,9 @@ pub async fn a_parent_waits_for_subtasks_that_wait_their_turn(scene: Scene) {
     let parent = ada.start_workflow().await;
     let mut expected = vec![ada.create(message()).await];
 
-    parent.start_wait(StepKind::Subtasks, "parts", None).await;
-    let tasks = CreateTaskBatch::new(vec![message(), message()]);
-    let spawn = SpawnBatch::new(parent.spawn_request("parts", None, Vec::new()), tasks);
+    parent.start_wait(StepKind::Subtasks { count: 0 }, "parts", None).await;
+    let tasks = CreateTasks::new(vec![message(), message()]);
+    let spawn = parent.spawn_request("parts", None, Vec::new()).with_tasks(tasks);
     expected.extend(
         ada.run(spawn)
             .await
@@ -191,7 +191,10 @@ pub async fn a_parent_waits_for_subtasks_that_wait_their_turn(scene: Scene) {
             .map(|task| task.key),
     );
     assert_eq!(scene.count_with_status(&expected, TaskStatus::Blocked).await, 2);
-    assert_eq!(parent.park("parts", Awaited::Subtasks(2)).await, TaskStatus::Scheduled);
+    assert_eq!(
+        parent.park("parts", WaitCause::Subtasks(2)).await,
+        TaskStatus::Scheduled
+    );
 
     expected.push(parent.key().to_owned());
     assert_eq!(ada.drain().await, expected);

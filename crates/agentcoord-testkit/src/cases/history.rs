@@ -90,7 +90,7 @@ pub async fn finished_records_are_pruned_with_their_blobs(scene: Scene) {
     let approval = ada.request(request.clone()).await;
     grace.reject(&approval).await.expect("accepted");
 
-    ada.run(AppendAudit { entry: "{}".to_owned() }).await.expect("accepted");
+    ada.run(AppendAudit::new("{}".to_owned())).await.expect("accepted");
 
     let blobs = [
         Blob::name("task", &task.id, "description"),
@@ -296,10 +296,7 @@ pub async fn task_is_pruned_after_its_dependents_finish(scene: Scene) {
     });
     let key = ada.create(first).await;
 
-    let waiting = |number: usize| NewTask {
-        depends_on: vec![key.clone()],
-        ..NewTask::titled(format!("{number:03}"))
-    };
+    let waiting = |number: usize| NewTask::titled(format!("{number:03}")).depends_on(key.clone());
     for chunk in [0..100, 100..200] {
         ada.run(CreateTasks::new(chunk.map(waiting).collect()))
             .await
@@ -482,10 +479,8 @@ pub async fn agents_do_not_prune_history(scene: Scene) {
 
 /// Creates a task that depends on others, and returns its key.
 async fn create_after(client: &TestClient, title: &str, dependencies: &[String]) -> String {
-    let task = NewTask {
-        depends_on: dependencies.to_vec(),
-        ..NewTask::titled(title)
-    };
+    let mut task = NewTask::titled(title);
+    task.depends_on = dependencies.to_vec();
     client.create(task).await
 }
 

@@ -1,7 +1,7 @@
 //! Hung handlers, and processes that have lost their sessions.
 
 use agentcoord_core::agent::{
-    AgentState, HandlerReport, ProcessIdentity, Register, SendHeartbeat, SessionKind, Suspect, UpdateAgent,
+    AgentState, HandlerReport, Heartbeat, ProcessIdentity, Register, SessionKind, Suspect, UpdateAgent,
 };
 use agentcoord_core::limits;
 use agentcoord_core::task::ClaimRef;
@@ -16,10 +16,7 @@ async fn claim_new(worker: &TestClient, title: &str) -> ClaimRef {
 }
 
 async fn report(worker: &TestClient, handlers: &[HandlerReport]) {
-    worker
-        .run(SendHeartbeat::for_all(handlers.to_vec()))
-        .await
-        .expect("live");
+    worker.run(Heartbeat::for_all(handlers.to_vec())).await.expect("live");
 }
 
 async fn list_hung_titles(scene: &Scene) -> Vec<String> {
@@ -50,10 +47,7 @@ pub async fn each_handler_has_its_own_progress(scene: Scene) {
     assert_eq!(list_hung_titles(&scene).await.len(), 2);
 
     // The worker's next report doesn't undo what a command has reported.
-    worker
-        .run(SendHeartbeat::for_one(second.token, None))
-        .await
-        .expect("live");
+    worker.run(Heartbeat::for_one(second.token, None)).await.expect("live");
     report(&worker, &both).await;
     assert_eq!(list_hung_titles(&scene).await, ["first"]);
 

@@ -13,12 +13,10 @@ fn issue_task(number: u32, title: &str, body: &str) -> NewTask {
         closed: false,
         digest: String::new(),
     };
-    NewTask {
-        id: Issue::task_id(number),
-        description: Some(body.to_owned()),
-        issue: Some(issue),
-        ..NewTask::titled(title)
-    }
+    let mut task = NewTask::titled(title).description(body);
+    task.id = Issue::task_id(number);
+    task.issue = Some(issue);
+    task
 }
 
 fn edit_issue(number: u32, title: &str, body: &str) -> EditTask {

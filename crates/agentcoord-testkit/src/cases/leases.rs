@@ -14,10 +14,7 @@ use crate::assert_err;
 pub async fn a_dead_workers_task_returns_to_the_queue(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
-    let new_task = NewTask {
-        max_attempts: 1,
-        ..NewTask::titled("first")
-    };
+    let new_task = NewTask::titled("first").max_attempts(1);
     let key = ada.create(new_task).await;
     bob.create_titled("second").await;
     let claim = ada.claim().await;
@@ -40,10 +37,7 @@ pub async fn a_dead_workers_task_returns_to_the_queue(scene: Scene) {
 /// Checks that a task that loses too many workers is marked dead and doesn't hold up the queue.
 pub async fn task_is_dead_after_too_many_crashes(scene: Scene) {
     let boss = scene.agent("boss").await;
-    let new_task = NewTask {
-        priority: 5,
-        ..NewTask::titled("poison")
-    };
+    let new_task = NewTask::titled("poison").priority(5);
     let key = boss.create(new_task).await;
     let next = boss.create_titled("next").await;
 
@@ -96,10 +90,8 @@ pub async fn a_task_survives_evictions_of_its_workers(scene: Scene) {
 pub async fn claim_expires_unless_extended(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
-    let new_task = NewTask {
-        lease: Some(5_000),
-        ..NewTask::titled("a task")
-    };
+    let mut new_task = NewTask::titled("a task");
+    new_task.lease = Some(5_000);
     let key = ada.create(new_task).await;
     let claim = ada.claim().await;
 
@@ -126,10 +118,8 @@ pub async fn prolonging_adds_to_a_lease_but_never_starts_one(scene: Scene) {
     let bob = scene.agent("bob").await;
     ada.create(NewTask::titled("no lease")).await;
     let unlimited = ada.claim().await;
-    let new_task = NewTask {
-        lease: Some(5_000),
-        ..NewTask::titled("a task")
-    };
+    let mut new_task = NewTask::titled("a task");
+    new_task.lease = Some(5_000);
     let key = ada.create(new_task).await;
     let limited = ada.claim().await;
 
@@ -149,10 +139,8 @@ pub async fn prolonging_adds_to_a_lease_but_never_starts_one(scene: Scene) {
 /// Checks that a claim's lease takes precedence over the task's lease.
 pub async fn claim_lease_overrides_task_lease(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let new_task = NewTask {
-        lease: Some(5_000),
-        ..NewTask::titled("a task")
-    };
+    let mut new_task = NewTask::titled("a task");
+    new_task.lease = Some(5_000);
     let key = ada.create(new_task).await;
 
     let body = ClaimTask {
@@ -180,9 +168,10 @@ pub async fn fallback_lease_applies_last(scene: Scene) {
             fallback: Some(9_000),
             ..ClaimTask::new(Vec::new())
         };
-        let task = || NewTask {
-            lease: task_lease,
-            ..NewTask::titled("a task")
+        let task = || {
+            let mut task = NewTask::titled("a task");
+            task.lease = task_lease;
+            task
         };
 
         let immediate = ada.create(task()).await;
@@ -231,10 +220,8 @@ pub async fn holder_is_woken_when_its_lease_expires(scene: Scene) {
 pub async fn a_stale_workers_failure_is_not_written(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
-    let new_task = NewTask {
-        lease: Some(1_000),
-        ..NewTask::titled("a task")
-    };
+    let mut new_task = NewTask::titled("a task");
+    new_task.lease = Some(1_000);
     let key = ada.create(new_task).await;
     let old = ada.claim().await;
 

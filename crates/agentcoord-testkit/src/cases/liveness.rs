@@ -25,7 +25,7 @@ pub async fn session_ends_without_heartbeat(scene: Scene) {
     scene.advance(1).await;
     expect_granted(bob.confirm_lock(&ticket).await);
     bob.claim().await;
-    assert_err!(ada.run(Heartbeat { progress: true }).await, Error::Stale { .. });
+    assert_err!(ada.run(Heartbeat::with_progress()).await, Error::Stale { .. });
 
     let agents = scene.store().agents();
     let live = agents.list(false).await.expect("readable");
@@ -122,7 +122,7 @@ pub async fn hung_agents_are_silent_or_stuck(scene: Scene) {
         scene.advance(60_000).await;
         stuck.heartbeat().await;
         free.heartbeat().await;
-        healthy.run(Heartbeat { progress: true }).await.expect("live");
+        healthy.run(Heartbeat::with_progress()).await.expect("live");
     }
 
     let agents = scene.store().agents();
@@ -160,7 +160,7 @@ pub async fn waiting_and_busy_are_never_stuck(scene: Scene) {
         for agent in [&waiter, &idle, &busy] {
             agent.heartbeat().await;
         }
-        holder.run(Heartbeat { progress: true }).await.expect("live");
+        holder.run(Heartbeat::with_progress()).await.expect("live");
     }
 
     let suspects = scene.store().agents().hung(limits::HUNG_THRESHOLD).await;

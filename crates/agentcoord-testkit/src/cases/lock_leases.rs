@@ -157,10 +157,7 @@ pub async fn lock_ttl_expires_despite_heartbeats(scene: Scene) {
 
 /// Checks that a backlog of expired idempotency keys doesn't delay the release of a lock that expired after them.
 pub async fn expired_keys_do_not_delay_an_expired_lock(scene: Scene) {
-    let keyed = |n: usize| NewTask {
-        key: Some(format!("key {n}")),
-        ..NewTask::titled("a task")
-    };
+    let keyed = |n: usize| NewTask::titled("a task").key(format!("key {n}"));
     let tasks = CreateTasks::new((0..limits::CREATE_CHUNK).map(keyed).collect());
     scene.human("grace").await.run(tasks).await.expect("accepted");
     scene.advance(limits::KEY_TTL - 1_000).await;

@@ -3,7 +3,7 @@
 use agentcoord_core::history::{EraseRecord, PruneHistory};
 use agentcoord_core::limits;
 use agentcoord_core::table::Range;
-use agentcoord_core::task::{CreateTaskBatch, CreateTasks, NewTask, TaskStatus};
+use agentcoord_core::task::{CreateTasks, NewTask, TaskStatus};
 use agentcoord_core::time::Clock;
 
 use super::history::{PRUNE_ALL, prune};
@@ -13,10 +13,9 @@ const DAY: u64 = limits::KEY_TTL;
 
 /// Creates a task with a key, and checks that a read could predict whether it's a duplicate. Returns its short ID.
 async fn create_keyed(scene: &Scene, title: &str, not_before: Option<u64>) -> String {
-    let request = CreateTasks::new(vec![NewTask {
-        not_before,
-        ..NewTask::titled(title).key("report")
-    }]);
+    let mut task = NewTask::titled(title).key("report");
+    task.not_before = not_before;
+    let request = CreateTasks::new(vec![task]);
     let held = scene
         .store()
         .held_task_keys(&["report"])
@@ -72,7 +71,7 @@ pub async fn a_key_lasts_while_its_task_is_unfinished(scene: Scene) {
 pub async fn a_guarded_old_key_refuses_different_content(scene: Scene) {
     let grace = scene.human("grace").await;
     let guarded = |title: &str| {
-        let mut batch = CreateTaskBatch::new(vec![NewTask::titled(title).key("report").into()]);
+        let mut batch = CreateTasks::new(vec![NewTask::titled(title).key("report")]);
         batch.guards_old_keys = true;
         batch
     };

@@ -1,6 +1,6 @@
 //! Generated names: each belongs to one conversation, and so does the mail that's sent to it.
 
-use agentcoord_core::agent::{Register, RegisterAgent, SessionKind};
+use agentcoord_core::agent::{Register, SessionKind};
 use agentcoord_core::board::{OpenThread, PostMessage, ThreadStatus, UpdateThread};
 use agentcoord_core::history::PruneHistory;
 use agentcoord_core::limits;
@@ -20,7 +20,10 @@ fn conversation(name: &str, key: &str) -> Register {
 /// Starts or resumes a conversation whose generated name is "wren".
 async fn wren(scene: &Scene, key: &str) -> TestClient {
     scene
-        .agent_as(RegisterAgent::generated(conversation("wren", key)))
+        .agent_as(Register {
+            is_generated: true,
+            ..conversation("wren", key)
+        })
         .await
 }
 
@@ -120,10 +123,9 @@ pub async fn numbered_name_finds_the_same_agent(scene: Scene) {
 
 /// Checks that a process gets its former name back, whether or not the backend remembers it, unless it's in use.
 pub async fn returning_process_keeps_its_name(scene: Scene) {
-    let returning = |name: &str| {
-        let mut request = RegisterAgent::from(registration("worker"));
-        request.former_name = Some(name.to_owned());
-        request
+    let returning = |name: &str| Register {
+        former_name: Some(name.to_owned()),
+        ..registration("worker")
     };
 
     for name in ["worker-3", "worker", "worker-3", "worker"] {

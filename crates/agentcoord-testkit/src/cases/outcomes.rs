@@ -107,10 +107,7 @@ pub async fn result_is_stored_only_with_its_task(scene: Scene) {
 /// and is marked dead.
 pub async fn failed_task_is_retried_until_attempts_are_used_up(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let new_task = NewTask {
-        max_attempts: 2,
-        ..NewTask::titled("fragile")
-    };
+    let new_task = NewTask::titled("fragile").max_attempts(2);
     let key = ada.create(new_task).await;
     ada.create_titled("next").await;
 
@@ -175,10 +172,7 @@ pub async fn released_task_keeps_its_place(scene: Scene) {
 /// Checks that a task shows its start and its progress, and that a new attempt doesn't inherit the old progress note.
 pub async fn progress_resets_on_each_attempt(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let new_task = NewTask {
-        backoff: Some(Backoff::from_pause(0)),
-        ..NewTask::titled("a task")
-    };
+    let new_task = NewTask::titled("a task").backoff(Backoff::from_pause(0));
     let key = ada.create(new_task).await;
     let claim = ada.claim().await;
 

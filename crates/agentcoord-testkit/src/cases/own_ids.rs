@@ -2,8 +2,8 @@
 
 use std::time::{Duration, SystemTime};
 
-use agentcoord_core::task::{CreateTaskBatch, NewTask, PauseTasks, TaskScope, TaskSpec, TaskStatus};
-use agentcoord_core::workflow::{SpawnBatch, StepKind};
+use agentcoord_core::task::{CreateTasks, NewTask, PauseTasks, TaskScope, TaskStatus};
+use agentcoord_core::workflow::StepKind;
 use agentcoord_core::{Error, limits};
 
 use crate::actor::{Scene, assert_invalid, assert_refused};
@@ -13,7 +13,7 @@ fn sync_file(version: u32) -> NewTask {
     NewTask::titled("Sync").payload(version).expect("JSON").key("file")
 }
 
-fn review() -> TaskSpec {
+fn review() -> NewTask {
     NewTask::titled("Review").group("pr/7")
 }
 
@@ -25,8 +25,8 @@ async fn find(scene: &Scene, key: &str) -> String {
 pub async fn a_definitions_key_only_covers_its_name_and_payload(scene: Scene) {
     let ada = scene.agent("ada").await;
     let defined = |name: &str, task: NewTask| {
-        let mut spec = TaskSpec::from(task);
-        spec.options.definition = Some(name.to_owned());
+        let mut spec = task;
+        spec.options_mut().definition = Some(name.to_owned());
         spec
     };
 
@@ -37,7 +37,7 @@ pub async fn a_definitions_key_only_covers_its_name_and_payload(scene: Scene) {
         key
     );
     for other in [defined("sync", sync_file(2)), defined("index", sync_file(1))] {
-        assert_refused(ada.run(CreateTaskBatch::new(vec![other])).await, "key_reused");
+        assert_refused(ada.run(CreateTasks::new(vec![other])).await, "key_reused");
     }
 }
 
@@ -58,7 +58,7 @@ pub async fn a_rerun_frees_the_key_of_a_finished_task(scene: Scene) {
 
     let ada = scene.agent("ada").await;
     assert_eq!(ada.create(sync_file(3)).await, find(&scene, "file").await);
-    let without_key = CreateTaskBatch::new(vec![NewTask::titled("Sync").rerun()]);
+    let without_key = CreateTasks::new(vec![NewTask::titled("Sync").rerun()]);
     assert_invalid(ada.run(without_key).await, "rerun");
 }
 
@@ -106,7 +106,7 @@ pub async fn a_replacement_cancels_every_unfinished_task_of_its_group(scene: Sce
 pub async fn too_many_tasks_are_not_replaced(scene: Scene) {
     let ada = scene.agent("ada").await;
     let parent = ada.start_workflow().await;
-    let replacement = || CreateTaskBatch::new(vec![review().replace()]);
+    let replacement = || CreateTasks::new(vec![review().replace()]);
     let keys = ada.create_copies(review(), limits::REPLACED_TASKS + 1).await;
 
     assert_err!(ada.run(replacement()).await, Error::WrongState { .. });
@@ -115,10 +115,12 @@ pub async fn too_many_tasks_are_not_replaced(scene: Scene) {
     ada.run(replacement()).await.expect("few enough");
     assert_eq!(scene.count_with_status(&keys, TaskStatus::Cancelled).await, keys.len());
 
-    let ungrouped = CreateTaskBatch::new(vec![TaskSpec::from("Review").replace()]);
+    let ungrouped = CreateTasks::new(vec![NewTask::from("Review").replace()]);
     assert_invalid(ada.run(ungrouped).await, "replace");
-    parent.start_wait(StepKind::Subtasks, "parts", None).await;
-    let spawn = SpawnBatch::new(parent.spawn_request("parts", None, Vec::new()), replacement());
+    parent.start_wait(StepKind::Subtasks { count: 0 }, "parts", None).await;
+    let spawn = parent
+        .spawn_request("parts", None, Vec::new())
+        .with_tasks(replacement());
     assert_invalid(ada.run(spawn).await, "replace");
 }
 

@@ -18,7 +18,7 @@ use crate::actor::{Scene, assert_refused, expect_contended, expect_granted, lock
 use crate::assert_err;
 
 fn audit_entry(text: &str) -> AppendAudit {
-    AppendAudit { entry: text.to_owned() }
+    AppendAudit::new(text.to_owned())
 }
 
 /// Checks that a repeated request returns the original response and has no effect, for every kind of mutation.

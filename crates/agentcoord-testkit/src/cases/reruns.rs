@@ -3,14 +3,14 @@
 use std::time::{Duration, SystemTime};
 
 use agentcoord_core::op::Verb;
-use agentcoord_core::task::{CreateTaskBatch, EditTask, NewTask, TaskSpec, TaskStatus};
+use agentcoord_core::task::{CreateTasks, EditTask, NewTask, TaskStatus};
 
 use super::history::{PRUNE_ALL, prune};
 use crate::actor::{Scene, TestClient, assert_invalid, expect_claimed};
 
 const TAG: &str = "index.cleanup";
 
-fn index(version: u32) -> TaskSpec {
+fn index(version: u32) -> NewTask {
     let task = NewTask::titled(format!("Index {version}")).description(format!("Version {version}"));
     task.payload(version)
         .expect("JSON")
@@ -35,7 +35,7 @@ pub async fn queued_reruns_merge_until_the_first_claim(scene: Scene) {
         vec![repeated.clone()],
         vec![repeated],
     ] {
-        let batch = CreateTaskBatch::new(batch);
+        let batch = CreateTasks::new(batch);
         blobs.extend(batch.blobs());
         created.extend(ada.run(batch).await.expect("accepted").items);
     }
@@ -51,7 +51,7 @@ pub async fn queued_reruns_merge_until_the_first_claim(scene: Scene) {
     blobs.extend(edit.blobs());
     ada.run(edit).await.expect("accepted");
     assert_eq!(scene.detail(&key).await.description.as_deref(), Some("Edited"));
-    let batch = CreateTaskBatch::new(vec![index(4)]);
+    let batch = CreateTasks::new(vec![index(4)]);
     blobs.extend(batch.blobs());
     ada.run(batch).await.expect("accepted");
     assert_eq!(scene.detail(&key).await.description.as_deref(), Some("Version 4"));
@@ -74,7 +74,7 @@ pub async fn queued_reruns_merge_until_the_first_claim(scene: Scene) {
         assert!(!scene.has_blob(&blob.name).await, "{}", blob.name);
     }
 
-    let without_key = CreateTaskBatch::new(vec![NewTask::titled("Index").queue_rerun()]);
+    let without_key = CreateTasks::new(vec![NewTask::titled("Index").queue_rerun()]);
     assert_invalid(ada.run(without_key).await, "rerun");
 }
 

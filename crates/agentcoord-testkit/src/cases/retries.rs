@@ -12,15 +12,11 @@ use crate::actor::{Scene, expect_claimed, expect_waiting};
 use crate::assert_err;
 
 fn task_with_backoff(first: u64, max: u64, max_attempts: u32) -> NewTask {
-    NewTask {
-        max_attempts,
-        backoff: Some(Backoff {
-            first,
-            most: max,
-            jitter: 0,
-        }),
-        ..NewTask::titled("fragile")
-    }
+    NewTask::titled("fragile").max_attempts(max_attempts).backoff(Backoff {
+        first,
+        most: max,
+        jitter: 0,
+    })
 }
 
 /// Checks that the backoff doubles after each failure, up to the maximum.
@@ -97,10 +93,8 @@ pub async fn task_keeps_its_place_after_backoff(scene: Scene) {
 pub async fn every_attempts_reason_is_kept(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
-    let new_task = NewTask {
-        lease: Some(5_000),
-        ..task_with_backoff(0, 0, 2)
-    };
+    let mut new_task = task_with_backoff(0, 0, 2);
+    new_task.lease = Some(5_000);
     let key = ada.create(new_task).await;
 
     ada.fail(&ada.claim().await, "no disk", true).await.expect("claimed");
@@ -157,10 +151,8 @@ pub async fn every_attempts_reason_is_kept(scene: Scene) {
 /// claim the task keeps it.
 pub async fn lost_worker_counts_as_one_crash(scene: Scene) {
     let boss = scene.agent("boss").await;
-    let new_task = NewTask {
-        lease: Some(limits::SESSION_TTL),
-        ..NewTask::titled("a task")
-    };
+    let mut new_task = NewTask::titled("a task");
+    new_task.lease = Some(limits::SESSION_TTL);
     let key = boss.create(new_task).await;
 
     for (name, waits) in [("ada", false), ("bob", true)] {
@@ -192,10 +184,7 @@ pub async fn lost_worker_counts_as_one_crash(scene: Scene) {
 /// Checks that a task that always fails backs off between attempts, so other tasks still get done.
 pub async fn a_poison_task_cannot_stop_a_queue(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let new_task = NewTask {
-        priority: 5,
-        ..task_with_backoff(1_000, 1_000, 3)
-    };
+    let new_task = task_with_backoff(1_000, 1_000, 3).priority(5);
     let poison = ada.create(new_task).await;
     for number in 0..6 {
         ada.create_titled(&format!("task {number}")).await;
@@ -262,10 +251,8 @@ pub async fn a_reused_name_neither_keeps_nor_takes_a_claim(scene: Scene) {
 pub async fn task_waits_for_its_start_time(scene: Scene) {
     let ada = scene.agent("ada").await;
     let at = scene.clock().read().wall + 20_000;
-    let new_task = NewTask {
-        not_before: Some(at),
-        ..NewTask::titled("later")
-    };
+    let mut new_task = NewTask::titled("later");
+    new_task.not_before = Some(at);
     let key = ada.create(new_task).await;
 
     assert_eq!(scene.task(&key).await.status, TaskStatus::Scheduled);
@@ -280,10 +267,8 @@ pub async fn task_waits_for_its_start_time(scene: Scene) {
     scene.settle().await;
     assert_eq!(expect_claimed(ada.confirm_task(&ticket).await).key, key);
 
-    let new_task = NewTask {
-        not_before: Some(at),
-        ..NewTask::titled("now")
-    };
+    let mut new_task = NewTask::titled("now");
+    new_task.not_before = Some(at);
     let past = ada.create(new_task).await;
     assert_eq!(scene.task(&past).await.status, TaskStatus::Pending);
 }
@@ -292,10 +277,8 @@ pub async fn task_waits_for_its_start_time(scene: Scene) {
 pub async fn a_start_time_follows_the_wall_clock(scene: Scene) {
     let ada = scene.agent("ada").await;
     let at = scene.clock().read().wall + 3_600_000;
-    let new_task = NewTask {
-        not_before: Some(at),
-        ..NewTask::titled("later")
-    };
+    let mut new_task = NewTask::titled("later");
+    new_task.not_before = Some(at);
     let key = ada.create(new_task).await;
 
     scene.set_wall_by(3_600_000).await;
@@ -340,15 +323,10 @@ pub async fn only_unfinished_tasks_can_be_cancelled(scene: Scene) {
     let grace = scene.human("grace").await;
     let pending = ada.create_titled("pending").await;
     let later = scene.clock().read().wall + 60_000;
-    let new_task = NewTask {
-        not_before: Some(later),
-        ..NewTask::titled("scheduled")
-    };
+    let mut new_task = NewTask::titled("scheduled");
+    new_task.not_before = Some(later);
     let scheduled = ada.create(new_task).await;
-    let new_task = NewTask {
-        depends_on: vec![pending.clone()],
-        ..NewTask::titled("blocked")
-    };
+    let new_task = NewTask::titled("blocked").depends_on(pending.clone());
     let blocked = ada.create(new_task).await;
 
     for key in [&blocked, &scheduled, &pending] {
@@ -442,10 +420,7 @@ pub async fn cancel_clears_the_backoff(scene: Scene) {
 /// error.
 pub async fn redrive_resets_attempts(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let new_task = NewTask {
-        max_attempts: 1,
-        ..NewTask::titled("a task")
-    };
+    let new_task = NewTask::titled("a task").max_attempts(1);
     let key = ada.create(new_task).await;
     ada.create_titled("younger").await;
     assert_err!(ada.redrive(&key).await, Error::WrongState { actual, .. } if actual == "pending");

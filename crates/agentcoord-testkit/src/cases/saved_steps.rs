@@ -4,7 +4,8 @@ use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::error::Refusal;
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::TaskStatus;
-use agentcoord_core::workflow::{Awaited, KnownSteps, Origin, RedoStep, SaveSteps, SaveTimedStep, StepKind};
+use agentcoord_core::task::WaitCause;
+use agentcoord_core::workflow::{KnownSteps, Origin, RedoStep, SaveStep, SaveSteps, StepKind};
 use agentcoord_core::{Error, limits};
 
 use super::history::{PRUNE_ALL, prune};
@@ -21,7 +22,9 @@ pub async fn only_the_claimer_saves_a_step(scene: Scene) {
     let current = ada.start_run(earlier.key()).await;
 
     for (client, run) in [(&ada, &earlier), (&bob, &current)] {
-        let save = run.save_request(StepKind::Step, "plan").with_value("1".to_owned());
+        let save = run
+            .save_request(StepKind::Step { order: 0 }, "plan")
+            .with_value("1".to_owned());
         assert_err!(client.run(save.clone()).await, Error::Stale { .. });
         assert!(!scene.has_blob(&save.blobs()[0].name).await);
 
@@ -29,7 +32,7 @@ pub async fn only_the_claimer_saves_a_step(scene: Scene) {
         assert_err!(client.run(spawn).await, Error::Stale { .. });
         assert_err!(client.run(run.ask_request("publish")).await, Error::Stale { .. });
         assert_err!(
-            client.run(run.park_request("nap", Awaited::Time)).await,
+            client.run(run.park_request("nap", WaitCause::Sleep)).await,
             Error::Stale { .. }
         );
     }
@@ -41,7 +44,9 @@ pub async fn saved_steps_outlive_their_claim(scene: Scene) {
     let ada = scene.agent("ada").await;
     let first = ada.start_workflow().await;
     first.save("plan", "1").await;
-    let resent = ada.op(first.save_request(StepKind::Step, "draft/ü").with_value("2".to_owned()));
+    let resent = ada.op(first
+        .save_request(StepKind::Step { order: 0 }, "draft/ü")
+        .with_value("2".to_owned()));
     for _ in 0..2 {
         ada.send(&resent)
             .await
@@ -53,7 +58,7 @@ pub async fn saved_steps_outlive_their_claim(scene: Scene) {
     scene.expire_sessions().await;
     let bob = scene.agent("bob").await;
     let second = bob.start_run(first.key()).await;
-    let again = second.save_request(StepKind::Step, "plan");
+    let again = second.save_request(StepKind::Step { order: 0 }, "plan");
     assert_refused(bob.run(again.clone().with_value("4".to_owned())).await, "key_reused");
     assert_invalid(
         bob.run(again.with_value("4".repeat(limits::STEP_BYTES + 1))).await,
@@ -83,7 +88,7 @@ pub async fn saving_a_step_resets_the_crash_count(scene: Scene) {
         worker
             .start_run(&key)
             .await
-            .start_wait(StepKind::Subtasks, "parts", None)
+            .start_wait(StepKind::Subtasks { count: 0 }, "parts", None)
             .await;
         scene.expire_sessions().await;
     }
@@ -287,15 +292,19 @@ pub async fn rereading_steps_notices_every_change(scene: Scene) {
 
         let number = random.below(12);
         let name = format!("call-{number}");
-        let kind = if number < 6 { StepKind::Step } else { StepKind::Sleep };
+        let kind = if number < 6 {
+            StepKind::Step { order: 0 }
+        } else {
+            StepKind::Sleep
+        };
         let mut request = run.save_request(kind, &name);
-        if kind == StepKind::Step || random.one_in(2) {
+        if kind != StepKind::Sleep || random.one_in(2) {
             request = request.with_value(round.to_string());
         }
 
         // The worker only knows about its own saves, and some of those are never sent.
         if random.one_in(2) {
-            known.expect_step(&run.id, kind, &name);
+            known.expect_step(&run.id, request.kind, &name);
             known.expect_value(&request);
         }
         let earlier = steps.iter().find(|step| step.name == name);
@@ -305,8 +314,9 @@ pub async fn rereading_steps_notices_every_change(scene: Scene) {
     }
 }
 
-fn batch_entry(run: &Run<'_>, name: &str, value: &str) -> SaveTimedStep {
-    SaveTimedStep::new(run.save_request(StepKind::Step, name).with_value(value.to_owned()), 0)
+fn batch_entry(run: &Run<'_>, name: &str, value: &str) -> SaveStep {
+    run.save_request(StepKind::Step { order: 0 }, name)
+        .with_value(value.to_owned())
 }
 
 async fn list_values(run: &Run<'_>) -> Vec<String> {
@@ -344,7 +354,7 @@ pub async fn a_refused_step_does_not_affect_its_batch(scene: Scene) {
     ada.cancel(cancelled.key(), None).await.expect("claimed");
 
     let batch = SaveSteps::new(vec![
-        SaveTimedStep::new(running.save_request(StepKind::Sleep, "nap"), 0),
+        running.save_request(StepKind::Sleep, "nap"),
         batch_entry(&cancelled, "plan", "1"),
         batch_entry(&running, "plan", "2"),
         batch_entry(&running, "plan", "3"),

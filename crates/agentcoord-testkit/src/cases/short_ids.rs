@@ -13,10 +13,8 @@ async fn create_lookalikes(agent: &TestClient, count: usize) -> Vec<(String, Id)
         let id: Id = format!("3f9a1c220b0d4000800000000000000{number}")
             .parse()
             .expect("a UUID");
-        let task = NewTask {
-            id: id.clone(),
-            ..NewTask::titled("a task")
-        };
+        let mut task = NewTask::titled("a task");
+        task.id = id.clone();
         tasks.push((agent.create(task).await, id));
     }
     tasks
@@ -42,10 +40,7 @@ pub async fn a_request_acts_on_the_task_whose_key_it_names(scene: Scene) {
     let tasks = create_lookalikes(&ada, 2).await;
     let (key, full) = tasks[1].clone();
 
-    let dependent = NewTask {
-        depends_on: vec![key.clone()],
-        ..NewTask::titled("a dependent")
-    };
+    let dependent = NewTask::titled("a dependent").depends_on(key.clone());
     let dependent = ada.create(dependent).await;
 
     let claim = expect_claimed(ada.claim_id(&key).await.expect("the task is pending"));

@@ -20,10 +20,7 @@ fn snooze(claim: &ClaimRef, delay: u64) -> SnoozeTask {
 /// Checks that a task with a single attempt can be snoozed again and again, and comes back ahead of younger tasks.
 pub async fn snoozed_task_keeps_its_place_and_its_attempts(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let single_attempt = NewTask {
-        max_attempts: 1,
-        ..NewTask::titled("first")
-    };
+    let single_attempt = NewTask::titled("first").max_attempts(1);
     let key = ada.create(single_attempt).await;
 
     for _ in 0..4 {

@@ -18,10 +18,7 @@ pub async fn subtasks_are_added_to_their_step_in_order(scene: Scene) {
         let batch = run.spawn_request(name, after, numbered_tasks(1));
         assert_err!(ada.run(batch).await, Error::WrongState { .. });
     }
-    let keyed = NewTask {
-        key: Some("mine".to_owned()),
-        ..NewTask::titled("keyed")
-    };
+    let keyed = NewTask::titled("keyed").key("mine");
     assert_invalid(
         ada.run(run.spawn_request("parts", parts.last(), vec![keyed])).await,
         "key",

@@ -2,7 +2,8 @@
 
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::TaskStatus;
-use agentcoord_core::workflow::{Awaited, SaveStep, SendToTask, StepKind};
+use agentcoord_core::task::WaitCause;
+use agentcoord_core::workflow::{SendToTask, StepKind};
 use agentcoord_core::{Error, limits};
 
 use super::history::{PRUNE_ALL, prune};
@@ -14,13 +15,11 @@ fn message(run: &Run<'_>, number: usize) -> SendToTask {
 }
 
 async fn wait_for_message(worker: &TestClient, run: &Run<'_>, number: u32) -> TaskStatus {
-    let request = SaveStep {
-        total: number,
-        timeout: Some(5_000),
-        ..run.save_request(StepKind::Sleep, "turn")
-    };
+    let request = run
+        .save_request(StepKind::Receive { number }, "turn")
+        .with_timeout(Some(5_000));
     worker.run(request).await.expect("claimed");
-    run.park("turn", Awaited::Time).await
+    run.park("turn", WaitCause::Sleep).await
 }
 
 async fn list_unread(scene: &Scene, run: &Run<'_>) -> Vec<String> {
@@ -52,7 +51,7 @@ pub async fn a_message_ends_only_the_wait_for_it(scene: Scene) {
 
     let last = ada.start_run(key).await;
     last.start_wait(StepKind::Sleep, "pause", Some(5_000)).await;
-    last.park("pause", Awaited::Time).await;
+    last.park("pause", WaitCause::Sleep).await;
     ada.run(message(&first, 3)).await.expect("unfinished");
     assert_eq!(scene.status(key).await, TaskStatus::Scheduled);
     assert_eq!(list_unread(&scene, &first).await, ["1", "2", "3"]);

@@ -1,5 +1,7 @@
 //! Creating, naming and listing tasks.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::table::Table;
 use agentcoord_core::task::{Backoff, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, TaskFilter, TaskStatus};
@@ -9,27 +11,20 @@ use crate::actor::{Scene, assert_invalid, assert_refused, expect_claimed, id_pre
 use crate::assert_err;
 
 pub(super) fn task_with_priority(title: &str, priority: u8) -> NewTask {
-    NewTask {
-        priority,
-        ..NewTask::titled(title)
-    }
+    NewTask::titled(title).priority(priority)
 }
 
 pub(super) fn tagged_task(title: &str, tags: &[&str]) -> NewTask {
-    NewTask {
-        tags: strings(tags),
-        ..NewTask::titled(title)
-    }
+    let mut task = NewTask::titled(title);
+    task.tags = strings(tags);
+    task
 }
 
 /// Checks that an idempotency key always refers to the first task created with it. Reusing it with different content is
 /// refused.
 pub async fn idempotency_key_returns_the_first_task(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let keyed = |title: &str| NewTask {
-        key: Some("import 7".to_owned()),
-        ..NewTask::titled(title)
-    };
+    let keyed = |title: &str| NewTask::titled(title).key("import 7");
     let created = ada.run(CreateTasks::new(vec![keyed("same")])).await;
     let first = created.expect("accepted").items.remove(0);
     assert!(!first.duplicate);
@@ -55,10 +50,7 @@ pub async fn idempotency_key_returns_the_first_task(scene: Scene) {
 /// Checks that an idempotency key is free once it has expired, even while its record is still stored.
 pub async fn an_expired_idempotency_key_is_free(scene: Scene) {
     let grace = scene.human("grace").await;
-    let keyed = |n: usize, title: &str| NewTask {
-        key: Some(format!("key {n:03}")),
-        ..NewTask::titled(title)
-    };
+    let keyed = |n: usize, title: &str| NewTask::titled(title).key(format!("key {n:03}"));
     let first = (0..limits::CREATE_CHUNK).map(|n| keyed(n, "first")).collect();
     grace.run(CreateTasks::new(first)).await.expect("accepted");
 
@@ -78,10 +70,8 @@ pub async fn an_expired_idempotency_key_is_free(scene: Scene) {
 pub async fn task_is_found_by_any_form_of_its_id(scene: Scene) {
     let ada = scene.agent("ada").await;
     let full_id: Id = "3f9a1c22-0b0d-4000-8000-000000000001".parse().expect("a uuid");
-    let new_task = NewTask {
-        id: full_id,
-        ..NewTask::titled("a task")
-    };
+    let mut new_task = NewTask::titled("a task");
+    new_task.id = full_id;
     let key = ada.create(new_task).await;
     assert_eq!(key, "3f9a1c22");
 
@@ -94,27 +84,21 @@ pub async fn task_is_found_by_any_form_of_its_id(scene: Scene) {
     assert_err!(ada.claim_id("3f9a1c22ffff").await, Error::NotFound { .. });
 
     let twin: Id = "3f9a1c22-ffff-4000-8000-000000000002".parse().expect("a uuid");
-    let other = NewTask {
-        id: twin,
-        ..NewTask::titled("another")
-    };
+    let mut other = NewTask::titled("another");
+    other.id = twin;
     assert_eq!(ada.create(other).await, "3f9a1c22f");
 }
 
 /// Checks that a task ID can be used only once. A second create with it is refused and writes nothing.
 pub async fn a_task_id_is_used_once(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let task = NewTask {
-        payload: Some("1".to_owned()),
-        ..NewTask::titled("first")
-    };
+    let mut task = NewTask::titled("first");
+    task.payload = Some("1".to_owned());
     let key = ada.create(task.clone()).await;
 
-    let again = NewTask {
-        payload: Some("2".to_owned()),
-        title: "second".to_owned(),
-        ..task
-    };
+    let mut again = task;
+    again.payload = Some("2".to_owned());
+    again.title = "second".to_owned();
     assert_refused(ada.run(CreateTasks::new(vec![again])).await, "id_taken");
 
     let shown = scene.store().tasks().show(&id_prefix(&key)).await.expect("there");
@@ -129,11 +113,8 @@ pub async fn task_blobs_are_stored_verbatim(scene: Scene) {
     let ada = scene.agent("ada").await;
     let special = "quotes \" \\ \u{0}\u{1f}\u{7f} émoji 🦀 \u{10ffff}\nline".to_owned();
     let long = "x".repeat(limits::BLOB_BYTES);
-    let task = NewTask {
-        description: Some(special.clone()),
-        payload: Some(long.clone()),
-        ..NewTask::titled("a task")
-    };
+    let mut task = NewTask::titled("a task").description(special.clone());
+    task.payload = Some(long.clone());
     let key = ada.create(task).await;
 
     let claim = ada.claim().await;
@@ -253,83 +234,35 @@ pub async fn bad_task_requests_write_nothing(scene: Scene) {
         ("priority", task_with_priority("x", 0)),
         ("priority", task_with_priority("x", 6)),
         ("tags", tagged_task("x", &["a\u{1f}b"])),
-        (
-            "requires",
-            NewTask {
-                requires: strings(&[""]),
-                ..good()
-            },
-        ),
-        (
-            "max_attempts",
-            NewTask {
-                max_attempts: 0,
-                ..good()
-            },
-        ),
-        (
-            "lease",
-            NewTask {
-                lease: Some(0),
-                ..good()
-            },
-        ),
+        ("requires", good().requires("")),
+        ("max_attempts", good().max_attempts(0)),
+        ("lease", good().lease(Duration::ZERO)),
         (
             "backoff.most",
-            NewTask {
-                backoff: Some(Backoff {
-                    first: 2,
-                    most: 1,
-                    jitter: 0,
-                }),
-                ..good()
-            },
+            good().backoff(Backoff {
+                first: 2,
+                most: 1,
+                jitter: 0,
+            }),
         ),
         (
             "backoff.jitter",
-            NewTask {
-                backoff: Some(Backoff {
-                    jitter: 101,
-                    ..Backoff::default()
-                }),
-                ..good()
-            },
+            good().backoff(Backoff {
+                jitter: 101,
+                ..Backoff::default()
+            }),
         ),
         (
             "not_before",
-            NewTask {
-                not_before: Some(u64::MAX),
-                ..good()
-            },
+            good().not_before(UNIX_EPOCH + Duration::from_millis(u64::MAX)),
         ),
+        ("depends_on", good().depends_on("no id")),
         (
             "depends_on",
-            NewTask {
-                depends_on: strings(&["no id"]),
-                ..good()
-            },
+            good().depends_on_all((0..=limits::DEPENDENCIES).map(|n| format!("{n:08x}"))),
         ),
-        (
-            "depends_on",
-            NewTask {
-                depends_on: (0..=limits::DEPENDENCIES).map(|n| format!("{n:08x}")).collect(),
-                ..good()
-            },
-        ),
-        (
-            "key",
-            NewTask {
-                key: Some(String::new()),
-                ..good()
-            },
-        ),
-        (
-            "payload",
-            NewTask {
-                payload: Some("x".repeat(limits::BLOB_BYTES + 1)),
-                ..good()
-            },
-        ),
+        ("key", good().key(String::new())),
+        ("payload", good().payload("x".repeat(limits::BLOB_BYTES)).expect("JSON")),
     ] {
         let bulk = CreateTasks::new(vec![good(), bad]);
         assert_invalid(ada.run(bulk).await, field);

@@ -11,10 +11,9 @@ use crate::actor::{
 use crate::assert_err;
 
 fn task_touching(title: &str, paths: &[&str]) -> NewTask {
-    NewTask {
-        touches: strings(paths),
-        ..NewTask::titled(title)
-    }
+    let mut task = NewTask::titled(title);
+    task.touches = strings(paths);
+    task
 }
 
 /// Claims a task and returns its title.
@@ -84,16 +83,10 @@ pub async fn a_claim_takes_the_best_task_when_all_files_are_in_use(scene: Scene)
     let eve = scene.agent("eve").await;
     eve.hold(&["src/"]).await;
 
-    let new_task = NewTask {
-        priority: 2,
-        ..task_touching("low", &["docs/a.md"])
-    };
+    let new_task = task_touching("low", &["docs/a.md"]).priority(2);
     ada.create(new_task).await;
     let second = ada.create(task_touching("second", &["src/a.rs"])).await;
-    let new_task = NewTask {
-        priority: 4,
-        ..task_touching("first", &["src/b.rs"])
-    };
+    let new_task = task_touching("first", &["src/b.rs"]).priority(4);
     ada.create(new_task).await;
 
     assert_eq!(claim_title(&scene, &ada).await, "first");
@@ -177,10 +170,8 @@ pub async fn paths_that_cannot_be_locked_are_refused(scene: Scene) {
     }
 
     let many: Vec<String> = (0..=limits::TOUCHES).map(|n| format!("f{n}")).collect();
-    let task = NewTask {
-        touches: many,
-        ..NewTask::titled("a task")
-    };
+    let mut task = NewTask::titled("a task");
+    task.touches = many;
     let created = ada.run(CreateTasks::new(vec![task])).await;
     assert_err!(created, Error::Invalid { field: "touches", given, .. } if given == "`17 paths`");
 }

@@ -89,10 +89,8 @@ pub async fn a_turn_ends_and_claims_tasks_in_one_transaction(scene: Scene) {
 pub async fn refused_outcome_does_not_affect_the_batch(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
-    let new_task = NewTask {
-        lease: Some(1_000),
-        ..NewTask::titled("lost")
-    };
+    let mut new_task = NewTask::titled("lost");
+    new_task.lease = Some(1_000);
     ada.create(new_task).await;
     let lost = ada.claim().await;
     scene.advance(1_000).await;
@@ -171,10 +169,7 @@ pub async fn a_turn_claims_the_best_tasks_in_order(scene: Scene) {
     let plain = scene.agent("plain").await;
     let capable = scene.capable_agent("able", &["gpu", "rust"]).await;
     let create = async |title: &str, priority, tags: &[&str], requires: &[&str]| {
-        let new_task = NewTask {
-            priority,
-            ..task_with(title, tags, requires)
-        };
+        let new_task = task_with(title, tags, requires).priority(priority);
         plain.create(new_task).await
     };
 
@@ -263,10 +258,8 @@ pub async fn failed_task_goes_to_a_waiting_agent_first(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
     let no_delay = Some(Backoff::from_pause(0));
-    let new_task = NewTask {
-        backoff: no_delay,
-        ..NewTask::titled("fragile")
-    };
+    let mut new_task = NewTask::titled("fragile");
+    new_task.backoff = no_delay;
     let key = ada.create(new_task).await;
     let claim = ada.claim().await;
 

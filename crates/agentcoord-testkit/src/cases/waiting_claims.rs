@@ -113,10 +113,8 @@ pub async fn waiting_claim_times_out(scene: Scene) {
 pub async fn claim_gets_a_task_at_its_deadline(scene: Scene) {
     let ada = scene.agent("ada").await;
     let bob = scene.agent("bob").await;
-    let new_task = NewTask {
-        lease: Some(2_000),
-        ..NewTask::titled("a task")
-    };
+    let mut new_task = NewTask::titled("a task");
+    new_task.lease = Some(2_000);
     let key = bob.create(new_task).await;
     bob.claim().await;
 

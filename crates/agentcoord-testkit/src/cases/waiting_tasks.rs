@@ -3,8 +3,8 @@
 use agentcoord_core::approval::{CancelApproval, RequestApproval};
 use agentcoord_core::lock::AcquireLock;
 use agentcoord_core::owner::Lane;
-use agentcoord_core::task::{Claim, TaskStatus};
-use agentcoord_core::workflow::{AskApproval, Awaited, StepKind};
+use agentcoord_core::task::{Claim, TaskStatus, WaitCause};
+use agentcoord_core::workflow::{AskApproval, StepKind};
 use agentcoord_core::{Error, limits};
 
 use crate::actor::{Scene, expect_claimed, expect_granted, expect_waiting, lock_request, numbered_tasks};
@@ -28,7 +28,10 @@ pub async fn a_waiting_task_holds_nothing(scene: Scene) {
     scene.expire_sessions().await;
     let task = scene.task(run.key()).await;
     assert_eq!((task.attempt, task.crashes, task.token), (0, 0, None));
-    assert_eq!(task.wait().expect("waiting").awaited, Awaited::Approval(approval));
+    assert_eq!(
+        task.facts().wait().expect("waiting").cause,
+        WaitCause::Approval(approval)
+    );
 }
 
 /// Checks approval, rejection, cancellation and expiry. Each hands the task to an idle worker in the same transaction.
@@ -49,7 +52,7 @@ pub async fn any_decision_wakes_the_waiting_task(scene: Scene) {
             ..run.ask_request("publish")
         };
         let approval = ada.run(ask).await.expect("claimed").key;
-        run.park("publish", Awaited::Approval(approval.clone())).await;
+        run.park("publish", WaitCause::Approval(approval.clone())).await;
         let ticket = expect_waiting(ada.wait_claim(&[]).await);
 
         trent.approve(&approval).await.expect("pending");
@@ -88,14 +91,14 @@ pub async fn a_wait_that_is_already_over_requeues_the_task(scene: Scene) {
     ada.start_run(&parts[0]).await.complete().await;
     scene.advance(100).await;
     assert_eq!(
-        run.park("publish", Awaited::Approval(approval)).await,
+        run.park("publish", WaitCause::Approval(approval)).await,
         TaskStatus::Pending
     );
 
     for (name, awaited) in [
-        ("parts", Awaited::Subtasks(1)),
-        ("nap", Awaited::Time),
-        ("lost", Awaited::Time),
+        ("parts", WaitCause::Subtasks(1)),
+        ("nap", WaitCause::Sleep),
+        ("lost", WaitCause::Sleep),
     ] {
         let next = ada.start_run(run.key()).await;
         assert_eq!(next.claim.attempt, 1);
@@ -134,8 +137,8 @@ pub async fn rechecks_back_off_and_leave_the_task_waiting(scene: Scene) {
 pub async fn a_sleep_counts_from_its_first_call(scene: Scene) {
     let ada = scene.agent("ada").await;
     for (kind, awaited) in [
-        (StepKind::Sleep, Awaited::Time),
-        (StepKind::Subtasks, Awaited::Subtasks(2)),
+        (StepKind::Sleep, WaitCause::Sleep),
+        (StepKind::Subtasks { count: 0 }, WaitCause::Subtasks(2)),
     ] {
         let run = ada.start_workflow().await;
         let parts = run.spawn("wait", numbered_tasks(2)).await;

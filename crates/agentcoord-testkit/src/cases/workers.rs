@@ -1,7 +1,7 @@
 //! Workers' tags, and what holds them back, and the tasks that they leave behind.
 
 use agentcoord_core::agent::{
-    ANY_TAG, BackoffReport, Deregister, EndedRun, EvictAgent, HandlerReport, RunEnding, SendHeartbeat, TagRuns,
+    ANY_TAG, BackoffReport, Deregister, EndedRun, EvictAgent, HandlerReport, Heartbeat, RunEnding, TagRuns,
     WorkerReport,
 };
 use agentcoord_core::limits;
@@ -12,7 +12,7 @@ use crate::actor::{Scene, TestClient, expect_claimed, strings};
 
 async fn start_worker(scene: &Scene, name: &str, tag: &str, capabilities: &[&str]) -> TestClient {
     let worker = scene.capable_agent(name, capabilities).await;
-    let mut request = SendHeartbeat::default();
+    let mut request = Heartbeat::default();
     request.tags = strings(&[tag]);
     worker.run(request).await.expect("live");
     worker
@@ -99,7 +99,7 @@ pub async fn a_clean_exit_says_whether_the_worker_was_a_service(scene: Scene) {
     assert!(!store.workforce().await.expect("readable").has_had_service);
 
     let service = start_worker(&scene, "service", "mail", &[]).await;
-    let mut request = SendHeartbeat::default();
+    let mut request = Heartbeat::default();
     request.tags = strings(&["mail"]);
     request.is_service = true;
     service.run(request).await.expect("live");
@@ -140,7 +140,7 @@ pub async fn ready_tasks_say_when_they_last_became_ready(scene: Scene) {
 /// Checks that a count is only compared with one that's old enough, and that an unchanged one adds no event.
 pub async fn workers_sample_the_backlog_when_it_changes(scene: Scene) {
     let worker = start_worker(&scene, "worker", "mail", &[]).await;
-    let mut report = SendHeartbeat::default();
+    let mut report = Heartbeat::default();
     report.worker = Some(WorkerReport::default());
 
     let mut baselines = Vec::new();
@@ -185,7 +185,7 @@ pub async fn worker_says_what_holds_it_back(scene: Scene) {
     handler.limiter = Some("sonnet".to_owned());
     let mut report = WorkerReport::default();
     report.backoffs.push(BackoffReport::new("mail".to_owned(), 120_000));
-    let mut request = SendHeartbeat::for_all(vec![handler]);
+    let mut request = Heartbeat::for_all(vec![handler]);
     request.worker = Some(report);
     worker.run(request).await.expect("live");
 
@@ -196,7 +196,7 @@ pub async fn worker_says_what_holds_it_back(scene: Scene) {
     let limiter = scene.store().awaited_limiter(&scene.task(&task).await.record).await;
     assert_eq!(limiter.expect("readable").expect("waiting").0, "sonnet");
 
-    let mut request = SendHeartbeat::for_all(Vec::new());
+    let mut request = Heartbeat::for_all(Vec::new());
     request.worker = Some(WorkerReport::default());
     worker.run(request).await.expect("live");
     assert_eq!(read_waits().await, None);
@@ -218,7 +218,7 @@ pub async fn another_crash_only_counts_once_a_worker_has_restarted_the_task(scen
         let worker = scene.agent("worker").await;
         let mut report = WorkerReport::default();
         report.marks_restarts = marks_restarts;
-        let mut heartbeat = SendHeartbeat::default();
+        let mut heartbeat = Heartbeat::default();
         heartbeat.worker = Some(report);
         worker.run(heartbeat).await.expect("live");
 
@@ -246,12 +246,12 @@ pub async fn a_tags_runs_outlast_its_workers(scene: Scene) {
         "mail".clone_into(&mut report.tag);
         report.failing_since = Some(at);
         report.runs = vec![EndedRun::from((at, RunEnding::TimedOut, "3fa85f64".to_owned(), 5)); 15];
-        let mut request = SendHeartbeat::default();
+        let mut request = Heartbeat::default();
         request.runs = vec![report.clone()];
 
         let worker = start_worker(&scene, "mailer", "mail", &[]).await;
         worker.run(request).await.expect("live");
-        worker.run(SendHeartbeat::default()).await.expect("live");
+        worker.run(Heartbeat::default()).await.expect("live");
         let workers = scene.store().workers().await.expect("readable");
         let live = scene.store().reported_runs(&workers).await.expect("readable");
         assert_eq!(live, [[report]]);

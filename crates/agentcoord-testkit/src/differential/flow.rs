@@ -1,10 +1,10 @@
 //! Random groups, pauses and other options of tasks.
 
 use agentcoord_core::task::{
-    CancelTask, ClaimTask, CompleteTask, CreateTaskBatch, FailTask, NewTask, PauseTasks, ResumeTasks, SweepTasks,
-    TaskScope, TaskSpec, TaskStatus,
+    CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, PauseTasks, ResumeTasks, SweepTasks,
+    TaskScope, TaskStatus,
 };
-use agentcoord_core::workflow::{SaveStep, SaveTimedStep, StepKind};
+use agentcoord_core::workflow::{SaveStep, StepKind};
 
 use super::known::LATE_STEP;
 use super::operations::{Generator, Request, TAGS};
@@ -15,25 +15,25 @@ pub(super) const CLEANUP_TAG: &str = "job.cleanup";
 const RERUN_TITLE: &str = "a rerun";
 
 /// Chooses by the task's random ID, which leaves the rest of the sequence as it is. A subtask can't replace others.
-fn add_options(mut spec: TaskSpec, is_subtask: bool) -> TaskSpec {
-    let digits = spec.task.id.as_str().as_bytes().to_owned();
+fn add_options(mut spec: NewTask, is_subtask: bool) -> NewTask {
+    let digits = spec.id.as_str().as_bytes().to_owned();
     let one_in = |position: usize, times: u8| digits[position].is_multiple_of(times);
 
-    spec.options.rerun = spec.task.key.is_some() && one_in(31, 2);
-    spec.options.queue_rerun = spec.task.key.is_some() && one_in(26, 3);
-    spec.options.replace = spec.options.group.is_some() && !is_subtask && one_in(30, 7);
-    spec.options.cleanup = one_in(29, 3).then(|| CLEANUP_TAG.to_owned());
-    spec.options.cleanup_attempts = (one_in(29, 3) && one_in(27, 2)).then_some(1);
-    spec.options.trace_context = one_in(28, 7).then(|| r#"{"traceparent":"ü"}"#.to_owned());
+    spec.options_mut().rerun = spec.key.is_some() && one_in(31, 2);
+    spec.options_mut().queue_rerun = spec.key.is_some() && one_in(26, 3);
+    spec.options_mut().replace = spec.options().group.is_some() && !is_subtask && one_in(30, 7);
+    spec.options_mut().cleanup = one_in(29, 3).then(|| CLEANUP_TAG.to_owned());
+    spec.options_mut().cleanup_attempts = (one_in(29, 3) && one_in(27, 2)).then_some(1);
+    spec.options_mut().trace_context = one_in(28, 7).then(|| r#"{"traceparent":"ü"}"#.to_owned());
     spec
 }
 
 impl Generator {
     /// Puts about one in `times` of the tasks in a group.
-    pub(super) fn add_groups(&mut self, tasks: Vec<NewTask>, times: usize, is_subtask: bool) -> CreateTaskBatch {
+    pub(super) fn add_groups(&mut self, tasks: Vec<NewTask>, times: usize, is_subtask: bool) -> CreateTasks {
         let specs = tasks.into_iter().map(|task| {
             if !self.random.one_in(times) {
-                return task.into();
+                return task;
             }
             let spec = task.group(self.pick(&GROUPS));
             match self.random.below(8) {
@@ -42,7 +42,7 @@ impl Generator {
                 _ => spec.group_limit(40),
             }
         });
-        let mut batch = CreateTaskBatch::new(specs.map(|spec| add_options(spec, is_subtask)).collect());
+        let mut batch = CreateTasks::new(specs.map(|spec| add_options(spec, is_subtask)).collect());
         batch.guards_old_keys = batch.tasks.len().is_multiple_of(2);
         batch
     }
@@ -61,10 +61,9 @@ impl Generator {
             let (key, reason) = (claim.key, None);
             return Some(self.encode(actor, CancelTask { key, reason }));
         }
-        let mut step =
-            SaveStep::new(task.id, claim.token, StepKind::Step, LATE_STEP.to_owned()).with_value("1".to_owned());
-        step.blob = Some(self.random.id());
-        let mut body = SaveTimedStep::new(step, 0);
+        let mut body = SaveStep::new(task.id, claim.token, StepKind::Step { order: 0 }, LATE_STEP.to_owned())
+            .with_value("1".to_owned());
+        body.blob = Some(self.random.id());
         body.is_late = true;
         Some(self.encode(actor, body))
     }
@@ -102,19 +101,16 @@ impl Generator {
             };
         }
 
-        let mut task = NewTask {
-            title: RERUN_TITLE.to_owned(),
-            key: Some(self.pick(&["file", "other file"]).to_owned()),
-            tags: Vec::new(),
-            requires: Vec::new(),
-            ..self.new_task()
-        };
+        let mut task = self.new_task().key(self.pick(&["file", "other file"]).to_owned());
+        task.title = RERUN_TITLE.to_owned();
+        task.tags = Vec::new();
+        task.requires = Vec::new();
         if self.random.one_in(6) {
             task.depends_on.extend(self.known.tasks.pick(&mut self.random));
         }
-        let mut batch = self.add_groups(vec![task], 8, false);
-        batch.options.resize_with(1, Default::default);
-        batch.options[0].queue_rerun = !self.random.one_in(6);
+        let mut tasks = self.add_groups(vec![task], 8, false).tasks;
+        tasks[0].options_mut().queue_rerun = !self.random.one_in(6);
+        let batch = CreateTasks::from_sealed(tasks);
         let actor = self.pick_actor();
         self.encode(actor, batch)
     }

@@ -7,7 +7,7 @@ use agentcoord_core::board::{InboxRead, Inherited, Posted};
 use agentcoord_core::error::Refusal;
 use agentcoord_core::history::{OutcomeRecorded, Pruned};
 use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
-use agentcoord_core::limiter::{CallsAdmitted, ChargeCorrected, QuotaAdjusted, QuotaTaken};
+use agentcoord_core::limiter::{CallsAdmitted, ChargeCorrected, QuotaAdjusted};
 use agentcoord_core::lock::{Acquire, Grant, Released, Revoked};
 use agentcoord_core::op::{Actor, Answer, Call, Verb};
 use agentcoord_core::record::Event;
@@ -282,7 +282,6 @@ ignore_replies!(
     Prolonged,
     Pruned,
     QuotaAdjusted,
-    QuotaTaken,
     ScheduleChanged,
     Sent,
     StepSaved,

@@ -6,7 +6,7 @@ use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::op::{Verb, decode};
 use agentcoord_core::record::{ApprovalRecord, Event, Image, KeyRecord, TaskRecord};
 use agentcoord_core::table::Table;
-use agentcoord_core::workflow::{Origin, ParkTask, StepKind};
+use agentcoord_core::workflow::{Origin, ParkTask, StoredKind};
 
 /// The tag of workflows and their subtasks.
 pub(super) const TAG: &str = "workflow";
@@ -14,7 +14,7 @@ pub(super) const TAG: &str = "workflow";
 /// A wait that a task has saved, but hasn't parked in yet.
 #[derive(Clone, Debug)]
 pub(super) struct StartedWait {
-    pub(super) kind: StepKind,
+    pub(super) kind: StoredKind,
     pub(super) name: String,
     pub(super) targets: Vec<String>,
 }
@@ -50,7 +50,7 @@ impl Workflows {
         }
 
         let task: TaskRecord = decode(&image.record, "task").expect("a task");
-        if earlier.is_some_and(|earlier| earlier.wait().is_some()) && task.wait().is_none() {
+        if earlier.is_some_and(|earlier| earlier.facts().wait().is_some()) && task.facts().wait().is_none() {
             *self.ended_waits.entry(verb.to_owned()).or_default() += 1;
         }
         if verb == ParkTask::NAME {
@@ -73,7 +73,7 @@ impl Workflows {
 
         let record: KeyRecord = decode(&image.record, "key").expect("a key record");
         let has_value = record.digest.split('/').nth(4).is_some_and(|blob| !blob.is_empty());
-        if !has_value && let Some(kind) = StepKind::ALL.into_iter().find(|known| known.word() == kind) {
+        if !has_value && let Some(kind) = StoredKind::ALL.into_iter().find(|known| known.word() == kind) {
             let name = name.to_owned();
             let targets = record.key.split_terminator(',').map(str::to_owned).collect();
             self.started_waits

@@ -344,7 +344,9 @@ impl Generator {
             7..10 => {
                 let actor = self.pick_agent();
                 let progress = self.random.one_in(3);
-                self.encode(actor, Heartbeat { progress })
+                let mut body = Heartbeat::default();
+                body.progress = progress;
+                self.encode(actor, body)
             }
             12..14 => {
                 let actor = self.pick_actor();

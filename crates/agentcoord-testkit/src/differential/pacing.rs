@@ -3,7 +3,6 @@
 use agentcoord_core::limiter::{AdjustQuota, AdmitCalls, CorrectCharge, MAX_PRICE, WaitingCall};
 use agentcoord_core::limits;
 use agentcoord_core::schedule::{BidForSchedule, RemoveSchedule, RunSchedule, SetSchedule};
-use agentcoord_core::task::NewTask;
 
 use super::operations::{Generator, Request};
 
@@ -44,15 +43,13 @@ impl Generator {
                 self.encode(actor, body)
             }
             _ => {
-                let task = NewTask {
-                    key: None,
-                    not_before: None,
-                    ..self.new_task()
-                };
+                let mut task = self.new_task();
+                task.key = None;
+                task.not_before = None;
                 let spec = if self.random.one_in(3) {
                     task.group("scheduled")
                 } else {
-                    task.into()
+                    task
                 };
                 let mut body = RunSchedule::new(self.pick_times(name), spec);
                 body.skip_if_unfinished = self.random.one_in(2);

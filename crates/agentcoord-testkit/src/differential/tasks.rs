@@ -41,11 +41,10 @@ impl Generator {
 
         if self.random.one_in(4) {
             // A repeated key is a duplicate only when the content is the same.
-            task = NewTask {
-                id: task.id,
-                key: task.key,
-                ..NewTask::titled("the same")
-            };
+            let mut same = NewTask::titled("the same");
+            same.id = task.id;
+            same.key = task.key;
+            task = same;
         }
 
         if self.random.one_in(3) {

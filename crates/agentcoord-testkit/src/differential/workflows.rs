@@ -10,11 +10,12 @@ use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::op::Actor;
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::task::{
-    CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, RedriveTask, SettleTask, TaskStatus, WakeTask,
+    CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, RedriveTask, SettleTask, TaskStatus,
+    WaitCause, WakeTask,
 };
 use agentcoord_core::workflow::{
-    AskApproval, Awaited, CallLogRecord, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SaveSteps,
-    SaveTimedStep, SendToTask, SpawnBatch, SpawnSubtasks, StepKind, Wait,
+    AskApproval, CallLogRecord, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SaveSteps, SendToTask,
+    SpawnSubtasks, StepKind, StoredKind, Wait,
 };
 
 use super::known_workflows::{StartedWait, TAG};
@@ -110,7 +111,9 @@ impl Generator {
     /// Returns something that a person does to a workflow, or `None` if there's nothing to do it to.
     fn intervene(&mut self) -> Option<Request> {
         let actor = self.mostly_human(10);
-        let waiting = self.pick_workflow(|task| task.wait().is_some()).map(|(key, _)| key);
+        let waiting = self
+            .pick_workflow(|task| task.facts().wait().is_some())
+            .map(|(key, _)| key);
         let stopped = self
             .pick_workflow(|task| task.status.is_retriable())
             .map(|(key, _)| key);
@@ -196,7 +199,7 @@ impl Generator {
     }
 
     fn redo(&mut self, actor: Actor) -> Option<Request> {
-        let (_, task) = self.pick_workflow(|task| task.wait().is_some() || task.status.is_retriable())?;
+        let (_, task) = self.pick_workflow(|task| task.facts().wait().is_some() || task.status.is_retriable())?;
         let keep = self.pick_step_names();
         let mut body = RedoStep::new(task.id, self.pick(&STEP_NAMES).to_owned(), keep, "{}".to_owned());
         body.blob = self.random.id();
@@ -249,39 +252,45 @@ impl Generator {
     }
 
     /// Returns a result, or the start of a wait.
-    fn pick_save(&mut self, id: Id, token: Token) -> SaveTimedStep {
+    fn pick_save(&mut self, id: Id, token: Token) -> SaveStep {
         let name = self.pick(&STEP_NAMES).to_owned();
-        let mut body = SaveStep::new(id, token, StepKind::Step, name);
         let timeout = self.pick(&[0, 2_000, 10_000, 100_000]);
+        let save = |kind| SaveStep::new(id, token, kind, name);
 
-        match self.random.below(10) {
+        let mut body = match self.random.below(10) {
             8.. => {
-                body.kind = StepKind::Sleep;
-                body.timeout = self.maybe(2, timeout);
-                body.total = self.pick(&[1, 1, 2]);
+                let timeout = self.maybe(2, timeout);
+                let number = self.pick(&[1, 1, 2]);
+                save(StepKind::Receive { number }).with_timeout(timeout)
             }
-            0 => {
-                body.kind = StepKind::Sleep;
-                body.timeout = Some(timeout);
-            }
+            0 => save(StepKind::Sleep).with_timeout(Some(timeout)),
             1..5 => {
-                body.kind = StepKind::Subtasks;
-                body.timeout = self.maybe(4, timeout);
-                body.total = self.pick(&[1, 3]);
+                let timeout = self.maybe(4, timeout);
+                let count = self.pick(&[1, 3]);
+                save(StepKind::Subtasks { count }).with_timeout(timeout)
             }
             _ => {
+                let mut kind = StepKind::Step { order: 0 };
                 if self.random.one_in(2) {
-                    body.kind = self.pick(&StepKind::ALL);
+                    kind = self.pick(&[
+                        kind,
+                        StepKind::Approval,
+                        StepKind::Subtasks { count: 0 },
+                        StepKind::Sleep,
+                    ]);
                 }
+                let mut body = save(kind);
                 body.blob = Some(self.random.id());
                 body.value = Some(self.random.below(100).to_string());
+                body
             }
-        }
-        SaveTimedStep::new(body, timeout)
+        };
+        body.took = timeout;
+        body
     }
 
     fn send(&mut self, actor: Actor) -> Option<Request> {
-        let sleeper = self.pick_workflow(|task| task.wait().is_some_and(|wait| wait.awaited == Awaited::Time));
+        let sleeper = self.pick_workflow(|task| task.facts().wait().is_some_and(|wait| wait.cause == WaitCause::Sleep));
         let (_, task) = sleeper.or_else(|| self.pick_workflow(|_| true))?;
         let key = self.pick(&STEP_NAMES).to_owned();
         let mut body = SendToTask::new(task.id, self.random.below(100).to_string(), self.maybe(2, key));
@@ -294,11 +303,13 @@ impl Generator {
 
     /// Adds subtasks to a wait, or parks the task in it.
     fn continue_wait(&mut self, handler: Handler, wait: StartedWait) -> Request {
-        let awaited = match wait.kind {
-            StepKind::Subtasks if wait.targets.is_empty() || self.random.one_in(4) => return self.spawn(handler, wait),
-            StepKind::Subtasks => Awaited::Subtasks(wait.targets.len()),
-            StepKind::Approval => Awaited::Approval(wait.targets.concat()),
-            StepKind::Sleep | StepKind::Step => Awaited::Time,
+        let cause = match wait.kind {
+            StoredKind::Subtasks if wait.targets.is_empty() || self.random.one_in(4) => {
+                return self.spawn(handler, wait);
+            }
+            StoredKind::Subtasks => WaitCause::Subtasks(wait.targets.len()),
+            StoredKind::Approval => WaitCause::Approval(wait.targets.concat()),
+            StoredKind::Sleep | StoredKind::Step => WaitCause::Sleep,
         };
 
         let step = if self.random.one_in(15) {
@@ -308,7 +319,7 @@ impl Generator {
         };
         self.encode(
             handler.actor,
-            ParkTask::new(handler.key, handler.token, &Wait { step, awaited }),
+            ParkTask::new(handler.key, handler.token, &Wait::new(&step, cause)),
         )
     }
 
@@ -337,9 +348,10 @@ impl Generator {
             after: after.cloned(),
             tasks: Vec::new(),
             retry: retry.into_iter().collect(),
+            options: Vec::new(),
         };
         let tasks = self.new_workflows(count);
         let batch = self.add_groups(tasks, 6, true);
-        self.encode(handler.actor, SpawnBatch::new(body, batch))
+        self.encode(handler.actor, body.with_tasks(batch))
     }
 }

@@ -41,7 +41,7 @@ pub async fn explain(connection: &Connection, person: &str, reason: &str) -> Res
 
     let context = format!("missing: {missing}");
     let entry = Entry::new(Principal::Person(person).to_string(), "audit_loss", context, reason).encode()?;
-    let append = AppendAudit { entry };
+    let append = AppendAudit::new(entry);
     let seq = connection.run(&Actor::Human(person.to_owned()), append).await?.seq;
 
     // Update the checkpoint after appending, so that a loss is never forgotten without being recorded.

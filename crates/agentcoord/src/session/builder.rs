@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use agentcoord_core::agent::{Register, RegisterAgent, SessionKind};
+use agentcoord_core::agent::{Register, SessionKind};
 use agentcoord_core::ids::Id;
 use agentcoord_core::op::Actor;
 use agentcoord_core::owner::Owner;
@@ -285,16 +285,12 @@ impl SessionBuilder {
             parent: self.parent,
             resume: false,
             metadata: None,
+            is_generated: false,
+            former_name: None,
         };
 
-        let client = CoordinationClient::register(
-            connection.clone(),
-            &connection,
-            register.into(),
-            cwd.into(),
-            self.temporary,
-        )
-        .await?;
+        let client =
+            CoordinationClient::register(connection.clone(), &connection, register, cwd.into(), self.temporary).await?;
 
         // Of two programs that start together, at least one sees the other, because each registers before it looks.
         if self.connection.is_none() {
@@ -309,13 +305,13 @@ impl CoordinationClient {
     pub(super) async fn register(
         connection: Connection,
         registrar: &Connection,
-        request: RegisterAgent,
+        request: Register,
         cwd: Box<Path>,
         temporary: Option<Arc<TempDir>>,
     ) -> Result<Self> {
         // Take the lock file before registering, so that no session is ever seen without it. If this fails, a crashed
         // session will only be cleaned up when its TTL expires.
-        let session_lock = SessionLock::take(connection.host().namespace(), &request.register.session).ok();
+        let session_lock = SessionLock::take(connection.host().namespace(), &request.session).ok();
         let epoch = registrar.store().await?.engine().epoch();
         let registered = registrar.run(&Actor::System, request.clone()).await?;
 
@@ -325,7 +321,7 @@ impl CoordinationClient {
 
         let session = Session {
             actor,
-            registration: request.register.into(),
+            registration: request.into(),
             registered,
             opened_at: SystemTime::now(),
             standing,

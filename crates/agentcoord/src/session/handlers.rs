@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use agentcoord_core::agent::{BackoffReport, HandlerReport, SendHeartbeat, WorkerReport};
+use agentcoord_core::agent::{BackoffReport, HandlerReport, Heartbeat, WorkerReport};
 use agentcoord_core::ids::Token;
 use agentcoord_core::limits;
 use agentcoord_core::lock::LockPath;
@@ -172,7 +172,7 @@ impl Handlers {
     }
 
     /// Builds the next heartbeat, and counts everything as reported. If it fails, the one after it says the same again.
-    pub(super) fn take_heartbeat(&self) -> SendHeartbeat {
+    pub(super) fn take_heartbeat(&self) -> Heartbeat {
         let now = Instant::now();
 
         let mut reports = Vec::new();
@@ -196,7 +196,7 @@ impl Handlers {
         }
 
         let worker = self.report_workers(&reports, now);
-        let mut heartbeat = SendHeartbeat::for_all(reports);
+        let mut heartbeat = Heartbeat::for_all(reports);
         heartbeat.worker = worker;
         heartbeat.runs = self.run_log.lock().take_report(&runs);
         heartbeat

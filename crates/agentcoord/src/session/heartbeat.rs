@@ -7,7 +7,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use agentcoord_core::agent::{Deregister, SendHeartbeat};
+use agentcoord_core::agent::{Deregister, Heartbeat};
 use agentcoord_core::engine::session_end_topic;
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::op::Actor;
@@ -258,7 +258,7 @@ impl HeartbeatTask {
         let body = Deregister {
             reason: self.crash.get().cloned(),
         };
-        let mut last_heartbeat = SendHeartbeat::default();
+        let mut last_heartbeat = Heartbeat::default();
         last_heartbeat.runs = self.handlers.run_log.lock().list();
         let close = async {
             // A short-lived worker may not have reported any of its runs yet.

@@ -31,7 +31,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
-use agentcoord_core::agent::{ANY_TAG, Register, Registered, SendHeartbeat, UpdateAgent};
+use agentcoord_core::agent::{ANY_TAG, Heartbeat, Register, Registered, UpdateAgent};
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::limits;
@@ -244,7 +244,7 @@ impl CoordinationClient {
     /// `Stale` if the session has ended.
     pub async fn busy_for(&self, duration: Duration) -> Result<()> {
         if let Some(handler) = self.calling_handler() {
-            self.run(SendHeartbeat::for_one(handler.token, Some(millis(duration))))
+            self.run(Heartbeat::for_one(handler.token, Some(millis(duration))))
                 .await?;
             handler.announce_job(duration);
             return Ok(());
@@ -282,7 +282,7 @@ impl CoordinationClient {
             reason,
         )
         .encode()?;
-        Ok(self.run(AppendAudit { entry }).await?.seq)
+        Ok(self.run(AppendAudit::new(entry)).await?.seq)
     }
 
     /// Waits until the session is closed, or the backend reports that it has ended.
@@ -422,7 +422,7 @@ impl CoordinationClient {
     /// Records that this session claims tasks by these tags, so that people hear about it if it's lost. They also do
     /// if it's a [service](agentcoord_core::agent::LiveWorker::is_service) that exits cleanly.
     pub(crate) async fn enlist(&self, tags: &[String], wait: Option<u64>, is_service: bool) -> Result<()> {
-        let mut request = SendHeartbeat::default();
+        let mut request = Heartbeat::default();
         request.is_service = is_service;
         request.tags = if tags.is_empty() {
             vec![ANY_TAG.to_owned()]

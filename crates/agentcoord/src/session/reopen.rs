@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::UNIX_EPOCH;
 
-use agentcoord_core::agent::{EXPIRY_REASON, Heartbeat, Register, RegisterAgent};
+use agentcoord_core::agent::{EXPIRY_REASON, Heartbeat, Register};
 use agentcoord_core::audit::label::Sought;
 use agentcoord_core::ids::Id;
 use agentcoord_core::time::millis;
@@ -36,7 +36,7 @@ impl CoordinationClient {
     async fn open_successor(&self) -> Result<Self> {
         let patient = self.retrying_forever();
         if !self.is_lost() {
-            match patient.run(Heartbeat { progress: false }).await {
+            match patient.run(Heartbeat::default()).await {
                 Ok(_) => return Ok(self.clone()),
                 Err(error) if self.notice_end(&error) => {}
                 Err(error) => return Err(error),
@@ -52,12 +52,12 @@ impl CoordinationClient {
             return Err(self.stale_session_error());
         }
 
-        let mut request = RegisterAgent::from(Register {
+        let request = Register {
             agent: Id::random(),
             session: Id::random(),
+            former_name: Some(self.name().to_owned()),
             ..original
-        });
-        request.former_name = Some(self.name().to_owned());
+        };
 
         let connection = Connection::for_session(self.connection.config().clone()).await?;
         let registrar = connection.waiting_until(None);

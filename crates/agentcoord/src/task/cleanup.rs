@@ -9,7 +9,7 @@ use super::outcome::kind_without_result;
 use super::{Task, TaskOutcome};
 
 impl Task {
-    /// Returns how the task that this one [cleans up](super::TaskSpec::cleanup) after has ended, even if it has been
+    /// Returns how the task that this one [cleans up](super::NewTask::cleanup) after has ended, even if it has been
     /// retried since. Returns `None` if this isn't a cleanup task.
     ///
     /// # Errors

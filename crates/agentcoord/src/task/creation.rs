@@ -1,7 +1,7 @@
 //! Sends new tasks, so that a reordered payload doesn't defeat an idempotency key.
 
 use agentcoord_core::op::Actor;
-use agentcoord_core::task::{CreateTaskBatch, Created, NewTask};
+use agentcoord_core::task::{CreateTasks, Created, NewTask};
 use agentcoord_core::{Result, boxed};
 
 use crate::backend::connection::Connection;
@@ -14,7 +14,7 @@ impl Connection {
     /// The same as for [`Connection::run`].
     #[doc(hidden)]
     #[boxed]
-    pub async fn create_tasks(&self, actor: &Actor, mut batch: CreateTaskBatch) -> Result<Created> {
+    pub async fn create_tasks(&self, actor: &Actor, mut batch: CreateTasks) -> Result<Created> {
         if !batch.tasks.iter().any(NewTask::has_keyed_payload) {
             return self.run(actor, batch).await;
         }
@@ -29,7 +29,7 @@ impl Connection {
 
             // This may be needed more than once, if another client is creating the same tasks.
             let store = self.store().await?;
-            let has_changed = store.align_repeated_tasks(&mut batch.tasks, &batch.options).await?;
+            let has_changed = store.align_repeated_tasks(&mut batch.tasks).await?;
             if !has_changed && !batch.guards_old_keys {
                 return Err(refusal);
             }

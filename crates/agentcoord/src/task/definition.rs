@@ -5,8 +5,8 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
+use agentcoord_core::task::NewTask;
 use agentcoord_core::task::facts::cleanup::CLEANUP_SUFFIX;
-use agentcoord_core::task::{NewTask, TaskSpec};
 use agentcoord_core::{Result, json, limits};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -123,7 +123,7 @@ impl<P, R> Definition<P, R> {
         self
     }
 
-    /// Gives its tasks a [cleanup](TaskSpec::cleanup), whose tag is this one's followed by `.cleanup`.
+    /// Gives its tasks a [cleanup](NewTask::cleanup), whose tag is this one's followed by `.cleanup`.
     #[must_use]
     pub const fn with_cleanup(mut self) -> Self {
         self.settings.has_cleanup = true;
@@ -145,7 +145,7 @@ impl<P, R> Definition<P, R> {
         self.with_cleanup()
     }
 
-    /// Sets the default for [`TaskSpec::group_limit`], which only applies to the tasks that you put in a group.
+    /// Sets the default for [`NewTask::group_limit`], which only applies to the tasks that you put in a group.
     #[must_use]
     pub const fn group_limit(mut self, limit: u32) -> Self {
         self.settings.group_limit = Some(limit);
@@ -181,11 +181,11 @@ impl<P, R> Definition<P, R> {
     }
 
     /// Builds an ordinary task, whose title is the definition's name. Its setters override the defaults. If you give it
-    /// a [key](TaskSpec::key), only the name and the payload have to match for it to count as a repeat.
+    /// a [key](NewTask::key), only the name and the payload have to match for it to count as a repeat.
     ///
     /// # Errors
     /// `Invalid` if the payload can't be represented as JSON.
-    pub fn task(&self, payload: impl Borrow<P>) -> Result<TaskSpec>
+    pub fn task(&self, payload: impl Borrow<P>) -> Result<NewTask>
     where
         P: Serialize,
     {
@@ -210,22 +210,19 @@ impl Settings {
         format!("{}{CLEANUP_SUFFIX}", self.name)
     }
 
-    fn build_task(&self, payload: String) -> TaskSpec {
-        let mut spec = TaskSpec::from(NewTask {
-            tags: vec![self.name.to_owned()],
-            // Python's `None` isn't stored either, and a key has to mean the same in both languages.
-            payload: (payload != "null").then_some(payload),
-            priority: self.priority,
-            max_attempts: self.max_attempts,
-            backoff: self.backoff.map(Into::into),
-            requires: self.requires.iter().map(ToString::to_string).collect(),
-            ..NewTask::titled(self.name)
-        });
+    fn build_task(&self, payload: String) -> NewTask {
+        let mut task = NewTask::titled(self.name).tag(self.name).priority(self.priority);
+        // Python's `None` isn't stored either, and a key has to mean the same in both languages.
+        task.payload = (payload != "null").then_some(payload);
+        task.max_attempts = self.max_attempts;
+        task.backoff = self.backoff.map(Into::into);
+        task.requires = self.requires.iter().map(ToString::to_string).collect();
 
-        spec.options.definition = Some(self.name.to_owned());
-        spec.options.cleanup = self.has_cleanup.then(|| self.cleanup_tag());
-        spec.options.cleanup_attempts = self.cleanup_attempts;
-        spec.options.default_group_limit = self.group_limit;
-        spec
+        let options = task.options_mut();
+        options.definition = Some(self.name.to_owned());
+        options.cleanup = self.has_cleanup.then(|| self.cleanup_tag());
+        options.cleanup_attempts = self.cleanup_attempts;
+        options.default_group_limit = self.group_limit;
+        task
     }
 }

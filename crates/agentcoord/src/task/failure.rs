@@ -5,7 +5,6 @@ use std::error::Error;
 use std::fmt::{self, Display};
 use std::time::Duration;
 
-use agentcoord_core::task::StepWait;
 use agentcoord_core::workflow::Wait;
 use agentcoord_core::{Result, json, limits};
 use serde::Serialize;
@@ -27,7 +26,7 @@ pub(crate) enum RetryPolicy {
     PutBack,
     Snooze(Duration),
     /// With the task's note, which can say more than a `Wait`.
-    Wait(Box<(Wait, String)>),
+    Wait(Box<Wait>),
 }
 
 /// Why an attempt at a task didn't succeed, and what should happen to the task next.
@@ -149,11 +148,8 @@ impl Failure {
         &self.source.causes
     }
 
-    pub(crate) fn wait(wait: StepWait<'_>) -> Self {
-        Self::new(
-            format!("the task is {wait}"),
-            RetryPolicy::Wait(Box::new((wait.into(), wait.to_string()))),
-        )
+    pub(crate) fn wait(wait: Wait) -> Self {
+        Self::new(format!("the task is {wait}"), RetryPolicy::Wait(Box::new(wait)))
     }
 
     pub(crate) fn with_causes(error: &dyn Error) -> Self {

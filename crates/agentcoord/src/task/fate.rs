@@ -7,7 +7,7 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use agentcoord_core::agent::SendHeartbeat;
+use agentcoord_core::agent::Heartbeat;
 use agentcoord_core::ids::{Csn, IdPrefix};
 use agentcoord_core::op::{Verb, decode};
 use agentcoord_core::record::{Event, TaskRecord};
@@ -152,10 +152,7 @@ impl Task {
                     Ok((ClaimStatus::Over, record)) => return record,
                     Ok((ClaimStatus::Held(left), _)) if left <= TIMEOUT_WINDOW => {
                         // Without it, the attempt only counts as a crash.
-                        let heartbeat = self
-                            .client
-                            .connection()
-                            .run(self.client.actor(), SendHeartbeat::default());
+                        let heartbeat = self.client.connection().run(self.client.actor(), Heartbeat::default());
                         let started = Instant::now();
                         drop(heartbeat.await);
                         left.saturating_sub(started.elapsed())
@@ -210,7 +207,7 @@ impl Task {
         match failure.policy() {
             RetryPolicy::PutBack => Fate::Released(Duration::ZERO),
             RetryPolicy::Snooze(delay) => Fate::Released(*delay),
-            RetryPolicy::Wait(wait) => Fate::Waiting(wait.0.clone()),
+            RetryPolicy::Wait(wait) => Fate::Waiting(Wait::clone(wait)),
             RetryPolicy::Fatal => Fate::Failed(reason),
             RetryPolicy::Retry if self.counted_attempts() < self.detail.task.max_attempts => {
                 Fate::Retried(reason, self.max_retry_delay())

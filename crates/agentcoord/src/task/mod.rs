@@ -66,7 +66,7 @@ use crate::workflow::run::{RefusedCalls, Run, WorkerMode};
 #[doc(inline)]
 #[rustfmt::skip]
 pub use agentcoord_core::{
-    task::{Backoff, CreatedTask, Dependency, NewTask, TaskSpec},
+    task::{Backoff, CreatedTask, Dependency, NewTask},
     task::{Task as TaskInfo, TaskDetail, TaskFacts, TaskFilter, TaskQueue, TaskStatus},
 };
 
@@ -265,7 +265,7 @@ impl Task {
         self.client.connection().dependency_results(&self.detail).await
     }
 
-    /// Returns the headers of the [trace](TaskSpec::trace_context) that the task belongs to, for an OpenTelemetry
+    /// Returns the headers of the [trace](NewTask::trace_context) that the task belongs to, for an OpenTelemetry
     /// propagator to extract. The map is empty if it has none.
     ///
     /// # Errors
@@ -425,14 +425,7 @@ impl Task {
                 })
                 .await
             }
-            RetryPolicy::Wait(wait) => {
-                let (wait, note) = (**wait).clone();
-                self.end(ParkTask {
-                    note,
-                    ..ParkTask::new(key, token, &wait)
-                })
-                .await
-            }
+            RetryPolicy::Wait(wait) => self.end(ParkTask::new(key, token, wait)).await,
             _ => self.end(ReleaseTask { key, token }).await,
         }
     }

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::task::{
-    CancelTask, ClaimTask, CreateTaskBatch, CreatedTask, EditTask, NewTask, RedriveTask, TaskDetail, TaskSpec,
-    TaskStatus,
+    CancelTask, ClaimTask, CreateTasks, CreatedTask, EditTask, NewTask, RedriveTask, TaskDetail, TaskStatus,
 };
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::RestartTask;
@@ -35,8 +34,8 @@ impl CoordinationClient {
     /// - `Invalid` if a field is invalid.
     /// - `NotFound` if the task depends on one that doesn't exist.
     /// - `Refused` if its idempotency key has already been used for a different task.
-    pub async fn create_task(&self, task: impl Into<TaskSpec> + Send) -> Result<CreatedTask> {
-        let created = self.create_task_specs(vec![task.into()]).await?;
+    pub async fn create_task(&self, task: impl Into<NewTask> + Send) -> Result<CreatedTask> {
+        let created = self.create_tasks(vec![task.into()]).await?;
         created.into_iter().next().ok_or_else(no_task_returned)
     }
 
@@ -66,15 +65,6 @@ impl CoordinationClient {
     /// The same as [`CoordinationClient::create_task`]. Tasks from earlier batches will already have been created. If
     /// you gave them idempotency keys, you can repeat the call to pick up where it left off.
     pub async fn create_tasks(&self, tasks: Vec<NewTask>) -> Result<Vec<CreatedTask>> {
-        self.create_task_specs(tasks.into_iter().map(Into::into).collect())
-            .await
-    }
-
-    /// Like [`CoordinationClient::create_tasks`], for tasks that may be in [groups](NewTask::group).
-    ///
-    /// # Errors
-    /// The same as [`CoordinationClient::create_tasks`].
-    pub async fn create_task_specs(&self, tasks: Vec<TaskSpec>) -> Result<Vec<CreatedTask>> {
         let mut created = Vec::with_capacity(tasks.len());
         self.create_tasks_into(tasks, &mut created).await?;
         Ok(created)
@@ -82,10 +72,10 @@ impl CoordinationClient {
 
     /// Like [`CoordinationClient::create_tasks`], for callers that need to know how far a failed call got.
     #[doc(hidden)]
-    pub async fn create_tasks_into(&self, mut tasks: Vec<TaskSpec>, created: &mut Vec<CreatedTask>) -> Result<()> {
+    pub async fn create_tasks_into(&self, mut tasks: Vec<NewTask>, created: &mut Vec<CreatedTask>) -> Result<()> {
         self.resolve_touches(&mut tasks)?;
 
-        for batch in CreateTaskBatch::split(tasks) {
+        for batch in CreateTasks::split(tasks) {
             let _call = self.begin_call();
             created.extend(self.connection().create_tasks(self.actor(), batch).await?.items);
         }
@@ -93,9 +83,9 @@ impl CoordinationClient {
     }
 
     /// Makes the paths that the tasks touch relative to the workspace's root.
-    pub(crate) fn resolve_touches(&self, tasks: &mut [TaskSpec]) -> Result<()> {
+    pub(crate) fn resolve_touches(&self, tasks: &mut [NewTask]) -> Result<()> {
         let root = &self.connection().config().root;
-        for TaskSpec { task, .. } in tasks {
+        for task in tasks {
             let paths = lock_paths(root, self.cwd(), &task.touches)?;
             task.touches = paths.iter().map(ToString::to_string).collect();
         }

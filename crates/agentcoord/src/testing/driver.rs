@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use agentcoord_core::agent::SendHeartbeat;
+use agentcoord_core::agent::Heartbeat;
 use agentcoord_core::approval::{Approval, ApprovalStatus};
 use agentcoord_core::task::{Task, TaskFilter, TaskStatus, WakeTask};
 use agentcoord_core::time::NEVER;
@@ -94,7 +94,7 @@ impl TestDriver {
             self.allowance -= skipped;
             self.client.connection().host().skip_time(skipped);
             // Otherwise, the next jump would expire the session.
-            self.client.run(SendHeartbeat::default()).await?;
+            self.client.run(Heartbeat::default()).await?;
         }
     }
 

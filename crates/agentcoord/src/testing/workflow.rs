@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentcoord_core::approval::ApprovalDetail;
 use agentcoord_core::ids::IdPrefix;
-use agentcoord_core::task::{TaskDetail, TaskSpec};
+use agentcoord_core::task::{NewTask, TaskDetail};
 use agentcoord_core::{Result, boxed};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -66,14 +66,13 @@ impl TempWorkspace {
     /// Creates a task, and runs the handlers of `routes` on it, its subtasks and its cleanup, up to their first waits.
     ///
     /// The worker has the capabilities that `task` requires. Only its session skips time, so don't open any others.
-    pub async fn run_routes<S>(self, task: impl Into<TaskSpec>, routes: Routes<S>) -> Result<WorkflowTest> {
+    pub async fn run_routes<S>(self, task: impl Into<NewTask>, routes: Routes<S>) -> Result<WorkflowTest> {
         self.start_test(task.into(), routes.into_table()).await
     }
 
     #[boxed]
-    async fn start_test(self, spec: TaskSpec, routes: RouteTable) -> Result<WorkflowTest> {
+    async fn start_test(self, spec: NewTask, routes: RouteTable) -> Result<WorkflowTest> {
         let client = spec
-            .task
             .requires
             .iter()
             .fold(self.session("test"), SessionBuilder::capability)

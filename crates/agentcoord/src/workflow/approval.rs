@@ -8,7 +8,7 @@ use agentcoord_core::approval::{ApprovalDetail, ApprovalStatus, Consumed, Reques
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::task::WaitCause;
 use agentcoord_core::time::millis;
-use agentcoord_core::workflow::{AskApproval, Origin, SavedStep};
+use agentcoord_core::workflow::{AskApproval, Origin, SavedStep, StepKind};
 use agentcoord_core::{Error, Result, Store, boxed, json};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -95,7 +95,8 @@ impl Task {
         // This only records that the task has moved on. Each replay verifies the votes again.
         if !is_replay {
             let status = json::encode("status", &decision.status)?;
-            self.save_value(self.save_request(call), status, 0).await?;
+            self.save_value(self.save_request(call, StepKind::Approval), status, 0)
+                .await?;
         }
         Ok(ApprovalOutcome {
             id: decision.key,
@@ -128,7 +129,7 @@ impl Task {
     #[boxed]
     async fn wait_for_votes(&self, call: &Call, asked: &Asked) -> Result<Consumed, WorkflowError> {
         call.record(Event::Saved)?;
-        let awaited = WaitCause::Approval(asked.id());
+        let awaited = WaitCause::Approval(asked.id().to_owned());
         self.wait_for(call, awaited, self.read_verdict(asked, None)).await
     }
 

@@ -18,7 +18,7 @@ impl Task {
     /// Describes the wait that has ended this run.
     pub(crate) fn wait_note(&self) -> Option<String> {
         match self.halt()?.policy() {
-            RetryPolicy::Wait(wait) => Some(wait.1.clone()),
+            RetryPolicy::Wait(wait) => Some(wait.to_string()),
             _ => None,
         }
     }

@@ -7,7 +7,7 @@ use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::WaitCause;
 use agentcoord_core::time::Deadline;
-use agentcoord_core::workflow::{SaveStep, SendToTask, TaskMessage};
+use agentcoord_core::workflow::{SendToTask, StepKind, TaskMessage};
 use agentcoord_core::{Error, Result, boxed, json};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -134,19 +134,14 @@ impl Task {
         }
 
         let number = self.run().replay().history.first_unread_message();
-        let request = SaveStep {
-            total: number,
-            ..self.save_request(call)
-        };
+        let kind = StepKind::Receive { number };
+        let request = self.save_request(call, kind);
 
         let mut until = match saved {
-            Some(saved) if saved.message_number() == Some(number) && saved.retried_at.is_none() => saved.deadline,
+            Some(saved) if saved.kind == kind && saved.retried_at.is_none() => saved.deadline,
             // It's new, or a retry has reopened it, or a wait that a deploy has added has taken its message.
             _ => client
-                .run(SaveStep {
-                    timeout: timeout_millis(timeout),
-                    ..request.clone()
-                })
+                .run(request.clone().with_timeout(timeout_millis(timeout)))
                 .await?
                 .until
                 .into(),
@@ -178,7 +173,7 @@ impl Task {
     async fn read_deadline(&self, call: &Call) -> Result<Option<Deadline>> {
         let store = self.patient_client().store().await?;
         store
-            .wait_deadline(&self.detail().task.id, call.method.kind(), call.name())
+            .wait_deadline(&self.detail().task.id, call.method.stored_kind(), call.name())
             .await
     }
 

@@ -37,7 +37,7 @@ mod wait;
 use std::sync::Arc;
 
 use agentcoord_core::ids::Id;
-use agentcoord_core::workflow::{CallLogRecord, KnownSteps, SaveCallLog, SaveStep, SaveTimedStep};
+use agentcoord_core::workflow::{CallLogRecord, KnownSteps, SaveCallLog, SaveStep};
 use agentcoord_core::{Result, Store, boxed};
 use agentcoord_system::polling::keep_polling;
 pub use approval::TaskApprovalBuilder;
@@ -58,8 +58,8 @@ use crate::task::failure::Failure;
 #[doc(inline)]
 #[rustfmt::skip]
 pub use agentcoord_core::{
-    task::{StepWait, WaitCause},
-    workflow::{Awaited, SavedStep, StepKind, Wait},
+    task::WaitCause,
+    workflow::{SavedStep, StepKind, Wait},
 };
 
 impl Task {
@@ -210,7 +210,7 @@ impl Task {
     /// Lets a call act, once the failures and the order that have led the handler to it are safely stored.
     async fn start_call(&self, call: &Call) -> Result<(), WorkflowError> {
         call.start()?;
-        let (task, kind) = (&self.detail().task.id, call.method.kind());
+        let (task, kind) = (&self.detail().task.id, call.method.stored_kind());
         self.run().known.lock().expect_step(task, kind, call.name());
         self.store_log().await.map_err(|error| call.escalate(error.into()))
     }
@@ -242,11 +242,11 @@ impl Task {
         async move { keep_polling(write).await }
     }
 
-    fn save_request(&self, call: &Call) -> SaveStep {
+    fn save_request(&self, call: &Call, kind: StepKind) -> SaveStep {
         SaveStep::new(
             self.detail().task.id.clone(),
             self.token(),
-            call.method.kind(),
+            kind,
             call.name().to_owned(),
         )
     }
@@ -255,8 +255,9 @@ impl Task {
     /// step's function ran, in milliseconds.
     #[boxed]
     async fn save_value(&self, request: SaveStep, value: String, took: u64) -> Result<()> {
-        let request = SaveTimedStep::new(request.with_value(value), took);
-        self.run().known.lock().expect_value(&request.save);
+        let mut request = request.with_value(value);
+        request.took = took;
+        self.run().known.lock().expect_value(&request);
 
         let client = self.patient_client();
         let possible_losses = client.connection().notifications().count_possible_losses();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use agentcoord_core::boxed;
 use agentcoord_core::task::WaitCause;
 use agentcoord_core::time::millis;
-use agentcoord_core::workflow::SaveStep;
+use agentcoord_core::workflow::StepKind;
 use futures_util::FutureExt;
 
 use crate::task::Task;
@@ -45,17 +45,13 @@ impl Task {
 
     async fn sleep_once(&self, call: &Call, duration: Duration) -> Result<(), WorkflowError> {
         let client = self.patient_client();
+        let request = self.save_request(call, StepKind::Sleep);
         let left = match self.prepare_wait(call).await? {
             Some(saved) if saved.value.is_some() => return Ok(()),
             Some(saved) => self.time_left(saved.deadline).await?,
             None => {
                 let timeout = Some(millis(duration));
-                client
-                    .run(SaveStep {
-                        timeout,
-                        ..self.save_request(call)
-                    })
-                    .await?;
+                client.run(request.clone().with_timeout(timeout)).await?;
                 duration
             }
         };
@@ -66,7 +62,7 @@ impl Task {
                 .await?;
         }
 
-        self.save_value(self.save_request(call), "null".to_owned(), 0).await?;
+        self.save_value(request, "null".to_owned(), 0).await?;
         Ok(())
     }
 }

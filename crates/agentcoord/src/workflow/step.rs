@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use agentcoord_core::ids::Token;
-use agentcoord_core::workflow::{SaveStep, SaveTimedStep};
+use agentcoord_core::workflow::StepKind;
 use agentcoord_core::{Error, Result, boxed, json};
 use agentcoord_util::duration::millis;
 use futures_util::FutureExt;
@@ -268,10 +268,8 @@ impl Task {
     async fn save_under_claim(&self, call: &Call, result: String) -> Result<(), WorkflowError> {
         self.flush_step(call).await?;
 
-        let request = SaveStep {
-            total: self.run().replay().number_result(call.name()),
-            ..self.save_request(call)
-        };
+        let order = self.run().replay().number_result(call.name());
+        let request = self.save_request(call, StepKind::Step { order });
         let save = async { Ok(self.save_value(request, result, millis(call.elapsed())).await?) };
         self.within_session(save).await.map_err(|error| call.escalate(error))
     }
@@ -279,12 +277,10 @@ impl Task {
     /// Saves the result of a step that was running when its task was cancelled, so that the cleanup can undo it.
     #[boxed]
     async fn save_for_cleanup(&self, call: &Call, result: String) {
-        let step = SaveStep {
-            // The handler never gets this result, so it has no place in the order.
-            total: ORDERED_BY_LOG,
-            ..self.save_request(call)
-        };
-        let mut request = SaveTimedStep::new(step.with_value(result), millis(call.elapsed()));
+        // The handler never gets this result, so it has no place in the order.
+        let kind = StepKind::Step { order: ORDERED_BY_LOG };
+        let mut request = self.save_request(call, kind).with_value(result);
+        request.took = millis(call.elapsed());
         request.is_late = true;
 
         let save = async { Ok(self.patient_client().run(request).await?) };

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::WaitCause;
-use agentcoord_core::task::{CreateTaskBatch, TaskSpec};
+use agentcoord_core::task::{CreateTasks, NewTask};
 use agentcoord_core::time::Deadline;
-use agentcoord_core::workflow::{SaveStep, SavedStep, SpawnBatch, SpawnSubtasks};
+use agentcoord_core::workflow::{SavedStep, SpawnSubtasks, StepKind};
 use agentcoord_core::{Error, Noun, Result, boxed, json, limits};
 use futures_util::future::BoxFuture;
 
@@ -60,7 +60,7 @@ impl Task {
     pub fn subtasks(
         &self,
         name: impl Into<String>,
-        tasks: impl IntoIterator<Item = impl Into<TaskSpec>>,
+        tasks: impl IntoIterator<Item = impl Into<NewTask>>,
     ) -> SubtasksBuilder<'_> {
         SubtasksBuilder {
             task: self,
@@ -76,7 +76,7 @@ impl Task {
     pub async fn run_subtasks(
         &self,
         call: &Call,
-        tasks: Vec<TaskSpec>,
+        tasks: Vec<NewTask>,
         timeout: Duration,
     ) -> Result<Vec<TaskOutcome>, WorkflowError> {
         let mut outcomes = self.run_wait(call, self.fan_out_once(call, tasks, timeout)).await?;
@@ -92,7 +92,7 @@ impl Task {
     async fn fan_out_once(
         &self,
         call: &Call,
-        tasks: Vec<TaskSpec>,
+        tasks: Vec<NewTask>,
         timeout: Duration,
     ) -> Result<Vec<TaskOutcome>, WorkflowError> {
         let earlier = self.find_saved(call).await?;
@@ -129,23 +129,21 @@ impl Task {
         }
 
         require_all_stored(&outcomes)?;
-        let request = SaveStep {
-            total: count(keys.len()),
-            ..self.save_request(call)
-        };
+        let count = count(keys.len());
+        let request = self.save_request(call, StepKind::Subtasks { count });
         self.save_value(request, encode_incomplete(&mut outcomes)?, 0).await?;
         Ok(outcomes)
     }
 
     /// Digests a list as it was before a deploy added fields with defaults to its payloads. `created` are its subtasks.
     #[boxed]
-    async fn digest_without_new_defaults<'a>(&'a self, tasks: &'a [TaskSpec], created: &'a [String]) -> Result<String> {
+    async fn digest_without_new_defaults<'a>(&'a self, tasks: &'a [NewTask], created: &'a [String]) -> Result<String> {
         let stored = self.patient_client().store().await?.task_payloads(created).await?;
 
         let mut tasks = tasks.to_vec();
-        for (TaskSpec { task, options, .. }, stored) in tasks.iter_mut().zip(stored) {
+        for (task, stored) in tasks.iter_mut().zip(stored) {
             if let (Some(old), Some(new)) = (&stored, &task.payload)
-                && json::is_same_apart_from(old, new, &options.payload_defaults)
+                && json::is_same_apart_from(old, new, &task.options().payload_defaults)
             {
                 task.payload = stored;
             }
@@ -160,13 +158,16 @@ impl Task {
         &'a self,
         call: &'a Call,
         saved: Option<&'a SavedStep>,
-        tasks: Vec<TaskSpec>,
+        tasks: Vec<NewTask>,
         timeout: Duration,
     ) -> Result<(Vec<String>, Deadline), WorkflowError> {
         let client = self.creating_client();
         let saved = saved.filter(|saved| !saved.targets.is_empty());
         let mut keys = saved.map(|saved| saved.targets.clone()).unwrap_or_default();
-        let total = saved.and_then(SavedStep::subtask_count).unwrap_or(count(tasks.len()));
+        let total = match saved.map(|saved| saved.kind) {
+            Some(StepKind::Subtasks { count }) => count,
+            _ => count(tasks.len()),
+        };
 
         let batches = if count(keys.len()) == total {
             Vec::new()
@@ -194,13 +195,9 @@ impl Task {
                         })
                         .await?;
                 }
-                let timeout = timeout_millis(timeout);
+                let request = self.save_request(call, StepKind::Subtasks { count: total });
                 client
-                    .run(SaveStep {
-                        total,
-                        timeout,
-                        ..self.save_request(call)
-                    })
+                    .run(request.with_timeout(timeout_millis(timeout)))
                     .await?
                     .until
                     .into()
@@ -209,7 +206,7 @@ impl Task {
         call.record(Event::Saved)?;
 
         for mut batch in batches {
-            batch.spawn.after = keys.last().cloned();
+            batch.after = keys.last().cloned();
             let created = client.run(batch).await?;
             keys.extend(created.items.into_iter().map(|task| task.key));
         }
@@ -218,8 +215,8 @@ impl Task {
 
     /// Refuses a subtask that would need the only place in a group, while a task that's waiting for it has that place.
     #[boxed]
-    async fn refuse_group_deadlock(&self, tasks: &[TaskSpec]) -> Result<()> {
-        if tasks.iter().all(|spec| spec.options.group.is_none()) {
+    async fn refuse_group_deadlock(&self, tasks: &[NewTask]) -> Result<()> {
+        if tasks.iter().all(|task| task.options().group.is_none()) {
             return Ok(());
         }
 
@@ -229,7 +226,7 @@ impl Task {
             && let Some(ancestor) = store.task_records(std::slice::from_ref(&key)).await?.pop().flatten()
         {
             if let Some(member) = store.membership(&ancestor).await?
-                && tasks.iter().any(|TaskSpec { options, .. }| {
+                && tasks.iter().map(NewTask::options).any(|options| {
                     let has_one_place = member.is_ordered() || options.group_limit.unwrap_or(1) == 1;
                     options.group.as_ref() == Some(&member.group) && has_one_place
                 })
@@ -247,12 +244,12 @@ impl Task {
     }
 
     /// Splits new subtasks into requests, and checks all of them before any is sent.
-    fn plan_batches(&self, call: &Call, mut tasks: Vec<TaskSpec>) -> Result<Vec<SpawnBatch>> {
+    fn plan_batches(&self, call: &Call, mut tasks: Vec<NewTask>) -> Result<Vec<SpawnSubtasks>> {
         self.client().resolve_touches(&mut tasks)?;
 
         let mut batches = Vec::new();
-        for tasks in CreateTaskBatch::split(tasks) {
-            let batch = SpawnBatch::new(self.spawn_request(call), tasks);
+        for tasks in CreateTasks::split(tasks) {
+            let batch = self.spawn_request(call).with_tasks(tasks);
             batch.validate()?;
             batches.push(batch);
         }
@@ -267,6 +264,7 @@ impl Task {
             after: None,
             tasks: Vec::new(),
             retry: Vec::new(),
+            options: Vec::new(),
         }
     }
 
@@ -286,8 +284,8 @@ impl Task {
 }
 
 /// Identifies the work in a list of subtasks. A deploy may change how they're scheduled.
-fn digest_list(tasks: &[TaskSpec]) -> String {
-    let parts = tasks.iter().flat_map(|TaskSpec { task, .. }| {
+fn digest_list(tasks: &[NewTask]) -> String {
+    let parts = tasks.iter().flat_map(|task| {
         // The keys of a hash map come in a different order each time.
         let payload = task.payload.as_deref().unwrap_or_default();
         let payload = match serde_json::from_str::<serde_json::Value>(payload) {
@@ -313,11 +311,11 @@ fn count(subtasks: usize) -> u32 {
 
 /// Returns the tasks that an interrupted run didn't get to create. This run has given all the tasks new IDs, so a
 /// dependency on an earlier one is pointed at the subtask that exists.
-fn skip_created(mut tasks: Vec<TaskSpec>, created: &[String]) -> Vec<TaskSpec> {
+fn skip_created(mut tasks: Vec<NewTask>, created: &[String]) -> Vec<NewTask> {
     let mut rest = tasks.split_off(created.len());
-    let existing: HashMap<&str, &String> = tasks.iter().map(|spec| spec.task.id.as_str()).zip(created).collect();
+    let existing: HashMap<&str, &String> = tasks.iter().map(|task| task.id.as_str()).zip(created).collect();
 
-    for dependency in rest.iter_mut().flat_map(|spec| &mut spec.task.depends_on) {
+    for dependency in rest.iter_mut().flat_map(|task| &mut task.depends_on) {
         if let Some(key) = existing.get(dependency.as_str()) {
             dependency.clone_from(key);
         }
@@ -360,7 +358,7 @@ fn encode_incomplete(outcomes: &mut [TaskOutcome]) -> Result<String> {
 pub struct SubtasksBuilder<'a> {
     task: &'a Task,
     name: String,
-    tasks: Vec<TaskSpec>,
+    tasks: Vec<NewTask>,
     timeout: Duration,
 }
 
@@ -398,7 +396,7 @@ impl<'a> IntoFuture for SubtasksBuilder<'a> {
 
 #[cfg(test)]
 mod tests {
-    use agentcoord_core::task::{NewTask, TaskStatus};
+    use agentcoord_core::task::TaskStatus;
 
     use super::*;
 
@@ -426,8 +424,8 @@ mod tests {
         let first = NewTask::titled("first");
         let second = NewTask::titled("second").depends_on(first.id.as_str());
 
-        let rest = skip_created(vec![first.into(), second.into()], &["0c1ee795".to_owned()]);
+        let rest = skip_created(vec![first, second], &["0c1ee795".to_owned()]);
         assert_eq!(rest.len(), 1);
-        assert_eq!(rest[0].task.depends_on, ["0c1ee795"]);
+        assert_eq!(rest[0].depends_on, ["0c1ee795"]);
     }
 }

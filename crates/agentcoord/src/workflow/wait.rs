@@ -65,7 +65,7 @@ impl Task {
     pub(super) async fn wait_for<T>(
         &self,
         call: &Call,
-        cause: WaitCause<'_>,
+        cause: WaitCause,
         block: impl Future<Output = Result<T>>,
     ) -> Result<T, WorkflowError> {
         if self.is_in_worker() {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use agentcoord::flow::{TaskScope, TaskSelection};
-use agentcoord::task::{TaskSpec, TaskStatus};
+use agentcoord::task::TaskStatus;
 use agentcoord::{CoordinationClient, Error, Failure, NewTask};
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::CancelTasks;
@@ -21,10 +21,10 @@ on_both_backends!(
     a_retry_goes_in_order_of_creation,
 );
 
-async fn create(client: &CoordinationClient, task: impl Into<TaskSpec>, count: usize) -> Vec<String> {
+async fn create(client: &CoordinationClient, task: impl Into<NewTask>, count: usize) -> Vec<String> {
     let task = task.into();
     let tasks = (0..count).map(|_| task.with_new_id()).collect();
-    let created = client.create_task_specs(tasks).await.unwrap();
+    let created = client.create_tasks(tasks).await.unwrap();
     created.into_iter().map(|task| task.key).collect()
 }
 

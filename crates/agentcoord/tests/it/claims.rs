@@ -10,18 +10,17 @@ use crate::test_env::TestEnv;
 on_both_backends!(claim_returns_the_stored_task, waiting_claim_returns_the_stored_task);
 
 fn detailed_task(title: &str) -> NewTask {
-    NewTask {
-        tags: vec!["a".to_owned()],
-        description: Some("in many words".to_owned()),
-        payload: Some("{\"path\":\"src/main.rs\"}".to_owned()),
-        lease: Some(60_000),
-        backoff: Some(Backoff {
+    let mut task = NewTask::titled(title)
+        .tag("a")
+        .description("in many words")
+        .backoff(Backoff {
             first: 1,
             most: 1,
             jitter: 0,
-        }),
-        ..NewTask::titled(title)
-    }
+        });
+    task.payload = Some("{\"path\":\"src/main.rs\"}".to_owned());
+    task.lease = Some(60_000);
+    task
 }
 
 /// Checks that the details returned with a claim match those in the backend.
@@ -43,10 +42,8 @@ async fn claim_returns_the_stored_task(env: &TestEnv) {
     let task = session.claim_task(["a"]).await.unwrap().unwrap();
     assert_matches_stored(&session, &task).await;
 
-    let dependent = NewTask {
-        depends_on: vec![first],
-        ..detailed_task("second")
-    };
+    let mut dependent = detailed_task("second");
+    dependent.depends_on = vec![first];
     session.create_task(dependent).await.unwrap();
     task.complete(()).await.unwrap();
     let next = session.claim_task(["a"]).await.unwrap().unwrap();

@@ -97,12 +97,14 @@ async fn a_newer_push_replaces_a_running_review_once_that_is_cleaned_up(env: &Te
         );
 
         let id = coord.find_task("newer").await.unwrap();
-        let request = wait::until_ok_async("the request", async || match show_task(&coord, &id).await.task.wait() {
-            Some(agentcoord::core::workflow::Wait {
-                awaited: agentcoord::workflow::Awaited::Approval(request),
-                ..
-            }) => Ok(request),
-            other => Err(format!("{other:?}")),
+        let request = wait::until_ok_async("the request", async || {
+            match show_task(&coord, &id).await.task.facts().wait() {
+                Some(agentcoord::core::workflow::Wait {
+                    cause: agentcoord::workflow::WaitCause::Approval(request),
+                    ..
+                }) => Ok(request),
+                other => Err(format!("{other:?}")),
+            }
         });
         let request = coord.approval(request.await).look().await.unwrap();
         coord

@@ -209,7 +209,7 @@ async fn sqlite_stream_is_woken_by_another_clients_write() {
     let store = ada.store().await.unwrap();
     let other_client = agentcoord::core::ids::Id::random();
     for number in 1..=20 {
-        let body = AppendAudit { entry: "{}".to_owned() };
+        let body = AppendAudit::new("{}".to_owned());
         let op = Op {
             epoch: store.engine().epoch(),
             client: other_client.clone(),

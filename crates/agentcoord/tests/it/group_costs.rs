@@ -24,10 +24,10 @@ async fn listing_and_cancelling_a_group_read_no_other_task() {
     let client = env.session("shop").await.unwrap();
 
     let others = (0..60).map(|n| NewTask::titled("Index").group(format!("tenant/{}", n % 3)));
-    let others = client.create_task_specs(others.collect()).await.unwrap();
+    let others = client.create_tasks(others.collect()).await.unwrap();
     client.cancel_tasks(TaskScope::group("tenant/0"), None).await.unwrap();
     let own = (0..3).map(|_| NewTask::titled("Reply").group("chat/42"));
-    client.create_task_specs(own.collect()).await.unwrap();
+    client.create_tasks(own.collect()).await.unwrap();
 
     let mut traffic = Traffic::record(&server);
     assert_eq!(list_group(&client, "chat/42").await, 3);

@@ -111,6 +111,8 @@ fn shell_agent(name: &str, process: Option<agentcoord::core::agent::ProcessIdent
         parent: None,
         resume: true,
         metadata: None,
+        is_generated: false,
+        former_name: None,
     }
 }
 

@@ -184,7 +184,7 @@ impl Fixture {
         let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
         for n in 1..=ENTRIES {
             let entry = format!("{{\"decision_type\":\"test\",\"reason\":\"{n}\"}}");
-            connection.run(&Actor::System, AppendAudit { entry }).await.unwrap();
+            connection.run(&Actor::System, AppendAudit::new(entry)).await.unwrap();
         }
         let extent = audit::seal(&connection, u64::MAX).await.unwrap();
         assert_eq!(
@@ -254,7 +254,7 @@ macro_rules! tampering_tests {
 tampering_tests! {
     async fn untouched_log_verifies(fixture: Fixture) {
         let anchor = fixture.anchor().await;
-        fixture.connection.run(&Actor::System, AppendAudit { entry: "{}".to_owned() }).await.unwrap();
+        fixture.connection.run(&Actor::System, AppendAudit::new("{}".to_owned())).await.unwrap();
 
         let report = fixture.verify(vec![anchor.clone()]).await;
         assert_eq!((report.finding, report.anchored), (None, Some(anchor.head)));
@@ -393,7 +393,7 @@ tampering_tests! {
         assert_eq!(fixture.first_finding().await, Some((ENTRIES - 2, Tampering::Truncated)));
 
         for _ in 0..5 {
-            fixture.connection.run(&Actor::System, AppendAudit { entry: "{}".to_owned() }).await.unwrap();
+            fixture.connection.run(&Actor::System, AppendAudit::new("{}".to_owned())).await.unwrap();
         }
         audit::seal(&fixture.connection, u64::MAX).await.unwrap();
         assert_eq!(fixture.first_finding().await, Some((1, Tampering::Recomputed)), "new entries do not hide it");
@@ -422,7 +422,7 @@ tampering_tests! {
 
     async fn anchor_detects_a_recomputed_log(fixture: Fixture) {
         let early = fixture.anchor().await;
-        fixture.connection.run(&Actor::System, AppendAudit { entry: "{}".to_owned() }).await.unwrap();
+        fixture.connection.run(&Actor::System, AppendAudit::new("{}".to_owned())).await.unwrap();
         let late = fixture.anchor().await;
 
         fixture.raw.write(ENTRIES + 1, &AuditRecord { entry: "{\"reason\":\"other\"}".to_owned(), at: 1 });
@@ -455,7 +455,7 @@ async fn seals_survive_a_backend_switch() {
     let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
     for n in 0..5 {
         let entry = format!("{{\"n\": {n}}}");
-        connection.run(&Actor::System, AppendAudit { entry }).await.unwrap();
+        connection.run(&Actor::System, AppendAudit::new(entry)).await.unwrap();
     }
 
     let before = audit::anchor(&connection).await.unwrap();
@@ -481,7 +481,7 @@ async fn seals_survive_a_backend_switch() {
         assert!(matches!(entry.stored, Stored::Entry(record) if record.entry == "{\"n\": 4}"));
 
         let entry = format!("\"after {}\"", to.word());
-        connection.run(&Actor::System, AppendAudit { entry }).await.unwrap();
+        connection.run(&Actor::System, AppendAudit::new(entry)).await.unwrap();
     }
 }
 

@@ -70,10 +70,7 @@ async fn cancelling_a_task_notifies_its_holder(env: &TestEnv) {
 async fn failed_task_is_retried_after_its_backoff(env: &TestEnv) {
     let one = env.session("one").await.unwrap();
     let two = env.session("two").await.unwrap();
-    let fragile = NewTask {
-        backoff: Some(Backoff::from_pause(50)),
-        ..NewTask::titled("fragile")
-    };
+    let fragile = NewTask::titled("fragile").backoff(Backoff::from_pause(50));
     create_task(&one, fragile).await;
     let task = claim_next(&one).await;
 
@@ -114,10 +111,8 @@ async fn scheduled_task_waits_for_its_start_time(env: &TestEnv) {
     let two = env.session("two").await.unwrap();
     let (_, clock) = one.store().await.unwrap().now().await.unwrap();
     let start_time = clock.wall + 300;
-    let later = NewTask {
-        not_before: Some(start_time),
-        ..NewTask::titled("later")
-    };
+    let mut later = NewTask::titled("later");
+    later.not_before = Some(start_time);
 
     let (task, key) = tokio::join!(claim_next(&two), create_task(&one, later));
     assert_eq!(task.id(), key);
@@ -137,16 +132,12 @@ async fn dependent_task_runs_after_all_its_dependencies(env: &TestEnv) {
         keys.push(create_task(&one, part).await);
     }
 
-    let whole = NewTask {
-        depends_on: keys.clone(),
-        ..NewTask::titled("whole")
-    };
+    let mut whole = NewTask::titled("whole");
+    whole.depends_on = keys.clone();
     let whole = create_task(&one, whole).await;
 
-    let unknown = NewTask {
-        depends_on: [keys.clone(), vec!["0123456789".into()]].concat(),
-        ..NewTask::titled("x")
-    };
+    let mut unknown = NewTask::titled("x");
+    unknown.depends_on = [keys.clone(), vec!["0123456789".into()]].concat();
     assert!(
         matches!(one.create_task(unknown).await, Err(Error::NotFound { .. })),
         "even when it takes more than one transaction to look them up"
@@ -163,9 +154,10 @@ async fn dependent_task_runs_after_all_its_dependencies(env: &TestEnv) {
 async fn payloads_and_results_are_limited_to_a_mebibyte(env: &TestEnv) {
     let one = env.session("one").await.unwrap();
     let text = |bytes: usize| Some(format!("\"{}\"", "x".repeat(bytes - 2)));
-    let with_payload = |title, bytes| NewTask {
-        payload: text(bytes),
-        ..NewTask::titled(title)
+    let with_payload = |title, bytes| {
+        let mut task = NewTask::titled(title);
+        task.payload = text(bytes);
+        task
     };
 
     let key = create_task(&one, with_payload("large", limits::BLOB_BYTES)).await;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use agentcoord::flow::TaskScope;
-use agentcoord::task::{TaskSpec, TaskStatus};
+use agentcoord::task::TaskStatus;
 use agentcoord::{Failure, NewTask, Task};
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::{size, wait};
@@ -24,7 +24,7 @@ on_both_backends!(
     a_persons_pause_outlasts_a_groups_backoff,
 );
 
-fn tenants_task(tenant: &str, title: &str, limit: usize) -> TaskSpec {
+fn tenants_task(tenant: &str, title: &str, limit: usize) -> NewTask {
     NewTask::titled(title).group(tenant).group_limit(limit as u32)
 }
 
@@ -32,7 +32,7 @@ async fn a_failing_tenant_backs_off_alone_and_recovers(env: &TestEnv) {
     let mut log = Log::open();
     let agent = env.session("worker").await.unwrap();
     let tasks = (0..40).map(|_| tenants_task("acme", "Reply", SLOTS));
-    agent.create_task_specs(tasks.collect()).await.unwrap();
+    agent.create_tasks(tasks.collect()).await.unwrap();
 
     let is_revoked = Arc::new(AtomicBool::new(true));
     let key = Arc::clone(&is_revoked);
@@ -51,7 +51,7 @@ async fn a_failing_tenant_backs_off_alone_and_recovers(env: &TestEnv) {
         // These come last in the queue, and their successes say nothing about the other tenant.
         for _ in 0..3 {
             let tasks = (0..20).map(|_| tenants_task("zenith", "Reply", SLOTS));
-            let created = agent.create_task_specs(tasks.collect()).await.unwrap();
+            let created = agent.create_tasks(tasks.collect()).await.unwrap();
             agent.wait_tasks(&created).await.unwrap();
         }
         is_revoked.store(false, Ordering::Relaxed);
@@ -67,7 +67,7 @@ async fn a_persons_pause_outlasts_a_groups_backoff(env: &TestEnv) {
     let mut log = Log::open();
     let agent = env.session("worker").await.unwrap();
     let task = || NewTask::titled("Reply").max_attempts(1).group("acme");
-    let created = agent.create_task_specs((0..6).map(|_| task()).collect()).await.unwrap();
+    let created = agent.create_tasks((0..6).map(|_| task()).collect()).await.unwrap();
 
     let failures = Arc::new(AtomicUsize::new(0));
     let worker = agent.worker([]).until_empty().run(cloning(async move |task| {
@@ -110,7 +110,7 @@ async fn handle(task: Arc<Task>, service: Arc<Service>) -> Result<(), Failure> {
                 .await
                 .map(drop)?);
         }
-        "corrupt part" => NewTask::titled("corrupt file").into(),
+        "corrupt part" => NewTask::titled("corrupt file"),
         "failing part" => NewTask::titled("error")
             .max_attempts(1)
             .group("troubled")
@@ -146,7 +146,7 @@ async fn random_trouble_of_one_tenant_leaves_the_others_alone() {
             20 + random.below(100)
         };
         let tasks = (0..backlog).map(|_| tenants_task("troubled", trouble, SLOTS / 2));
-        agent.create_task_specs(tasks.collect()).await.unwrap();
+        agent.create_tasks(tasks.collect()).await.unwrap();
 
         let service = Arc::new(Service {
             starts: AtomicUsize::new(0),
@@ -169,7 +169,7 @@ async fn random_trouble_of_one_tenant_leaves_the_others_alone() {
                         SLOTS / 2,
                     ));
                 }
-                let created = agent.create_task_specs(tasks).await.unwrap();
+                let created = agent.create_tasks(tasks).await.unwrap();
                 let starts = service.starts.load(Ordering::Relaxed);
 
                 for outcome in agent.wait_tasks(&created).await.unwrap() {

@@ -181,10 +181,7 @@ async fn task_created_while_subscribing_is_claimed_immediately() {
     })
     .await;
 
-    let task = NewTask {
-        tags: vec!["t".to_owned()],
-        ..NewTask::titled("t")
-    };
+    let task = NewTask::titled("t").tag("t");
     lead.create_task(task).await.unwrap();
     proxy.release_requests();
 

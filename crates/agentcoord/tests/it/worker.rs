@@ -172,10 +172,10 @@ async fn until_empty_waits_for_its_snoozed_tasks(env: &TestEnv) {
 
 async fn until_empty_retries_its_failed_tasks(env: &TestEnv) {
     let agent = env.session("worker").await.unwrap();
-    let with_backoff = |title, max_attempts| NewTask {
-        max_attempts,
-        backoff: Some(Backoff::from_pause(100)),
-        ..NewTask::titled(title)
+    let with_backoff = |title, max_attempts| {
+        NewTask::titled(title)
+            .max_attempts(max_attempts)
+            .backoff(Backoff::from_pause(100))
     };
     let created = agent
         .create_tasks(vec![with_backoff("mends", 3), with_backoff("hopeless", 2)])
@@ -239,10 +239,7 @@ async fn until_empty_retries_its_failed_tasks(env: &TestEnv) {
 async fn until_empty_stops_when_another_agent_claims_the_retry(env: &TestEnv) {
     let one = env.session("one").await.unwrap();
     let two = Arc::new(env.session("two").await.unwrap());
-    let task = NewTask {
-        backoff: Some(Backoff::from_pause(100)),
-        ..NewTask::titled("fails once")
-    };
+    let task = NewTask::titled("fails once").backoff(Backoff::from_pause(100));
     one.create_task(task).await.unwrap();
 
     let (started_tx, started_rx) = oneshot::channel();
@@ -459,10 +456,9 @@ async fn completion_counts_even_if_the_next_claim_is_too_complex(env: &TestEnv) 
             .enumerate()
             .filter(|(bit, _)| n >> bit & 1 == 1)
             .map(|(_, capability)| capability.clone());
-        NewTask {
-            requires: requires.chain(["cannot".to_owned()]).collect(),
-            ..NewTask::titled("beyond it")
-        }
+        let mut task = NewTask::titled("beyond it");
+        task.requires = requires.chain(["cannot".to_owned()]).collect();
+        task
     };
     let combinations = (0..1_usize << 16).filter(|n| n.count_ones() == 4);
     let tasks = Mutex::new(Some(combinations.map(demanding_task).collect()));

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use agentcoord::backend::EngineKind;
 use agentcoord::flow::TaskScope;
-use agentcoord::task::TaskSpec;
 use agentcoord::{CoordinationClient, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
 use tokio::sync::mpsc;
@@ -24,13 +23,13 @@ struct Queue {
 }
 
 impl Queue {
-    async fn open(place: &Place, backend: EngineKind, name: &str, tasks: Vec<TaskSpec>) -> Outcome<Self> {
+    async fn open(place: &Place, backend: EngineKind, name: &str, tasks: Vec<NewTask>) -> Outcome<Self> {
         let server = (backend == EngineKind::Redis).then(|| place.redis()).transpose()?;
         let client = match &server {
             Some(server) => place.on_host(server, name, "worker").await?,
             None => place.on_sqlite(name, "worker").await?,
         };
-        client.create_task_specs(tasks).await?;
+        client.create_tasks(tasks).await?;
         Ok(Self {
             client,
             _server: server,
@@ -42,8 +41,8 @@ impl Queue {
         let begun = Instant::now();
         let task = self.client.claim_task([]).await?.ok_or("no task")?;
 
-        let mut next = TaskSpec::from("Reply");
-        next.options.group = task.group().map(str::to_owned);
+        let mut next = NewTask::from("Reply");
+        next.options_mut().group = task.group().map(str::to_owned);
         self.client.create_task(next).await?;
 
         task.complete(()).await?;
@@ -78,7 +77,7 @@ pub(crate) async fn small_tenant(place: &Place, backend: EngineKind, backlog: us
             starts.recv().await;
         }
         let begun = Instant::now();
-        queue.client.create_task_specs(tasks("small", SMALL_TASKS)).await?;
+        queue.client.create_tasks(tasks("small", SMALL_TASKS)).await?;
 
         for _ in 0..SMALL_TASKS {
             while !starts.recv().await.ok_or("the small tenant was never served")? {}
@@ -102,7 +101,7 @@ pub(crate) async fn among_groups(place: &Place, backend: EngineKind) -> Outcome<
 
 pub(crate) async fn beside_paused(place: &Place, backend: EngineKind) -> Outcome<Rounds> {
     let open = async |name, count| {
-        let tasks = (0..place.times(count)).map(|_| NewTask::titled("Summarize").tag("llm").into());
+        let tasks = (0..place.times(count)).map(|_| NewTask::titled("Summarize").tag("llm"));
         let queue = Queue::open(place, backend, name, tasks.collect()).await?;
         queue.client.pause_tasks(TaskScope::tag("llm"), None).await?;
         queue.client.create_task("Reply").await?;

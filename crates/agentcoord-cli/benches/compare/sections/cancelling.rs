@@ -65,7 +65,7 @@ async fn count_late_starts(place: &Place, backend: EngineKind, workspace: &str) 
         (place.on_sqlite(workspace, "shop").await?, vec!["--backend", "sqlite"])
     };
     let emails = (0..TASKS).map(|_| NewTask::titled("Send").group("acme").group_limit(LIMIT));
-    client.create_task_specs(emails.collect()).await?;
+    client.create_tasks(emails.collect()).await?;
     client.close().await?;
 
     // Each task appends one byte.

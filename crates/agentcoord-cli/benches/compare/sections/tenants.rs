@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use agentcoord::core::task::TaskFilter;
 use agentcoord::flow::TaskScope;
-use agentcoord::task::TaskSpec;
 use agentcoord::{CoordinationClient, NewTask};
 
 use super::cancelling::{Worker, count_bytes};
@@ -86,7 +85,7 @@ pub(super) async fn measure(bench: &mut Bench) {
         .await;
 }
 
-fn new_task(title: &str, group: impl Into<String>) -> TaskSpec {
+fn new_task(title: &str, group: impl Into<String>) -> NewTask {
     NewTask::titled(title).group(group).group_limit(SLOTS)
 }
 
@@ -98,9 +97,9 @@ struct Service {
 }
 
 impl Service {
-    async fn start(place: &Place, name: &str, program: Option<&Path>, tasks: Vec<TaskSpec>) -> Outcome<Self> {
+    async fn start(place: &Place, name: &str, program: Option<&Path>, tasks: Vec<NewTask>) -> Outcome<Self> {
         let client = place.on_sqlite(name, "shop").await?;
-        client.create_task_specs(tasks).await?;
+        client.create_tasks(tasks).await?;
 
         let calls = place.workspace(name)?.join("calls");
         let words = ["tasks", "work", "--concurrency", "8", "--", "sh", "-c", HANDLER];
@@ -167,10 +166,10 @@ async fn count_commands(place: &Place, name: &str, others: usize) -> Outcome<[f6
     let server = start_redis();
     let client = place.on_host(&server, name, "shop").await?;
     let tasks = (0..place.times(others)).map(|n| new_task("Index", if n % 2 == 0 { "done" } else { "waiting" }));
-    client.create_task_specs(tasks.collect()).await?;
+    client.create_tasks(tasks.collect()).await?;
     client.cancel_tasks(TaskScope::group("done"), None).await?;
     client
-        .create_task_specs((0..3).map(|_| new_task("Reply", "chat")).collect())
+        .create_tasks((0..3).map(|_| new_task("Reply", "chat")).collect())
         .await?;
 
     let filter = TaskFilter {
@@ -196,15 +195,17 @@ async fn time_replacements(place: &Place, name: &str, groups: usize) -> Outcome<
     let client = place.on_host(&server, name, "shop").await?;
     let task = |n: usize| {
         let mut task = NewTask::titled("Index").group(format!("document/{}", n % groups));
-        task.options.cleanup = Some("index.cleanup".to_owned());
+        task.options_mut().cleanup = Some("index.cleanup".to_owned());
         task
     };
-    client.create_task_specs((0..9 * groups).map(task).collect()).await?;
+    client.create_tasks((0..9 * groups).map(task).collect()).await?;
 
     let mut replacements = Vec::from_iter((0..groups).map(task));
-    replacements.iter_mut().for_each(|task| task.options.replace = true);
+    replacements
+        .iter_mut()
+        .for_each(|task| task.options_mut().replace = true);
     let used = || Outcome::Ok(read_statistic(&server, "used_cpu_user")? + read_statistic(&server, "used_cpu_sys")?);
     let before = used()?;
-    client.create_task_specs(replacements).await?;
+    client.create_tasks(replacements).await?;
     Ok((used()? - before) / (9 * groups) as f64)
 }

@@ -43,7 +43,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, Cl
 
     // The process may have outlived its session. Then there's no session to end, but the kill is still audited.
     if args.kill && agent.state == AgentState::Gone && end::is_running(&agent) {
-        let body = AppendAudit { entry: audit };
+        let body = AppendAudit::new(audit);
         context.connection().await?.run(&Actor::Human(by), body).await?;
 
         end::stop_or_report(context, &agent, &agents, true).await?;

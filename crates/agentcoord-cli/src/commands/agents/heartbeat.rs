@@ -20,7 +20,7 @@ pub(crate) async fn run(context: &Context, _: Args) -> Result<Fact, CliError> {
     let caller = context.invocation().caller(IfUnknown::Fail).await?;
 
     // Unlike a background thread's heartbeat, one that's sent by a command counts as progress.
-    let body = Heartbeat { progress: true };
+    let body = Heartbeat::with_progress();
     let reply = context.connection().await?.run(&caller.actor, body).await?;
 
     let ttl_s = reply.ttl / 1_000;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::core::agent::{SendHeartbeat, UpdateAgent};
+use agentcoord::core::agent::{Heartbeat, UpdateAgent};
 use agentcoord_caller::IfUnknown;
 use agentcoord_util::duration;
 
@@ -47,7 +47,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, Cl
         && !list_own_claims(context, &caller.session).await?.is_empty()
     {
         connection
-            .run(&caller.actor, SendHeartbeat::for_one(token, body.busy_for.take()))
+            .run(&caller.actor, Heartbeat::for_one(token, body.busy_for.take()))
             .await?;
     }
     connection.run(&caller.actor, body).await?;

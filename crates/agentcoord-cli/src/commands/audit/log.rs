@@ -29,7 +29,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneEntry, CliEr
     let principal = context.invocation().principal(IfUnknown::Register).await?;
     let entry = Entry::new(principal.name, args.decision_type, args.context, args.reason).encode()?;
 
-    let body = AppendAudit { entry: entry.clone() };
+    let body = AppendAudit::new(entry.clone());
     let append = context.connection().await?.run(&principal.actor, body);
 
     // Send both requests together, so that sealing doesn't cost an extra round trip.

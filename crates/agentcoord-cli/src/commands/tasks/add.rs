@@ -2,7 +2,7 @@
 
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::facts::run::is_plan_tag;
-use agentcoord::core::task::{CreateTaskBatch, Task};
+use agentcoord::core::task::{CreateTasks, Task};
 use agentcoord_caller::{IfUnknown, is_agent};
 use agentcoord_hooks::{TaskActivity, track_tasks};
 use agentcoord_system::quote::shell_quote;
@@ -46,21 +46,21 @@ pub(crate) struct Args {
 /// `INVALID` for bad input, `NOT_FOUND` for an unknown dependency, or `REFUSED` if the key belongs to a different
 /// request.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
-    let mut spec = args.task.into_task(context)?;
-    spec.task.not_before = args.not_before.map(|at| at.0);
+    let mut task = args.task.into_task(context)?;
+    task.not_before = args.not_before.map(|at| at.0);
 
     let store = context.store().await?;
     let ids = args
         .depends_on
         .iter()
         .map(|typed| resolve_task_id(&store, "depends-on", typed));
-    spec.task.depends_on = store.tasks().keys(&try_join_all(ids).await?).await?;
-    spec.task.key = args.key;
-    spec.options.rerun = args.rerun.is_some();
-    spec.options.queue_rerun = args.rerun.flatten().is_some();
+    task.depends_on = store.tasks().keys(&try_join_all(ids).await?).await?;
+    task.key = args.key;
+    task.options_mut().rerun = args.rerun.is_some();
+    task.options_mut().queue_rerun = args.rerun.flatten().is_some();
 
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    let body = CreateTaskBatch::new(vec![spec]);
+    let body = CreateTasks::new(vec![task]);
     let created = context.connection().await?.create_tasks(&actor, body).await?;
 
     let key = created.items.first().map_or("", |task| &task.key);

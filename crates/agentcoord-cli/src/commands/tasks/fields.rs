@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::core::limits;
-use agentcoord::core::task::{Backoff, NewTask, TaskSpec};
+use agentcoord::core::task::{Backoff, NewTask};
 use agentcoord_util::{duration, priority};
 
 use crate::context::{Context, input};
@@ -65,7 +65,7 @@ pub(super) struct TaskFields {
 }
 
 impl TaskFields {
-    pub(super) fn into_task(self, context: &Context) -> Result<TaskSpec, CliError> {
+    pub(super) fn into_task(self, context: &Context) -> Result<NewTask, CliError> {
         let mut task = NewTask::titled(self.title);
         task.description = self
             .description
@@ -88,11 +88,11 @@ impl TaskFields {
         task.lease = self.lease.map(duration::millis);
         task.backoff = self.backoff.map(|pause| Backoff::from_pause(duration::millis(pause)));
 
-        let mut spec = TaskSpec::from(task);
-        spec.options.group = self.group;
-        spec.options.group_limit = self.group_limit;
-        spec.options.replace = self.replace;
-        spec.options.cleanup = self.cleanup;
-        Ok(spec)
+        let options = task.options_mut();
+        options.group = self.group;
+        options.group_limit = self.group_limit;
+        options.replace = self.replace;
+        options.cleanup = self.cleanup;
+        Ok(task)
     }
 }

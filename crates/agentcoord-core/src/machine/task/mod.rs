@@ -40,7 +40,7 @@ pub(super) use completion::{complete, fail, turn};
 pub(super) use dependency::update_dependents;
 pub(super) use dispatch::{claim, confirm, remove_waiter, time_out_waiter, withdraw};
 use dispatch::{hand_over_task, make_ready, suspend_waiter};
-pub(super) use edit::{edit, update};
+pub(super) use edit::edit;
 use ending::finish_task;
 pub(super) use extras::get_extras;
 pub(super) use group::delete_membership;
@@ -61,11 +61,11 @@ use crate::machine::work::Cue;
 use crate::record::TaskRecord;
 use crate::task::facts::timeout::TIMED_OUT;
 use crate::task::{
-    CreateTaskBatch, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ProlongTask, Prolonged,
+    CreateTasks, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ProlongTask, Prolonged,
     ReleaseTask, SettleTask, SnoozeTask, StartTask, TaskChanged, TaskOptions, TaskStatus, WakeTask,
 };
 
-pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTaskBatch) -> TransactionResult<Created> {
+pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTasks) -> TransactionResult<Created> {
     let created_by = txn.require_principal()?;
     let mut items = Vec::with_capacity(request.tasks.len());
     for (index, task) in request.tasks.into_iter().enumerate() {

@@ -6,7 +6,7 @@ use super::dependency::{drop_deleted_dependencies, update_dependents};
 use super::dispatch::make_ready;
 use super::ending::finish_task;
 use super::placement::enqueue;
-use crate::agent::FullPulseRecord;
+use crate::agent::PulseRecord;
 use crate::error::Noun;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
@@ -97,7 +97,7 @@ fn may_have_run(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResu
     match &task.session {
         _ if task.offer.is_some() => Ok(false),
         Some(session) if task.crashes > 0 && task.status == TaskStatus::Claimed => {
-            let pulse = txn.get::<FullPulseRecord>(session.as_str())?;
+            let pulse = txn.get::<PulseRecord>(session.as_str())?;
             let worker = pulse.and_then(|pulse| pulse.worker);
             Ok(!worker.is_some_and(|worker| worker.report.marks_restarts))
         }

@@ -1,7 +1,7 @@
 //! Which sessions are live, and which one is acting. This mirrors `lua/sessions.lua`.
 
 use super::{Transaction, TransactionResult};
-use crate::agent::FullPulseRecord;
+use crate::agent::PulseRecord;
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::Id;
 use crate::op::Actor;
@@ -50,7 +50,7 @@ impl Transaction<'_> {
 
         for id in actor.session.parent.iter().flat_map(|parent| session_ids(parent)) {
             // An ended session's heartbeat record has been deleted, and must not be recreated.
-            if let Some(mut heartbeat) = self.get::<FullPulseRecord>(id)? {
+            if let Some(mut heartbeat) = self.get::<PulseRecord>(id)? {
                 heartbeat.beat = self.now;
                 self.put(id, &heartbeat)?;
             }
@@ -59,15 +59,13 @@ impl Transaction<'_> {
     }
 
     pub(crate) fn record_heartbeat(&mut self, session: &Id, progress: bool) -> TransactionResult<()> {
-        let mut heartbeat = self
-            .get::<FullPulseRecord>(session.as_str())?
-            .unwrap_or(FullPulseRecord {
-                beat: self.now,
-                progress: self.now,
-                handlers: None,
-                worker: None,
-                runs: None,
-            });
+        let mut heartbeat = self.get::<PulseRecord>(session.as_str())?.unwrap_or(PulseRecord {
+            beat: self.now,
+            progress: self.now,
+            handlers: None,
+            worker: None,
+            runs: None,
+        });
 
         heartbeat.beat = self.now;
         if progress {
@@ -91,9 +89,7 @@ impl Transaction<'_> {
     }
 
     pub(crate) fn last_heartbeat(&mut self, session: &str) -> TransactionResult<LeaseMs> {
-        Ok(self
-            .get::<FullPulseRecord>(session)?
-            .map_or(0, |heartbeat| heartbeat.beat))
+        Ok(self.get::<PulseRecord>(session)?.map_or(0, |heartbeat| heartbeat.beat))
     }
 
     /// Returns the actor's name as records store it: `agent:<name>`, `human:<name>` or `system`.

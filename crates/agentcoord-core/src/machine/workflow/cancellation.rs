@@ -7,7 +7,7 @@ use crate::key_table::KeyKind;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::{approval, task};
 use crate::record::{ApprovalRecord, KeyRecord};
-use crate::workflow::{StepKind, steps_of_kind};
+use crate::workflow::{StoredKind, steps_of_kind};
 
 /// Cancels what a task has started, except in the steps named in `keep`. `fate` says what happened to the task.
 pub(super) fn cancel_outstanding(
@@ -17,7 +17,7 @@ pub(super) fn cancel_outstanding(
     fate: &str,
     keep: &[String],
 ) -> TransactionResult<()> {
-    for entry in list_except(txn, &steps_of_kind(id, StepKind::Approval), keep)? {
+    for entry in list_except(txn, &steps_of_kind(id, StoredKind::Approval), keep)? {
         cancel_request(txn, entry.key())?;
     }
 
@@ -26,7 +26,7 @@ pub(super) fn cancel_outstanding(
         .get::<KeyRecord>(&list_key)?
         .map(|list| list.key)
         .unwrap_or_default();
-    for entry in list_except(txn, &steps_of_kind(id, StepKind::Subtasks), keep)? {
+    for entry in list_except(txn, &steps_of_kind(id, StoredKind::Subtasks), keep)? {
         subtasks += &get_step(txn, entry.key())?.unwrap_or_default().targets;
     }
 

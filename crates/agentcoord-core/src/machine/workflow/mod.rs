@@ -25,8 +25,8 @@ use crate::record::TaskRecord;
 use crate::task::{Created, CreatedTask, TaskChanged, TaskExtras};
 use crate::time::NEVER;
 use crate::workflow::{
-    AskApproval, CallLogRecord, Origin, RETRY_KIND, RedoStep, RestartTask, SpawnBatch, StepKind, StepRecord, step_key,
-    steps_of,
+    AskApproval, CallLogRecord, Origin, RETRY_KIND, RedoStep, RestartTask, SpawnSubtasks, StepRecord, StoredKind,
+    step_key, steps_of,
 };
 
 pub(super) fn ask(txn: &mut Transaction<'_>, request: AskApproval) -> TransactionResult<ApprovalRef> {
@@ -34,7 +34,7 @@ pub(super) fn ask(txn: &mut Transaction<'_>, request: AskApproval) -> Transactio
     let requested_by = txn.require_principal()?;
     let mut request = request.approval;
 
-    let record_key = step_key(&task.id, StepKind::Approval.word(), &request.action_type);
+    let record_key = step_key(&task.id, StoredKind::Approval.word(), &request.action_type);
     cancellation::cancel_request(txn, &record_key)?;
 
     let origin = Origin {
@@ -53,11 +53,7 @@ pub(super) fn ask(txn: &mut Transaction<'_>, request: AskApproval) -> Transactio
     Ok(reply)
 }
 
-pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnBatch) -> TransactionResult<Created> {
-    let SpawnBatch {
-        spawn: request,
-        options,
-    } = request;
+pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnSubtasks) -> TransactionResult<Created> {
     let (key, task) = task::require_claim(txn, &request.key, request.token)?;
     let created_by = txn.require_principal()?;
     let origin = Some(
@@ -68,7 +64,7 @@ pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnBatch) -> Transacti
         .to_key(),
     );
 
-    let record_key = step_key(&task.id, StepKind::Subtasks.word(), &request.name);
+    let record_key = step_key(&task.id, StoredKind::Subtasks.word(), &request.name);
     let record = steps::get_step(txn, &record_key)?;
     let Some(mut record) = record.filter(|record| record.targets().next_back() == request.after.as_deref()) else {
         return Err(Refusal::WrongState {
@@ -93,7 +89,7 @@ pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnBatch) -> Transacti
     let mut items = Vec::with_capacity(request.tasks.len());
     for (index, mut new) in request.tasks.into_iter().enumerate() {
         new.key.clone_from(&origin);
-        let mut options = options.get(index).cloned().unwrap_or_default();
+        let mut options = request.options.get(index).cloned().unwrap_or_default();
         options.trace_context = options.trace_context.or(kept.trace_context.clone());
 
         let key = task::insert(txn, new, Some(&options), &created_by, None)?;

@@ -9,15 +9,10 @@ use crate::record::KeyRecord;
 use crate::table::{Entry, Range};
 use crate::task::TaskStatus;
 use crate::time::NEVER;
-use crate::workflow::{SaveSteps, SaveTimedStep, StepKind, StepRecord, StepSaved, step_key};
+use crate::workflow::{SaveStep, SaveSteps, StepRecord, StepSaved, StoredKind, step_key};
 
-pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveTimedStep) -> TransactionResult<StepSaved> {
-    let SaveTimedStep {
-        save: request,
-        took,
-        is_late,
-    } = request;
-    let (key, mut task) = if is_late {
+pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> TransactionResult<StepSaved> {
+    let (key, mut task) = if request.is_late {
         task::require_stopping_claim(txn, request.id.as_str(), request.token)?
     } else {
         task::require_claim(txn, request.id.as_str(), request.token)?
@@ -25,7 +20,7 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveTimedStep
     let record_key = step_key(&task.id, request.kind.word(), &request.name);
 
     let earlier = get_step(txn, &record_key)?;
-    if earlier.is_some() && request.kind == StepKind::Step {
+    if earlier.is_some() && request.kind == StoredKind::Step {
         return Err(Policy::KeyReused.refuse_value(&format!("step/{}", request.name)).into());
     }
 
@@ -35,7 +30,7 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveTimedStep
         ends_at: request.timeout.map(|timeout| txn.wall + timeout),
         took: match &earlier {
             Some(wait) if request.blob.is_some() => txn.wall.saturating_sub(wait.at),
-            _ => took,
+            _ => request.took,
         },
         total: request.total,
         blob: request.blob.as_ref().map(Id::to_string).unwrap_or_default(),
@@ -43,7 +38,7 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveTimedStep
     };
     put_step(txn, &task.id, &record_key, record)?;
 
-    if request.blob.is_some() && !is_late {
+    if request.blob.is_some() && !request.is_late {
         // A task that gets further each time isn't what's killing its workers.
         task.crashes = 0;
         task.status = TaskStatus::InProgress;
@@ -63,7 +58,7 @@ pub(in crate::machine) fn save_many(
     let mut blob_index = 0;
 
     for step in request.steps {
-        let has_blob = step.save.blob.is_some();
+        let has_blob = step.blob.is_some();
         let reply = match save(txn, step) {
             Ok(saved) => Ok(saved),
             // A step is refused before it has changed anything, so that needn't undo the whole transaction.

@@ -14,7 +14,7 @@ use crate::record::{ApprovalRecord, KeyRecord, TaskRecord};
 use crate::table::index;
 use crate::task::{TaskChanged, TaskStatus};
 use crate::time::{Deadline, LeaseMs, NEVER};
-use crate::workflow::{ParkTask, StepKind, StepRecord, letter_name, step_key};
+use crate::workflow::{ParkTask, StepRecord, StoredKind, letter_name, step_key};
 
 /// The wait that a task is parked in.
 ///
@@ -51,7 +51,7 @@ impl Parking {
         txn.put(&wait_key(key), &record)
     }
 
-    fn is_for(&self, kind: StepKind) -> bool {
+    fn is_for(&self, kind: StoredKind) -> bool {
         self.step_key.split('/').nth(2) == Some(kind.word())
     }
 }
@@ -68,7 +68,7 @@ pub(in crate::machine) fn park(txn: &mut Transaction<'_>, request: ParkTask) -> 
     task.percent = None;
 
     let step_key = step_key(&task.id, request.kind.word(), &request.name);
-    if request.kind == StepKind::Approval {
+    if request.kind == StoredKind::Approval {
         detach_request(txn, &step_key)?;
     }
 
@@ -168,12 +168,12 @@ fn find_next_check(txn: &mut Transaction<'_>, task: &Id, parking: &mut Parking) 
     if until <= txn.now {
         return Ok(None);
     }
-    if parking.is_for(StepKind::Sleep) && record.total > 0 {
+    if parking.is_for(StoredKind::Sleep) && record.total > 0 {
         // Every sender checks the wait, so it needs no checks in between.
         let letter = txn.get::<KeyRecord>(&KeyKind::Letter.key(letter_name(task, record.total)))?;
         return Ok(letter.is_none().then(|| until.min(txn.now + limits::DURATION)));
     }
-    if parking.is_for(StepKind::Sleep) && until < NEVER {
+    if parking.is_for(StoredKind::Sleep) && until < NEVER {
         return Ok(Some(until));
     }
 
@@ -189,7 +189,7 @@ fn find_next_check(txn: &mut Transaction<'_>, task: &Id, parking: &mut Parking) 
         }
         reads += 1;
 
-        let is_open = if parking.is_for(StepKind::Approval) {
+        let is_open = if parking.is_for(StoredKind::Approval) {
             let approval = txn.get::<ApprovalRecord>(key)?;
             approval.is_some_and(|approval| approval.status == ApprovalStatus::Pending)
         } else {

@@ -22,7 +22,7 @@ mod wait;
 
 pub use self::flow::Hold;
 pub use self::origin::Origin;
-pub use self::wait::{StepWait, WaitCause};
+pub use self::wait::{Wait, WaitCause};
 use super::record::TaskRecord;
 
 /// What a task's record says about its origin, its wait, its landing and its part in a team's run.

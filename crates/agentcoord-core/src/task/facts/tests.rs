@@ -114,7 +114,10 @@ fn an_imported_task_keeps_its_mark_after_it_is_dropped_and_renamed() {
 #[test]
 fn waits_are_read_back_from_their_notes() {
     for (start, cause) in [
-        ("waiting for approval 13decfa3", WaitCause::Approval("13decfa3")),
+        (
+            "waiting for approval 13decfa3",
+            WaitCause::Approval("13decfa3".to_owned()),
+        ),
         ("waiting for 1 subtask", WaitCause::Subtasks(1)),
         ("waiting for 8 subtasks", WaitCause::Subtasks(8)),
         ("sleeping", WaitCause::Sleep),
@@ -123,7 +126,7 @@ fn waits_are_read_back_from_their_notes() {
         let mut task = task(Scheduled);
         task.note = Some(format!("{start} (step: {step})"));
 
-        assert_eq!(task.facts().wait(), Some(StepWait { step, cause }));
-        assert_eq!(task.wait().map(|wait| wait.to_string()), task.note);
+        assert_eq!(task.facts().wait(), Some(Wait::new(step, cause)));
+        assert_eq!(task.facts().wait().map(|wait| wait.to_string()), task.note);
     }
 }

@@ -7,21 +7,21 @@ use super::TaskFacts;
 use crate::task::status::TaskStatus;
 
 /// The wait at which a task's handler has stopped. It displays as the task's note.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct StepWait<'a> {
+pub struct Wait {
     /// The step's name.
-    pub step: &'a str,
+    pub step: String,
     /// What it's waiting for.
-    pub cause: WaitCause<'a>,
+    pub cause: WaitCause,
 }
 
-/// What a [`StepWait`] is for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What a [`Wait`] is for.
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum WaitCause<'a> {
+pub enum WaitCause {
     /// The decision on the approval with this short ID.
-    Approval(&'a str),
+    Approval(String),
     /// The last of this many subtasks.
     Subtasks(usize),
     /// The task's `next_attempt_at`.
@@ -30,18 +30,21 @@ pub enum WaitCause<'a> {
     Message,
 }
 
-impl<'a> StepWait<'a> {
+impl Wait {
     /// Describes a wait.
     #[must_use]
-    pub fn new(step: &'a str, cause: WaitCause<'a>) -> Self {
-        Self { step, cause }
+    pub fn new(step: &str, cause: WaitCause) -> Self {
+        Self {
+            step: step.to_owned(),
+            cause,
+        }
     }
 }
 
-impl WaitCause<'_> {
+impl WaitCause {
     /// Returns the name of the method that waits like this.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn word(&self) -> &'static str {
         match self {
             Self::Approval(_) => "approval",
             Self::Subtasks(_) => "subtasks",
@@ -51,9 +54,9 @@ impl WaitCause<'_> {
     }
 }
 
-impl fmt::Display for StepWait<'_> {
+impl fmt::Display for Wait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.cause {
+        match &self.cause {
             WaitCause::Approval(key) => write!(f, "waiting for approval {key}")?,
             WaitCause::Subtasks(1) => f.write_str("waiting for 1 subtask")?,
             WaitCause::Subtasks(count) => write!(f, "waiting for {count} subtasks")?,
@@ -67,16 +70,16 @@ impl fmt::Display for StepWait<'_> {
 impl<'a> TaskFacts<'a> {
     /// Returns the wait at which the task's handler has stopped, if any. Its status is then `Scheduled`.
     #[must_use]
-    pub fn wait(self) -> Option<StepWait<'a>> {
+    pub fn wait(self) -> Option<Wait> {
         let (what, step) = self.snooze_note()?.strip_suffix(')')?.split_once(" (step: ")?;
         let cause = match what.split(' ').collect::<Vec<_>>()[..] {
-            ["waiting", "for", "approval", key] => WaitCause::Approval(key),
+            ["waiting", "for", "approval", key] => WaitCause::Approval(key.to_owned()),
             ["waiting", "for", count, "subtask" | "subtasks"] => WaitCause::Subtasks(count.parse().ok()?),
             ["waiting", "for", "a", "message"] => WaitCause::Message,
             ["sleeping"] => WaitCause::Sleep,
             _ => return None,
         };
-        Some(StepWait { step, cause })
+        Some(Wait::new(step, cause))
     }
 
     /// Returns the note of a scheduled task. In any other status, a note about a wait is out of date.

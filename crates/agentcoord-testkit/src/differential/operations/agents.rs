@@ -1,8 +1,8 @@
 //! Random registrations and evictions.
 
 use agentcoord_core::agent::{
-    BackoffReport, EndedRun, EvictAgent, HandlerReport, ProcessIdentity, Register, RegisterAgent, RunEnding,
-    SendHeartbeat, SessionKind, TagRuns, WorkerReport,
+    BackoffReport, EndedRun, EvictAgent, HandlerReport, Heartbeat, ProcessIdentity, Register, RunEnding, SessionKind,
+    TagRuns, WorkerReport,
 };
 use agentcoord_core::ids::Token;
 use agentcoord_core::op::Actor;
@@ -18,7 +18,7 @@ impl Generator {
         // Mostly a few handlers that keep coming up, and sometimes more than are stored.
         let (most, tokens) = if self.random.one_in(4) { (64, 200) } else { (4, 5) };
 
-        let mut body = SendHeartbeat::default();
+        let mut body = Heartbeat::default();
         body.is_complete = self.random.one_in(3);
         for _ in 0..self.random.below(most) {
             let mut report = HandlerReport::new(Token(self.random.number() % tokens), self.random.number() % 60_000);
@@ -107,7 +107,7 @@ impl Generator {
             lane: self.pick_lane(),
         };
 
-        let body = Register {
+        let mut body = Register {
             agent: self.random.id(),
             session: if self.random.one_in(12) {
                 known.clone().unwrap_or(fresh)
@@ -138,15 +138,22 @@ impl Generator {
             parent: self.maybe(3, parent),
             resume: shell && !self.random.one_in(4),
             metadata: self.maybe(4, "{}".to_owned()),
+            is_generated: false,
+            former_name: None,
         };
 
         let actor = self.pick_actor();
         if shell && self.random.one_in(2) {
-            return self.encode(actor, RegisterAgent::generated(body));
+            return self.encode(
+                actor,
+                Register {
+                    is_generated: true,
+                    ..body
+                },
+            );
         }
 
-        let mut body = RegisterAgent::from(body);
-        let former_name = format!("{}{}", body.register.name, self.pick_string(&["", "-2", "-3"]));
+        let former_name = format!("{}{}", body.name, self.pick_string(&["", "-2", "-3"]));
         body.former_name = self.maybe(4, former_name);
         self.encode(actor, body)
     }

@@ -2,7 +2,7 @@
 
 use agentcoord_core::audit::chain::HASH_DIGITS;
 use agentcoord_core::audit::label::LABEL_DIGITS;
-use agentcoord_core::audit::{AppendAuditEntry, SealAudit};
+use agentcoord_core::audit::{AppendAudit, SealAudit};
 use agentcoord_core::limits::SEAL_RUN;
 
 use super::{Generator, Request};
@@ -18,9 +18,10 @@ impl Generator {
 
     fn append(&mut self) -> Request {
         let actor = self.pick_actor();
-        let mut body = AppendAuditEntry::default();
-        body.loss = self.random.one_in(8).then(|| "everything".to_owned());
-        body.entry = format!("{{\"reason\":\"{}\"}}", self.random.number() % 100);
+        let body = AppendAudit {
+            loss: self.random.one_in(8).then(|| "everything".to_owned()),
+            entry: format!("{{\"reason\":\"{}\"}}", self.random.number() % 100),
+        };
         self.encode(actor, body)
     }
 

@@ -187,7 +187,7 @@ impl Connection {
             entry.details = Some(json!({
                 "approval": approval.id, "verdict": ballot.verdict, "digest": approval.digest, "policy": policy,
             }));
-            self.run(&actor, AppendAudit { entry: entry.encode()? }).await?;
+            self.run(&actor, AppendAudit::new(entry.encode()?)).await?;
         }
         outcome
     }
@@ -423,7 +423,7 @@ impl Connection {
             "approval": terms.id, "by": vote.by, "verdict": vote.verdict, "digest": terms.digest, "policy": doubt.word(),
         }));
 
-        self.run(actor, AppendAudit { entry: entry.encode()? }).await.map(drop)
+        self.run(actor, AppendAudit::new(entry.encode()?)).await.map(drop)
     }
 
     #[boxed]

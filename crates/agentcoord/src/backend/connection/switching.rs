@@ -180,7 +180,7 @@ impl Connection {
 
         let reason = format!("{reason}, with {records} records");
         let outcome = match Entry::switch(by, [*from, *to], *epoch, reason).encode() {
-            Ok(entry) => self.run(&Actor::System, AppendAudit { entry }).await.map(drop),
+            Ok(entry) => self.run(&Actor::System, AppendAudit::new(entry)).await.map(drop),
             Err(error) => Err(error),
         };
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use agentcoord_core::audit::AppendAuditEntry;
+use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::ids::{Id, RequestNo};
 use agentcoord_core::mode::Goal;
 use agentcoord_core::{Error, Result, boxed, limits};
@@ -87,8 +87,9 @@ impl Opened {
 
 /// Writes an audit entry about a new epoch. Each client can write one per epoch.
 async fn log_epoch(opened: &Opened, client: Id, entry: Entry, loss: Option<&str>) -> Result<()> {
-    let mut body = AppendAuditEntry::default();
-    body.entry = entry.encode()?;
-    body.loss = loss.map(str::to_owned);
+    let body = AppendAudit {
+        entry: entry.encode()?,
+        loss: loss.map(str::to_owned),
+    };
     opened.run_once(client, RequestNo(opened.epoch.0), body).await
 }

@@ -9,7 +9,7 @@ use std::future::IntoFuture;
 
 use agentcoord_core::Result;
 use agentcoord_core::schedule::{RemoveSchedule, Schedule};
-use agentcoord_core::task::TaskSpec;
+use agentcoord_core::task::NewTask;
 pub use scheduler::Scheduler;
 
 use crate::session::{BuilderFuture, CoordinationClient};
@@ -36,7 +36,7 @@ impl CoordinationClient {
         &self,
         name: impl Into<String>,
         cron: impl Into<String>,
-        task: impl Into<TaskSpec>,
+        task: impl Into<NewTask>,
     ) -> ScheduleBuilder {
         ScheduleBuilder {
             client: self.clone(),
@@ -67,7 +67,7 @@ pub struct ScheduleBuilder {
     name: String,
     cron: String,
     zone: String,
-    task: TaskSpec,
+    task: NewTask,
     skip_if_unfinished: bool,
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentcoord_core::op::{Actor, Verb};
 use agentcoord_core::schedule::{BID_DELAY, BidForSchedule, RunSchedule, Schedule, SetSchedule};
-use agentcoord_core::task::TaskSpec;
+use agentcoord_core::task::NewTask;
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Result, boxed};
 use agentcoord_util::duration::now_millis;
@@ -23,7 +23,7 @@ pub struct Scheduler {
     name: String,
     cron: String,
     zone: String,
-    task: TaskSpec,
+    task: NewTask,
     skip_if_unfinished: bool,
     max_sleep: Duration,
     /// When this process started the schedule, on the backend's clock.
@@ -32,7 +32,7 @@ pub struct Scheduler {
 
 impl Scheduler {
     /// Fails with `Invalid` for anything that would keep the schedule from running later.
-    pub fn new(name: String, cron: String, zone: String, task: TaskSpec) -> Result<Self> {
+    pub fn new(name: String, cron: String, zone: String, task: NewTask) -> Result<Self> {
         let scheduler = Self {
             name,
             cron,

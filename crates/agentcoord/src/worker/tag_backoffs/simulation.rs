@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use agentcoord_core::task::{ClaimRef, FilteredTurn, NewTask, NextTasks, TaskSpec};
+use agentcoord_core::task::{ClaimRef, FilteredTurn, NewTask, NextTasks};
 use agentcoord_core::time::millis;
 use agentcoord_testkit::actor::{Scene, TestClient};
 use agentcoord_testkit::harness::{Harness, MemoryHarness};
@@ -30,11 +30,11 @@ struct Run {
     started: Instant,
 }
 
-fn new_task(group: Option<String>) -> TaskSpec {
+fn new_task(group: Option<String>) -> NewTask {
     let task = NewTask::titled("Ask the provider");
     match group {
         Some(group) => task.group(group).group_limit(8),
-        None => task.into(),
+        None => task,
     }
 }
 

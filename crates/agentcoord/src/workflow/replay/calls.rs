@@ -136,9 +136,9 @@ impl Replay {
 
         let saved = self.history.earlier.get(name).cloned();
         if let Some(step) = &saved
-            && (step.kind != method.kind() || step.is_receive() != (method == Method::Receive))
+            && !method.saves(step.kind)
         {
-            let earlier = step.method();
+            let earlier = step.kind.word();
             let reason = format!("an earlier run saved this name with `{earlier}`; give this call another name");
             return Err(self.fail_task(name, reason));
         }

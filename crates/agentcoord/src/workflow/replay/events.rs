@@ -2,6 +2,7 @@
 
 use agentcoord_core::Error;
 use agentcoord_core::approval::ApprovalStatus;
+use agentcoord_core::workflow::StepKind;
 
 use super::log::{FailedTry, Fault};
 use super::open_calls::{Delivery, Method};
@@ -192,7 +193,7 @@ impl Replay {
         };
 
         // An earlier release has only saved the length.
-        let has_same_length = saved.subtask_count() == Some(count);
+        let has_same_length = saved.kind == StepKind::Subtasks { count };
         if has_same_length && !self.history.has_other_list(name, &digest) {
             return Ok(());
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use agentcoord_core::workflow::StepKind;
+use agentcoord_core::workflow::{StepKind, StoredKind};
 use hashlink::LinkedHashMap;
 
 /// The method of [`Task`](crate::Task) that a handler has called.
@@ -25,17 +25,29 @@ pub enum Method {
 
 impl Method {
     /// Returns how the call is stored.
-    pub(in crate::workflow) fn kind(self) -> StepKind {
+    pub(in crate::workflow) fn stored_kind(self) -> StoredKind {
         match self {
-            Self::Step | Self::Section => StepKind::Step,
-            Self::Approval => StepKind::Approval,
-            Self::Subtasks => StepKind::Subtasks,
-            Self::Sleep | Self::Receive => StepKind::Sleep,
+            Self::Step | Self::Section => StoredKind::Step,
+            Self::Approval => StoredKind::Approval,
+            Self::Subtasks => StoredKind::Subtasks,
+            Self::Sleep | Self::Receive => StoredKind::Sleep,
         }
     }
 
+    /// Returns whether this method saves steps of that kind.
+    pub(super) fn saves(self, kind: StepKind) -> bool {
+        matches!(
+            (self, kind),
+            (Self::Step | Self::Section, StepKind::Step { .. })
+                | (Self::Approval, StepKind::Approval)
+                | (Self::Subtasks, StepKind::Subtasks { .. })
+                | (Self::Sleep, StepKind::Sleep)
+                | (Self::Receive, StepKind::Receive { .. })
+        )
+    }
+
     pub(super) fn is_wait(self) -> bool {
-        self.kind() != StepKind::Step
+        self.stored_kind() != StoredKind::Step
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord_core::task::{StepWait, WaitCause};
+use agentcoord_core::task::{Wait, WaitCause};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Call;
@@ -34,7 +34,7 @@ impl Call {
     }
 
     /// Ends the run with this wait, as soon as no step is running.
-    pub(in crate::workflow) async fn suspend(&self, cause: WaitCause<'_>) -> WorkflowError {
+    pub(in crate::workflow) async fn suspend(&self, cause: WaitCause) -> WorkflowError {
         loop {
             if let Err(error) = self.let_others_finish().await {
                 return error;
@@ -42,7 +42,7 @@ impl Call {
 
             let mut replay = self.run.replay();
             if self.is_alone(&replay) {
-                return replay.halt_with(Failure::wait(StepWait::new(self.name(), cause)));
+                return replay.halt_with(Failure::wait(Wait::new(self.name(), cause)));
             }
         }
     }

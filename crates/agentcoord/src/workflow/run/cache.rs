@@ -50,7 +50,7 @@ mod tests {
         for task in &tasks {
             let mut known = KnownSteps::default();
             for number in 0..5 {
-                let save = SaveStep::new(task.clone(), Token(1), StepKind::Step, number.to_string());
+                let save = SaveStep::new(task.clone(), Token(1), StepKind::Step { order: 0 }, number.to_string());
                 known.expect_value(&save.with_value("1".repeat(limits::STEP_BYTES)));
             }
             cache.put(task, known);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use agentcoord_core::op::Verb;
-use agentcoord_core::workflow::{SaveSteps, SaveTimedStep};
+use agentcoord_core::workflow::{SaveStep, SaveSteps};
 use agentcoord_core::{Error, Result, boxed, limits};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
@@ -43,7 +43,7 @@ struct Queue {
 
 struct Entry {
     client: CoordinationClient,
-    request: SaveTimedStep,
+    request: SaveStep,
     queued_at: Instant,
     /// `None` tells the step to send its own request.
     reply: oneshot::Sender<Option<Confirmation>>,
@@ -68,9 +68,9 @@ impl SaveBatcher {
         self: Arc<Self>,
         runtime: Handle,
         client: CoordinationClient,
-        request: SaveTimedStep,
+        request: SaveStep,
     ) -> Confirmation {
-        if request.save.value.as_ref().map_or(0, String::len) > MAX_BATCHED_BYTES {
+        if request.value.as_ref().map_or(0, String::len) > MAX_BATCHED_BYTES {
             return save_alone(&client, request).await;
         }
         if let Some(_direct) = self.skip_queue() {
@@ -166,7 +166,7 @@ impl SaveBatcher {
 }
 
 /// Saves a step with a request of its own.
-pub(in crate::workflow) async fn save_alone(client: &CoordinationClient, request: SaveTimedStep) -> Confirmation {
+pub(in crate::workflow) async fn save_alone(client: &CoordinationClient, request: SaveStep) -> Confirmation {
     client.run(request).await?;
     Ok(Instant::now())
 }
@@ -195,7 +195,7 @@ async fn send_batch(batch: Vec<Entry>) {
 
 /// Saves steps with one request, and returns the reply for each of them.
 #[boxed]
-async fn save_all(client: &CoordinationClient, mut steps: Vec<SaveTimedStep>) -> Vec<Option<Confirmation>> {
+async fn save_all(client: &CoordinationClient, mut steps: Vec<SaveStep>) -> Vec<Option<Confirmation>> {
     let (connection, actor) = (client.connection(), client.actor());
     let count = steps.len();
     if count == 1 {

@@ -300,7 +300,7 @@ async fn workspace_survives_a_kill_while_it_is_recreated() {
     let tasks = vec![NewTask::titled("lost")];
     scenario
         .connect_patiently()
-        .run(&Actor::Human("eve".into()), CreateTasks { tasks })
+        .run(&Actor::Human("eve".into()), CreateTasks::from_sealed(tasks))
         .await
         .unwrap();
 

@@ -229,10 +229,7 @@ async fn text_deleted_and_rewritten_during_a_failback_is_copied() {
     let mut scenario = blocked_after_copy().await;
 
     let person = Actor::Human("eve".into());
-    let task = NewTask {
-        requires: vec!["rare".into()],
-        ..NewTask::titled("no worker can claim it")
-    };
+    let task = NewTask::titled("no worker can claim it").requires("rare");
     scenario
         .observer
         .run(&person, CreateTasks::new(vec![task.clone()]))

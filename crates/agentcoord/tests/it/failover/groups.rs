@@ -15,7 +15,7 @@ use agentcoord::core::task::WakeTask;
 use agentcoord::core::workflow::{ParkTask, SaveStep};
 use agentcoord::flow::{Hold, TaskScope};
 use agentcoord::task::TaskStatus;
-use agentcoord::workflow::{Awaited, StepKind, Wait};
+use agentcoord::workflow::{StepKind, Wait, WaitCause};
 use agentcoord::{CoordinationClient, Failure, NewTask, Task};
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
@@ -103,10 +103,7 @@ impl Simulation {
         save.timeout = Some(LONG_WAIT.as_millis() as u64);
         self.worker.run(save).await.unwrap();
 
-        let wait = Wait {
-            step,
-            awaited: Awaited::Time,
-        };
+        let wait = Wait::new(&step, WaitCause::Sleep);
         self.worker
             .run(ParkTask::new(task.id().to_owned(), task.token(), &wait))
             .await

@@ -181,10 +181,7 @@ async fn failback_to_a_full_redis_leaves_nothing_behind() {
 
     server.kill9();
     for _ in 0..9 {
-        let large = NewTask {
-            description: Some("x".repeat(500_000)),
-            ..NewTask::titled("large")
-        };
+        let large = NewTask::titled("large").description("x".repeat(500_000));
         one.create_task(large).await.unwrap();
     }
     one.connection().switch(EngineKind::Sqlite, "human:eve").await.unwrap();

@@ -45,10 +45,7 @@ fn with_quick_failback(builder: SessionBuilder) -> SessionBuilder {
 
 /// Sends a heartbeat, and returns the backend that served it.
 async fn active_backend(client: &CoordinationClient) -> EngineKind {
-    client
-        .run(agentcoord::core::agent::Heartbeat { progress: false })
-        .await
-        .unwrap();
+    client.run(agentcoord::core::agent::Heartbeat::default()).await.unwrap();
     client.connection().opened().await.unwrap().serving.engine
 }
 

@@ -8,7 +8,7 @@ use agentcoord::Error;
 use agentcoord::backend::{Connection, Csn, EngineKind, ProcessLifetime};
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::{Actor, Verb};
-use agentcoord::core::task::{CancelTask, CreateTaskBatch, RedriveTask};
+use agentcoord::core::task::{CancelTask, CreateTasks, RedriveTask};
 use agentcoord::prelude::*;
 use agentcoord_testkit::cleanup_ledger::CleanupLedger;
 use agentcoord_testkit::random::Random;
@@ -143,7 +143,7 @@ impl Person {
 
         let behavior = *self.random.pick(&BEHAVIORS).unwrap();
         let job = JOB.task(behavior.to_owned()).unwrap().title(behavior);
-        let create = |spec| CreateTaskBatch::new(vec![spec]);
+        let create = |spec| CreateTasks::new(vec![spec]);
 
         match self.random.below(16) {
             0 => self.pool.replace_one(&mut self.random, |_| {}),

@@ -24,8 +24,7 @@ use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::{Actor, Verb};
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::{CancelTask, CreateTasks, RedriveTask};
-use agentcoord::core::workflow::RestartTask;
-use agentcoord::workflow::StepKind;
+use agentcoord::core::workflow::{RestartTask, StoredKind};
 use agentcoord_testkit::actor::id_prefix;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
@@ -49,7 +48,7 @@ enum Disturbance {
     Deploy,
     Reject,
     CancelRunning,
-    CancelWaiting(StepKind),
+    CancelWaiting(StoredKind),
     CancelSubtask,
     RetrySubtask,
     Restart,
@@ -61,7 +60,7 @@ impl Disturbance {
     fn step_to_hold(self) -> Option<&'static str> {
         match self {
             Self::CancelRunning => Some("body"),
-            Self::CancelWaiting(StepKind::Subtasks) | Self::CancelSubtask | Self::RetrySubtask => Some("research"),
+            Self::CancelWaiting(StoredKind::Subtasks) | Self::CancelSubtask | Self::RetrySubtask => Some("research"),
             _ => None,
         }
     }
@@ -71,7 +70,7 @@ impl Disturbance {
         match self {
             Self::Deploy => REPORTS,
             // Such a report also has finished subtasks that pruning has to keep.
-            Self::Reject | Self::CancelWaiting(StepKind::Approval) | Self::Restart | Self::Prune => 1,
+            Self::Reject | Self::CancelWaiting(StoredKind::Approval) | Self::Restart | Self::Prune => 1,
             _ => 0,
         }
     }
@@ -83,8 +82,8 @@ const DISTURBANCES: [Disturbance; 11] = [
     Disturbance::Deploy,
     Disturbance::Reject,
     Disturbance::CancelRunning,
-    Disturbance::CancelWaiting(StepKind::Approval),
-    Disturbance::CancelWaiting(StepKind::Subtasks),
+    Disturbance::CancelWaiting(StoredKind::Approval),
+    Disturbance::CancelWaiting(StoredKind::Subtasks),
     Disturbance::CancelSubtask,
     Disturbance::RetrySubtask,
     Disturbance::Restart,
@@ -236,7 +235,7 @@ impl Supervisor {
     async fn gather_requests(&mut self, count: usize) {
         wait::until_async("reports to await approval", async || {
             self.keep_reports_going(REPORTS).await;
-            self.ledger.find(|task| waits_for(task, StepKind::Approval)).len() >= count
+            self.ledger.find(|task| waits_for(task, StoredKind::Approval)).len() >= count
         })
         .await;
     }
@@ -295,7 +294,7 @@ impl Supervisor {
                 self.send(RedriveTask { key }).await?;
             }
             Disturbance::Restart => {
-                let key = self.pick(|task| task.wait().is_some())?;
+                let key = self.pick(|task| task.facts().wait().is_some())?;
                 self.send(RestartTask { key }).await?;
             }
             Disturbance::Prune => {

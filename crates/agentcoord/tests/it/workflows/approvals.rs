@@ -89,7 +89,7 @@ async fn retry_only_repeats_the_last_request(env: &TestEnv) {
 
     agent.retry_task(&id).await.unwrap();
     let task = run_once(&agent, &id, handle).await;
-    assert_eq!(task.wait().unwrap().step, "owner");
+    assert_eq!(task.facts().wait().unwrap().step, "owner");
     vote(&agent, &task, Ballot::approve()).await;
 
     assert_eq!(run_once(&agent, &id, handle).await.status, TaskStatus::Completed);

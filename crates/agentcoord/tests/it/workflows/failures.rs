@@ -114,7 +114,7 @@ async fn approvals_take_turns(env: &TestEnv) {
 
     for name in ["a", "b"] {
         let task = run_once(&agent, &id, handle).await;
-        assert_eq!(task.wait().unwrap().step, name);
+        assert_eq!(task.facts().wait().unwrap().step, name);
         vote(&agent, &task, Ballot::approve()).await;
     }
     assert_eq!(run_once(&agent, &id, handle).await.status, TaskStatus::Completed);

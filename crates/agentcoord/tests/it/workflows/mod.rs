@@ -17,7 +17,7 @@ use std::sync::Arc;
 use agentcoord::approval::Ballot;
 use agentcoord::core::ids::Id;
 use agentcoord::task::TaskInfo;
-use agentcoord::workflow::Awaited;
+use agentcoord::workflow::WaitCause;
 use agentcoord::{CoordinationClient, Failure, Task};
 use serde::Serialize;
 
@@ -46,8 +46,8 @@ where
 }
 
 fn awaited_request(task: &TaskInfo) -> String {
-    match task.wait().map(|wait| wait.awaited) {
-        Some(Awaited::Approval(id)) => id,
+    match task.facts().wait().map(|wait| wait.cause) {
+        Some(WaitCause::Approval(id)) => id,
         _ => panic!("the task isn't waiting for approval: {task:?}"),
     }
 }

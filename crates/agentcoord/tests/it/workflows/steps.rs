@@ -266,7 +266,7 @@ async fn wait_lets_running_steps_save_first(env: &TestEnv) {
     })
     .await;
 
-    assert_eq!(task.wait().unwrap().step, "pause");
+    assert_eq!(task.facts().wait().unwrap().step, "pause");
     assert!(step_names(&agent, &task).await.contains(&"slow".to_owned()));
 }
 
@@ -296,7 +296,7 @@ async fn worker_stays_until_its_waiting_task_has_finished(env: &TestEnv) {
         }
         Ok(())
     }));
-    while watch.next().await.unwrap().unwrap().wait().is_none() {}
+    while watch.next().await.unwrap().unwrap().facts().wait().is_none() {}
 
     let later = agent
         .create_task(NewTask::titled("later").delay(Duration::from_millis(200)))

@@ -184,10 +184,10 @@ async fn interrupted_fan_out_is_finished_and_can_be_cancelled(env: &TestEnv) {
     let start = SaveStep::new(
         task.detail().task.id.clone(),
         task.token(),
-        StepKind::Subtasks,
+        StepKind::Subtasks { count: 250 },
         "parts".into(),
     );
-    agent.run(SaveStep { total: 250, ..start }).await.unwrap();
+    agent.run(start).await.unwrap();
     let first = SpawnSubtasks {
         key: id.clone(),
         token: task.token(),
@@ -195,6 +195,7 @@ async fn interrupted_fan_out_is_finished_and_can_be_cancelled(env: &TestEnv) {
         after: None,
         tasks: CreateTasks::new(vec!["part".into()]).tasks,
         retry: Vec::new(),
+        options: Vec::new(),
     };
     agent.run(first).await.unwrap();
     task.release().await.unwrap();
@@ -212,7 +213,7 @@ async fn interrupted_fan_out_is_finished_and_can_be_cancelled(env: &TestEnv) {
 async fn subtask_that_would_deadlock_on_an_ancestors_group_is_refused(env: &TestEnv) {
     async fn handle(task: Arc<Task>) -> Result<(), Failure> {
         let subtask = match task.title() {
-            "job" => NewTask::titled("part").into(),
+            "job" => NewTask::titled("part"),
             "part" => NewTask::titled("leaf").group("acme").group_limit(2),
             _ => return Ok(()),
         };
@@ -224,7 +225,7 @@ async fn subtask_that_would_deadlock_on_an_ancestors_group_is_refused(env: &Test
 
     // With a higher limit, waiting parents make way, even if they had every place.
     agent
-        .create_task_specs(vec![job().group_limit(2), job().group_limit(2)])
+        .create_tasks(vec![job().group_limit(2), job().group_limit(2)])
         .await
         .unwrap();
     assert_eq!(agent.worker([]).until_empty().run(handle).await.unwrap().completed, 6);

@@ -37,7 +37,7 @@ impl From<&StepView> for StepRow {
         let approval = step.approval.as_ref().filter(|request| request.status.is_some());
         Self {
             name: step.name.clone(),
-            is_wait: step.step_kind != StepKind::Step,
+            is_wait: !matches!(step.step_kind, StepKind::Step { .. }),
             start: step.saved_at.0.saturating_sub(step.took),
             end: step.finished.then_some(step.saved_at.0),
             tokens: step.tokens.map(|tokens| tokens.describe_briefly()),

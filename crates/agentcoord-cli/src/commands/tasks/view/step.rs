@@ -38,7 +38,7 @@ impl WholeStep {
             .iter()
             .filter(|step| step.name == name)
             .find_map(|step| match step.kind {
-                StepKind::Step => Some((step, JsonText::parse_or_quote(step.value.as_deref()?))),
+                StepKind::Step { .. } => Some((step, JsonText::parse_or_quote(step.value.as_deref()?))),
                 _ => Some((step, JsonText::parse_or_quote(step.message()?))),
             });
         let Some((step, result)) = found else {

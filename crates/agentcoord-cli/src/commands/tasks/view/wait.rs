@@ -30,14 +30,14 @@ impl WaitView {
         let wait = task.facts().wait()?;
         let mut view = Self {
             kind: wait.cause.word(),
-            step: wait.step.to_owned(),
+            step: wait.step,
             approval: None,
             subtasks: None,
             until: None,
         };
 
         match wait.cause {
-            WaitCause::Approval(id) => view.approval = Some(id.to_owned()),
+            WaitCause::Approval(id) => view.approval = Some(id),
             WaitCause::Subtasks(number) => view.subtasks = Some(number),
             WaitCause::Sleep => view.until = task.next_attempt_at.map(Stamp),
             _ => {}

@@ -214,7 +214,7 @@ impl StepView {
     async fn read(store: &Store, step: SavedStep, reply: ModelReply) -> Result<Self> {
         let mut view = Self {
             name: step.name.clone(),
-            method: step.method(),
+            method: step.kind.word(),
             saved_at: Stamp(step.saved_at),
             #[cfg(feature = "serve")]
             took: step.took,
@@ -230,10 +230,10 @@ impl StepView {
         };
 
         match step.kind {
-            StepKind::Step => view.result = step.value.as_deref().map(JsonText::parse_or_quote),
+            StepKind::Step { .. } => view.result = step.value.as_deref().map(JsonText::parse_or_quote),
             StepKind::Approval => view.approval = Some(read_request(store, step.targets.concat()).await?),
-            StepKind::Subtasks => view.subtasks = read_subtasks(store, step.targets).await?,
-            StepKind::Sleep => view.result = step.message().map(JsonText::parse_or_quote),
+            StepKind::Subtasks { .. } => view.subtasks = read_subtasks(store, step.targets).await?,
+            _ => view.result = step.message().map(JsonText::parse_or_quote),
         }
         if !view.finished && step.until < NEVER {
             let (_, clock) = store.now().await?;

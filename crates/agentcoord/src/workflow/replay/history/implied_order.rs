@@ -2,17 +2,25 @@
 
 use std::collections::HashSet;
 
-use agentcoord_core::workflow::StepKind;
+use agentcoord_core::workflow::{SavedStep, StepKind};
 
 use super::History;
 use crate::workflow::replay::log::Outcome;
 use crate::workflow::replay::order::{NOT_CONCURRENT, ORDERED_BY_LOG, Order, UNNUMBERED};
 
+/// Returns the number of a function's result. A wait has none.
+fn result_order(step: &SavedStep) -> Option<u32> {
+    match step.kind {
+        StepKind::Step { order } => Some(order),
+        _ => None,
+    }
+}
+
 impl History {
     /// Call this once, when the steps and the log have been read.
     pub(super) fn load_order(&mut self, has_log: bool) {
         let stored = self.log.order.take();
-        let numbers = || self.earlier.values().filter_map(|step| step.order());
+        let numbers = || self.earlier.values().filter_map(|step| result_order(step));
         let last_result = numbers().max().unwrap_or_default();
         // Only an earlier release leaves out the order, or saves a step without a number.
         let is_older = stored.is_none() && (has_log || numbers().any(|number| number == UNNUMBERED));
@@ -44,7 +52,7 @@ impl History {
             while let Some((_, failure)) = failures.next_if(|(saved_before, _)| *saved_before <= place) {
                 implied.push((highest, failure));
             }
-            let number = match self.earlier[name].order() {
+            let number = match result_order(&self.earlier[name]) {
                 _ if self.log.ordered_by_log.contains(name) || !self.is_replayed(name) => continue,
                 Some(NOT_CONCURRENT | ORDERED_BY_LOG) => continue,
                 None | Some(UNNUMBERED) if self.log.unreached.contains(name) => continue,
@@ -64,7 +72,7 @@ impl History {
     /// Returns whether a saved call has to wait for its turn. Any other returns at once.
     pub(in crate::workflow::replay) fn was_concurrent(&self, scope: Option<&str>, name: &str) -> bool {
         self.earlier.get(name).is_some_and(|step| {
-            step.order() > Some(NOT_CONCURRENT)
+            result_order(step) > Some(NOT_CONCURRENT)
                 || self.log.ordered_by_log.contains(name)
                 || self.order.knows(scope, &Outcome::Result(name.to_owned()))
         })
@@ -85,6 +93,6 @@ impl History {
     /// Returns whether an earlier run has finished a call, and no retry has reopened it.
     fn is_replayed(&self, name: &str) -> bool {
         let step = self.earlier.get(name);
-        step.is_some_and(|step| step.value.is_some() && (step.kind == StepKind::Step || step.retried_at.is_none()))
+        step.is_some_and(|step| step.value.is_some() && (result_order(step).is_some() || step.retried_at.is_none()))
     }
 }

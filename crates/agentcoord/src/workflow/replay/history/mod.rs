@@ -88,7 +88,7 @@ impl History {
             log,
             saved,
             denied: names(|step| step.kind == StepKind::Approval && !is_granted(step)),
-            answered: names(SavedStep::is_receive),
+            answered: names(|step| matches!(step.kind, StepKind::Receive { .. })),
             read_messages: SavedStep::list_read_messages(&steps),
             ..Self::default()
         };
@@ -284,7 +284,7 @@ impl History {
         let is_saved = self
             .earlier
             .get(name)
-            .is_some_and(|step| step.kind == StepKind::Subtasks);
+            .is_some_and(|step| matches!(step.kind, StepKind::Subtasks { .. }));
         is_saved || self.log.subtask_lists.contains_key(name)
     }
 

@@ -29,7 +29,7 @@ use std::time::Duration;
 use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::task::NewTask;
-use agentcoord_core::workflow::{CallLogRecord, SavedStep};
+use agentcoord_core::workflow::{CallLogRecord, SavedStep, StepKind};
 use serde_json::Value;
 
 use crate::task::failure::Failure;
@@ -277,13 +277,17 @@ impl Player {
     }
 
     fn send(&mut self, method: Method, name: &str, value: Option<&str>) {
-        let total = match method {
-            Method::Step | Method::Section => self.replay.number_result(name) * u32::from(!self.is_older),
-            Method::Receive | Method::Subtasks => 1,
-            Method::Approval | Method::Sleep => 0,
+        let kind = match method {
+            Method::Step | Method::Section => StepKind::Step {
+                order: self.replay.number_result(name) * u32::from(!self.is_older),
+            },
+            Method::Receive => StepKind::Receive { number: 1 },
+            Method::Subtasks => StepKind::Subtasks { count: 1 },
+            Method::Approval => StepKind::Approval,
+            Method::Sleep => StepKind::Sleep,
         };
         self.steps.retain(|step| step.name != name);
-        self.steps.push(SavedStep::sample(name, method.kind(), total, value));
+        self.steps.push(SavedStep::sample(name, kind, value));
     }
 
     fn store_log(&mut self) {

@@ -49,10 +49,7 @@ pub(super) enum Action {
 
 /// Returns a task with a single attempt, which a wait therefore mustn't use.
 pub(super) fn new_task(title: &str) -> NewTask {
-    NewTask {
-        max_attempts: 1,
-        ..NewTask::titled(title)
-    }
+    NewTask::titled(title).max_attempts(1)
 }
 
 /// Returns the path of the file that makes the next step hang. That step renames it to its [`trapped_file`].

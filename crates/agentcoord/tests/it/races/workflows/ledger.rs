@@ -7,11 +7,11 @@ use agentcoord::backend::{Csn, Store};
 use agentcoord::core::op::decode;
 use agentcoord::core::record::{ApprovalRecord, Image, TaskRecord};
 use agentcoord::core::table::Table;
-use agentcoord::core::workflow::Origin;
+use agentcoord::core::workflow::{Origin, StoredKind};
 use agentcoord::lock::Token;
 use agentcoord::messaging::Event;
 use agentcoord::task::TaskStatus;
-use agentcoord::workflow::{Awaited, StepKind};
+use agentcoord::workflow::WaitCause;
 use agentcoord_testkit::history::Operation;
 
 use super::handlers::{Action, Answer, GAVE_UP, TOPICS};
@@ -49,8 +49,10 @@ pub(super) fn is_report(task: &TaskRecord) -> bool {
     task.key.is_none()
 }
 
-pub(super) fn waits_for(task: &TaskRecord, kind: StepKind) -> bool {
-    task.wait().is_some_and(|wait| wait.kind() == kind)
+pub(super) fn waits_for(task: &TaskRecord, kind: StoredKind) -> bool {
+    task.facts()
+        .wait()
+        .is_some_and(|wait| StoredKind::from(&wait.cause) == kind)
 }
 
 impl Ledger {
@@ -183,39 +185,39 @@ impl Ledger {
     }
 
     /// Returns whether a wait is over. The log has no lease clock, so a sleep is over once it has woken its task.
-    fn is_over(&self, key: &str, awaited: &Awaited) -> bool {
+    fn is_over(&self, key: &str, awaited: &WaitCause) -> bool {
         let progress = &self.progress[key];
         match awaited {
-            Awaited::Approval(request) => self.approvals[request].status != ApprovalStatus::Pending,
-            Awaited::Subtasks(_) => progress.subtasks.iter().all(|key| self.tasks[key].status.is_final()),
-            Awaited::Time => progress.has_slept,
+            WaitCause::Approval(request) => self.approvals[request].status != ApprovalStatus::Pending,
+            WaitCause::Subtasks(_) => progress.subtasks.iter().all(|key| self.tasks[key].status.is_final()),
+            _ => progress.has_slept,
         }
     }
 
     /// Checks that a task only stops waiting for a reason.
     fn check_wake(&mut self, key: &str, before: &TaskRecord, task: &TaskRecord) {
-        let Some(wait) = before.wait() else { return };
+        let Some(wait) = before.facts().wait() else { return };
         let is_restarted = self.progress[key].steps.is_empty();
-        if task.wait().is_some() || task.status == TaskStatus::Cancelled || is_restarted {
+        if task.facts().wait().is_some() || task.status == TaskStatus::Cancelled || is_restarted {
             return;
         }
 
-        match wait.awaited {
-            Awaited::Approval(_) => self.count("woken by vote"),
-            Awaited::Subtasks(_) => self.count("woken by subtask"),
-            Awaited::Time => {
+        match wait.cause {
+            WaitCause::Approval(_) => self.count("woken by vote"),
+            WaitCause::Subtasks(_) => self.count("woken by subtask"),
+            _ => {
                 self.progress.get_mut(key).unwrap().has_slept = true;
                 self.count("woken by timer");
             }
         }
-        assert!(self.is_over(key, &wait.awaited), "{key} was woken while {wait}");
+        assert!(self.is_over(key, &wait.cause), "{key} was woken while {wait}");
     }
 
     /// Checks that the event that ends a wait also wakes its task, so that a recheck can't hide a lost wake.
     fn check_waiting_tasks(&self) {
         for (key, task) in &self.tasks {
-            let Some(wait) = task.wait() else { continue };
-            assert!(!self.is_over(key, &wait.awaited), "{key} is still {wait}");
+            let Some(wait) = task.facts().wait() else { continue };
+            assert!(!self.is_over(key, &wait.cause), "{key} is still {wait}");
             assert_eq!((&task.session, task.token, task.attempt), (&None, None, 0), "{key}");
         }
     }
@@ -250,7 +252,7 @@ impl Ledger {
                     "{key} has left its request behind"
                 );
                 assert!(
-                    self.is_over(key, &Awaited::Subtasks(TOPICS)),
+                    self.is_over(key, &WaitCause::Subtasks(TOPICS)),
                     "{key} has left subtasks behind"
                 );
                 self.count("cancelled");

@@ -20,7 +20,7 @@ use std::time::Duration;
 use agentcoord::approval::Ballot;
 use agentcoord::backend::BackendChoice;
 use agentcoord::task::{TaskInfo, TaskStatus};
-use agentcoord::workflow::Awaited;
+use agentcoord::workflow::WaitCause;
 use agentcoord::{CoordinationClient, NewTask, Task};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
@@ -142,8 +142,8 @@ impl Operator<'_> {
     }
 
     async fn answer(&mut self, task: &TaskInfo) {
-        let Some(wait) = task.wait() else { return };
-        if let Awaited::Approval(id) = wait.awaited {
+        let Some(wait) = task.facts().wait() else { return };
+        if let WaitCause::Approval(id) = wait.cause {
             let request = self.agent.approval(id).look().await.unwrap();
             let is_first = self.rejected.insert((task.key.clone(), wait.step));
             let ballot = match request.description.as_str() {
