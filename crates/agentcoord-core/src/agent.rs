@@ -443,6 +443,7 @@ pub struct ExpiredSession {
 impl Suspect {
     /// Returns a suspect if the agent has gone `threshold` milliseconds without a heartbeat or without progress.
     #[must_use]
+    #[doc(hidden)]
     pub fn detect(agent: &Agent, threshold: u64) -> Option<Self> {
         let suspect = |verdict, evidence| Self {
             agent: agent.clone(),

@@ -501,9 +501,11 @@ pub trait FileLocks: Send + Sync {
     ///
     /// # Behavior
     /// - `subtree_lock_covers_its_files`
+    #[doc(hidden)]
     async fn around(&self, path: &LockPath) -> Result<Vec<(LockPath, PathState)>>;
 
     /// Returns all of a session's locks, including any it hasn't confirmed yet.
+    #[doc(hidden)]
     async fn of_session(&self, session: &Id) -> Result<Vec<Lock>>;
 
     /// Checks whether a token still protects a path, through a lock on either the path or a subtree that contains it.

@@ -59,6 +59,7 @@ pub const TOKENS_OF_TIME: u64 = TOKEN_LIMIT - (1 << 43);
 impl Token {
     /// Returns an epoch's first token. The result may be out of range (see [`Token::next`]).
     #[must_use]
+    #[doc(hidden)]
     pub fn first(epoch: Epoch) -> Self {
         Self(epoch.0.saturating_mul(TOKENS_OF_EPOCH))
     }
@@ -68,6 +69,7 @@ impl Token {
     /// Tokens increase with time so that a backend that restarts without its latest changes never reissues a token. By
     /// then, enough time has passed to move it past any that it lost.
     #[must_use]
+    #[doc(hidden)]
     pub fn after(self, ms: u64) -> Self {
         // Round down, so that tokens issued in the meantime add nothing. A backend that was rolled back has no record
         // of those, and has to get past them on elapsed time alone.
@@ -77,6 +79,7 @@ impl Token {
 
     /// Returns the next token in the given epoch, or `None` if tokens have run out. They never wrap around.
     #[must_use]
+    #[doc(hidden)]
     pub fn next(self, epoch: Epoch) -> Option<Self> {
         // An epoch that issues a huge number of tokens spills over into the next epoch's range.
         let next = Self(self.0 + 1).max(Self::first(epoch));

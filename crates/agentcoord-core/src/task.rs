@@ -337,6 +337,7 @@ pub trait TaskQueue: Send + Sync {
     ///
     /// # Errors
     /// Returns `NotFound` for the first task that doesn't exist.
+    #[doc(hidden)]
     async fn keys(&self, ids: &[IdPrefix]) -> Result<Vec<String>>;
 
     /// Looks up a task by its short ID or any longer form.
@@ -355,5 +356,6 @@ pub trait TaskQueue: Send + Sync {
     async fn list(&self, filter: &TaskFilter) -> Result<Page<Task>>;
 
     /// Returns every task that a session has claimed, including offers it hasn't confirmed yet.
+    #[doc(hidden)]
     async fn of_session(&self, session: &Id) -> Result<Vec<Task>>;
 }

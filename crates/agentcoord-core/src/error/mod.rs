@@ -203,6 +203,7 @@ pub enum Error {
 
 impl Error {
     /// Creates an [`Error::Invalid`], truncating the given value to fit on one line.
+    #[doc(hidden)]
     pub fn invalid(field: &'static str, given: impl AsRef<str>, allowed: impl Into<String>) -> Self {
         Self::Invalid {
             field,
@@ -212,6 +213,7 @@ impl Error {
     }
 
     /// Creates an [`Error::Invalid`] for a required value that wasn't given.
+    #[doc(hidden)]
     pub fn missing(field: &'static str, allowed: impl Into<String>) -> Self {
         Self::Invalid {
             field,
@@ -221,11 +223,13 @@ impl Error {
     }
 
     /// Creates an [`Error::NotFound`]. `id` is the ID as the caller typed it.
+    #[doc(hidden)]
     pub fn not_found(noun: Noun, id: impl Into<String>) -> Self {
         Self::NotFound { noun, id: id.into() }
     }
 
     /// Creates an [`Error::Unavailable`] without a cause. Only use this if the operation definitely didn't happen.
+    #[doc(hidden)]
     pub fn unavailable(reason: impl Into<String>) -> Self {
         Self::Unavailable {
             reason: reason.into(),
@@ -234,6 +238,7 @@ impl Error {
     }
 
     /// Creates an [`Error::Corrupt`] with a cause. `key` identifies the record's table and key.
+    #[doc(hidden)]
     pub fn corrupt(key: impl Into<String>, source: impl Into<BoxError>) -> Self {
         Self::Corrupt {
             key: key.into(),

@@ -82,6 +82,7 @@ impl LockPath {
 
     /// Returns whether locks on the two paths would conflict, because they're equal or one contains the other.
     #[must_use]
+    #[doc(hidden)]
     pub fn overlaps(&self, other: &Self) -> bool {
         self.covering().contains(other) || other.covering().contains(self)
     }
@@ -89,6 +90,7 @@ impl LockPath {
     /// Returns the paths whose locks would cover this one: the subtrees that contain it, outermost first, and the path
     /// itself.
     #[must_use]
+    #[doc(hidden)]
     pub fn covering(&self) -> Vec<Self> {
         if self.0.starts_with('@') {
             return vec![self.clone()];

@@ -56,9 +56,9 @@ fn is_session_live(session: &SessionRecord, heartbeat: Option<&PulseRecord>, sta
     session.is_live(heartbeat.map_or(0, |heartbeat| heartbeat.beat), &state.clock)
 }
 
+#[doc(hidden)]
 impl Store {
     /// Lists a session's waits for locks or for tasks, depending on `table`.
-    #[doc(hidden)]
     #[boxed]
     pub async fn list_tickets(&self, session: &Id, table: Table) -> Result<Vec<Ticket>> {
         let entries = self.scan_all(index::owned_in(session.as_str(), table)).await?;

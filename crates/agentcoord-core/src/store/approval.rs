@@ -10,6 +10,7 @@ use crate::ids::IdPrefix;
 use crate::record::ApprovalRecord;
 use crate::table::Range;
 
+#[doc(hidden)]
 impl Store {
     /// Lists the short IDs of the pending approvals, oldest first, without reading them.
     pub async fn pending_approval_keys(&self) -> Result<Vec<String>> {
@@ -18,7 +19,6 @@ impl Store {
     }
 
     /// Like [`Store::pending_approval_keys`], but stops after `limit`, and counts the rest.
-    #[doc(hidden)]
     #[boxed]
     pub async fn oldest_pending_approval_keys(&self, limit: usize) -> Result<(Vec<String>, usize)> {
         let pending = Range::under(&["approval", ApprovalStatus::Pending.word()]);

@@ -86,9 +86,9 @@ impl AuditLog for Store {
     }
 }
 
+#[doc(hidden)]
 impl Store {
     /// Reads the backend's latest loss of data, if it has had any.
-    #[doc(hidden)]
     pub async fn data_loss(&self) -> Result<Option<DataLoss>> {
         Ok(self.get_typed(vec![KeyKind::DataLoss.key("")]).await?.pop().flatten())
     }

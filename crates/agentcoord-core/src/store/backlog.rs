@@ -12,6 +12,7 @@ use crate::task::{Blocker, DependencyState, Dependent, TaskStatus};
 /// Once this many tasks have been listed behind blockers, a task is no longer repeated for each of its blockers.
 const MAX_REPEATED_TASKS: usize = 20_000;
 
+#[doc(hidden)]
 impl Store {
     /// Finds every task that can never start as things stand, grouped by the lost dependency that's to blame. A
     /// dependency is lost if it finished without completing, such as by failing or being cancelled.
@@ -50,7 +51,6 @@ impl Store {
     }
 
     /// Reads the blocked tasks whose dependencies can all still complete.
-    #[doc(hidden)]
     #[boxed]
     pub async fn viable_blocked_tasks(&self) -> Result<Vec<Keyed<TaskRecord>>> {
         let mut blocked = self.read_blocked_tasks().await?;
@@ -70,7 +70,6 @@ impl Store {
 
     /// Returns whether a deadline has passed that no transaction has processed yet. Records that may be deleted don't
     /// count.
-    #[doc(hidden)]
     #[boxed]
     pub async fn has_overdue_work(&self) -> Result<bool> {
         let state = self.state().await?;

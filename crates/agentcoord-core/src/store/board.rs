@@ -110,9 +110,9 @@ impl Listing<'_> {
     }
 }
 
+#[doc(hidden)]
 impl Store {
     /// Returns whether a message that was read from this thread is still there.
-    #[doc(hidden)]
     pub async fn has_message(&self, thread: &str, message: &Message) -> Result<bool> {
         let keys = [MessageRecord::key(thread, message.number)];
         let records = self.get_all::<MessageRecord>(&keys).await?;

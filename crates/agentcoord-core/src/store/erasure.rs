@@ -12,6 +12,7 @@ use crate::task::TaskStatus;
 use crate::workflow::Origin;
 use crate::{Error, Result, boxed};
 
+#[doc(hidden)]
 impl Store {
     /// Returns the requests that delete these tasks, their subtasks and cleanups at any depth, and all their approvals.
     ///

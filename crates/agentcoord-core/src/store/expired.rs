@@ -9,13 +9,13 @@ use crate::record::{AgentRecord, SessionRecord, State};
 use crate::table::{Keyed, Range, Table, index};
 use crate::{boxed, limits};
 
+#[doc(hidden)]
 impl Store {
     /// Lists the sessions that have recently run out of heartbeats, oldest first. A process that has opened another
     /// session since then is left out.
     ///
     /// # Behavior
     /// - `expired_process_is_listed_for_an_hour_unless_it_returns`.
-    #[doc(hidden)]
     #[boxed]
     pub async fn expired_sessions(&self) -> Result<Vec<ExpiredSession>> {
         let state = self.state().await?;

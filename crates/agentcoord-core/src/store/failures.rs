@@ -14,10 +14,10 @@ use crate::time::WallMs;
 use crate::workflow::{CallLogRecord, FailureSite};
 use crate::{Result, boxed};
 
+#[doc(hidden)]
 impl Store {
     /// Reads the newest `limit` tasks that failed or died after `since`, newest first, and counts the ones left out. If
     /// there are many failures, it reuses `known` tasks that haven't failed again.
-    #[doc(hidden)]
     #[boxed]
     pub async fn refresh_failures(
         &self,
@@ -66,7 +66,6 @@ impl Store {
     }
 
     /// Reads why a task's last failed attempt failed. Cancelling the task replaces its error, but not this.
-    #[doc(hidden)]
     pub async fn last_failure(&self, key: &str, task: &TaskRecord) -> Result<Option<String>> {
         let key = FailedAttemptRecord::key(key, task.failed_attempts.unwrap_or(0));
         let attempt = self.get::<FailedAttemptRecord>(&key).await?;
@@ -74,7 +73,6 @@ impl Store {
     }
 
     /// Lists when each task completed or failed after `since`, without reading it. A dead task counts as failed.
-    #[doc(hidden)]
     #[boxed]
     pub async fn endings_since(&self, since: WallMs) -> Result<Vec<(WallMs, TaskStatus)>> {
         let cancelled = self.task_keys_with_status(TaskStatus::Cancelled);

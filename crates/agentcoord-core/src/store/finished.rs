@@ -13,12 +13,12 @@ use crate::{Result, boxed};
 /// How many times are tried together, in one round trip.
 const PROBES: u64 = 16;
 
+#[doc(hidden)]
 impl Store {
     /// Lists when the latest tasks finished, with their keys, newest first. It returns roughly `wanted` of them, and
     /// none only if there are none.
     ///
     /// They finished at `since` or later. To continue a listing, pass its last item as `before`.
-    #[doc(hidden)]
     #[boxed]
     pub async fn latest_finished(
         &self,

@@ -7,6 +7,7 @@ use crate::record::{Event, TaskRecord};
 use crate::task::{Group, Hold, Membership, Pause, TaskScope};
 use crate::{Result, boxed};
 
+#[doc(hidden)]
 impl Store {
     /// Lists the current pauses, oldest first. Paused groups come last, because there may be many.
     #[boxed]
@@ -26,7 +27,6 @@ impl Store {
     }
 
     /// Returns whether any task is waiting for its turn in a group.
-    #[doc(hidden)]
     pub async fn has_line(&self, group: &str) -> Result<bool> {
         let line = KeyKind::Position.entries_under(Hold::Group.folder(group));
         Ok(!self.engine.scan(&line, 1).await?.is_empty())
@@ -43,7 +43,6 @@ impl Store {
     }
 
     /// Returns the sequence number that a task was created with. Its own changes whenever its group admits it.
-    #[doc(hidden)]
     #[boxed]
     pub async fn creation_seq(&self, task: &TaskRecord) -> Result<u64> {
         Ok(self.membership(task).await?.map_or(task.seq, |member| member.seq))

@@ -6,6 +6,7 @@ use crate::error::Result;
 use crate::history::StoredOutcome;
 use crate::record::KeyRecord;
 
+#[doc(hidden)]
 impl Store {
     /// Returns the latest outcome for each subject, in order. An outcome is forgotten some time after
     /// [`OUTCOME_TTL`](crate::limits::OUTCOME_TTL) has passed.

@@ -127,9 +127,9 @@ fn with_duration(wait: String, millis: u64) -> String {
     }
 }
 
+#[doc(hidden)]
 impl Store {
     /// Returns the limiter that a claimed task's handler is waiting in, and since when, as of its last heartbeat.
-    #[doc(hidden)]
     #[boxed]
     pub async fn awaited_limiter(&self, task: &TaskRecord) -> Result<Option<(String, WallMs)>> {
         let handler = self.read_handler(task).await?;
@@ -140,7 +140,6 @@ impl Store {
     }
 
     /// Returns when the [running step](Self::running_step) began. Workers of earlier releases don't report that.
-    #[doc(hidden)]
     #[boxed]
     pub async fn running_step_start(&self, task: &TaskRecord) -> Result<Option<WallMs>> {
         let Some(since) = self.read_handler(task).await?.and_then(|handler| handler.step_since) else {
@@ -150,7 +149,6 @@ impl Store {
     }
 
     /// Returns when a claimed task's handler last made progress, unless it's waiting or no heartbeat has mentioned it.
-    #[doc(hidden)]
     #[boxed]
     pub async fn handler_progress(&self, task: &TaskRecord) -> Result<Option<WallMs>> {
         let Some(handler) = self.read_handler(task).await?.filter(|handler| !handler.is_waiting) else {

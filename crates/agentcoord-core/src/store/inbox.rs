@@ -18,6 +18,7 @@ const MAX_PAGE_SIZE: usize = 1 << 30;
 /// Maps each message's sequence number to its thread and its number in that thread, as given by the index.
 type MessageKeys = BTreeMap<u64, (String, u64)>;
 
+#[doc(hidden)]
 impl Store {
     #[boxed]
     pub(super) async fn read_inbox(&self, reader: &str, after: Option<u64>, limit: usize) -> Result<Inbox> {

@@ -15,11 +15,11 @@ const MAX_SEARCHED_RECORDS: usize = 5_000;
 /// A search that gets this far into the future counts as complete, since hardly any quota is spent further ahead.
 const HORIZON_MS: u64 = 3_600_000;
 
+#[doc(hidden)]
 impl Store {
     /// Lists the limiters that are in use, by name, and returns whether any may have been missed.
     ///
     /// Limiters have no index of their own, but they're among the first records to expire.
-    #[doc(hidden)]
     #[boxed]
     pub async fn limiters(&self) -> Result<(Vec<LimiterUsage>, bool)> {
         let clock = self.state().await?.clock;

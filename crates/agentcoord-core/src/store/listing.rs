@@ -197,9 +197,9 @@ fn decode_task_cursor(cursor: &str, statuses: &[TaskStatus]) -> Result<Place> {
     status.zip(parse_position(&entry)).ok_or_else(|| invalid_cursor(cursor))
 }
 
+#[doc(hidden)]
 impl Store {
     /// Like [`TaskQueue::list`](crate::task::TaskQueue::list), with another condition.
-    #[doc(hidden)]
     pub async fn list_tasks_where(
         &self,
         filter: &TaskFilter,

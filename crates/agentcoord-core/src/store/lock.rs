@@ -44,9 +44,9 @@ fn is_holder_entry(entry: &Entry) -> bool {
     entry.parts().get(2).is_some_and(|kind| kind.starts_with('h'))
 }
 
+#[doc(hidden)]
 impl Store {
     /// Lists the paths in a folder that are held or on offer. It only reads the index, so a lock may have expired.
-    #[doc(hidden)]
     pub async fn taken_paths(&self, folder: &str) -> Result<BTreeSet<String>> {
         // `0` is the character after `/`.
         let [from, to] = ['/', '0'].map(|end| Entry::of(&["path", &format!("{folder}{end}")]).0);

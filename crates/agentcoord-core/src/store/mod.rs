@@ -77,25 +77,6 @@ fn decode_records<T: Record>(keys: &[String], stored: Vec<Option<Vec<u8>>>) -> R
     Ok(records)
 }
 
-/// The six components that a backend provides. [`Store`] has the same methods, so you only need this trait in generic
-/// code.
-pub trait Backend: fmt::Debug + Send + Sync {
-    /// Returns which kind of backend this is.
-    fn kind(&self) -> EngineKind;
-    /// File locks.
-    fn locks(&self) -> &dyn FileLocks;
-    /// Agents.
-    fn agents(&self) -> &dyn AgentRegistry;
-    /// Tasks.
-    fn tasks(&self) -> &dyn TaskQueue;
-    /// The board.
-    fn board(&self) -> &dyn Board;
-    /// Approvals.
-    fn approvals(&self) -> &dyn ApprovalWorkflow;
-    /// The audit log.
-    fn audit(&self) -> &dyn AuditLog;
-}
-
 /// Read access to a workspace, for listing and searching its locks, agents, tasks, messages, approvals and audit log.
 ///
 /// It works on top of any [`Engine`], which its clones share.
@@ -113,38 +94,9 @@ impl fmt::Debug for Store {
     }
 }
 
-impl Backend for Store {
-    fn kind(&self) -> EngineKind {
-        self.engine.kind()
-    }
-
-    fn locks(&self) -> &dyn FileLocks {
-        self
-    }
-
-    fn agents(&self) -> &dyn AgentRegistry {
-        self
-    }
-
-    fn tasks(&self) -> &dyn TaskQueue {
-        self
-    }
-
-    fn board(&self) -> &dyn Board {
-        self
-    }
-
-    fn approvals(&self) -> &dyn ApprovalWorkflow {
-        self
-    }
-
-    fn audit(&self) -> &dyn AuditLog {
-        self
-    }
-}
-
 impl Store {
     /// Wraps `engine`, without reading anything yet.
+    #[doc(hidden)]
     #[must_use]
     pub fn new(engine: Arc<dyn Engine>) -> Self {
         Self { engine }
@@ -193,12 +145,14 @@ impl Store {
     }
 
     /// Returns the underlying `Engine`, for operations that no component offers.
+    #[doc(hidden)]
     #[must_use]
     pub fn engine(&self) -> &Arc<dyn Engine> {
         &self.engine
     }
 
     /// Runs one mutation.
+    #[doc(hidden)]
     pub async fn run<V: Verb>(&self, op: &Op<V>) -> Result<V::Reply> {
         let call = Call::encode(op)?;
         answer::<V>(&self.engine.step(call).await?)
@@ -210,6 +164,7 @@ impl Store {
     }
 
     /// Reads the counters and clocks as of the last transaction, with the lease clock advanced to the present.
+    #[doc(hidden)]
     pub async fn state(&self) -> Result<State> {
         let (state, reading) = self.engine.state().await?;
         // The stored clock stopped at the last transaction, so leases would seem to have more time left than they do.
@@ -218,6 +173,7 @@ impl Store {
     }
 
     /// Reads up to `limit` events following `after`. The result is empty if there are none.
+    #[doc(hidden)]
     pub async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
         self.engine.events(after, limit).await
     }

@@ -23,18 +23,17 @@ const SAMPLE_SIZE: usize = 4;
 /// A queue, and the keys of the tasks to read from it.
 type UnreadQueue = (ReadyQueue, Vec<String>);
 
+#[doc(hidden)]
 impl Store {
     /// Samples the longest queues of ready tasks. There's one for each tag and set of requirements.
     ///
     /// # Behavior
     /// - `ready_tasks_say_when_they_last_became_ready`.
-    #[doc(hidden)]
     pub async fn ready_queues(&self) -> Result<Vec<ReadyQueue>> {
         self.sample_queues(Range::under(&["ready"])).await
     }
 
     /// Returns when the longest-waiting of the tasks at the front of the queue became ready.
-    #[doc(hidden)]
     pub async fn oldest_ready_since(&self) -> Result<Option<WallMs>> {
         let queues = self.sample_queues(Range::under(&["ready", ANY_TAG])).await?;
         let tasks = queues.iter().flat_map(|queue| &queue.first);
@@ -44,7 +43,6 @@ impl Store {
     /// Reads when each of these tasks last became ready, in the same order.
     ///
     /// If an earlier release has requeued a task, this is the time before that.
-    #[doc(hidden)]
     #[boxed]
     pub async fn ready_times(&self, tasks: &[&TaskRecord]) -> Result<Vec<WallMs>> {
         let keys = tasks.iter().map(|task| KeyKind::Extras.key(&task.id)).collect();
@@ -61,7 +59,6 @@ impl Store {
     ///
     /// # Behavior
     /// - `workers_sample_the_backlog_when_it_changes`.
-    #[doc(hidden)]
     #[boxed]
     pub async fn earlier_backlog(&self, now: WallMs) -> Result<Option<(u64, WallMs)>> {
         let mut stored = self.get_typed::<BacklogSamples>(vec![KeyKind::Backlog.key("")]).await?;

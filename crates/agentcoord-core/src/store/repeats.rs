@@ -21,10 +21,10 @@ struct KeyUse {
     payload: String,
 }
 
+#[doc(hidden)]
 impl Store {
     /// Rewrites each sealed task that repeats a stored task, or an earlier one in the list, apart from the order or
     /// the new defaults in its payload. Returns whether there were any.
-    #[doc(hidden)]
     #[boxed]
     pub async fn align_repeated_tasks(&self, tasks: &mut [NewTask]) -> Result<bool> {
         let mut uses = self.read_conflicting_uses(tasks).await?;
@@ -50,7 +50,6 @@ impl Store {
     }
 
     /// Like [`Store::align_repeated_tasks`], for a sealed request for approval.
-    #[doc(hidden)]
     #[boxed]
     pub async fn align_repeated_approval(&self, request: &mut RequestApproval) -> Result<bool> {
         let (Some(name), Some(payload)) = (&request.key, &request.payload) else {

@@ -15,6 +15,7 @@ impl Store {
     }
 
     /// Reads a schedule, even if it has been removed.
+    #[doc(hidden)]
     pub async fn schedule(&self, name: &str) -> Result<Option<Schedule>> {
         Ok(self.schedules_by_name(&[name.to_owned()]).await?.pop())
     }

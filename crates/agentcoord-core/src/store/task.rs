@@ -87,6 +87,7 @@ impl Store {
     }
 }
 
+#[doc(hidden)]
 impl Store {
     /// Reads why a task's attempts failed, oldest first.
     async fn read_failed_attempts(&self, key: &str, number: u32) -> Result<Vec<FailedAttemptRecord>> {
@@ -188,7 +189,6 @@ impl Store {
     }
 
     /// Looks up tasks by their IDs or prefixes of those, in the same order.
-    #[doc(hidden)]
     #[boxed]
     pub async fn resolve_tasks(&self, ids: &[IdPrefix]) -> Result<Vec<Keyed<TaskRecord>>> {
         // The first candidate is nearly always the right one, so try all of those in a single lookup.
@@ -220,7 +220,6 @@ impl Store {
     }
 
     /// Reads the payloads of tasks by their short IDs, in the same order. A missing task or payload is `None`.
-    #[doc(hidden)]
     #[boxed]
     pub async fn task_payloads(&self, keys: &[String]) -> Result<Vec<Option<String>>> {
         let tasks = self.get_keyed::<TaskRecord>(keys.to_vec()).await?;

@@ -19,6 +19,7 @@ use crate::task::{Task, TaskFilter, TaskStatus};
 use crate::time::LeaseClock;
 use crate::{Result, boxed, limits};
 
+#[doc(hidden)]
 impl Store {
     /// Lists the processes that claim tasks, apart from any that run a release which doesn't record its tags.
     #[boxed]
@@ -39,7 +40,6 @@ impl Store {
     }
 
     /// Reads how each of these workers is doing, in the same order. There's nothing for one that has just left.
-    #[doc(hidden)]
     #[boxed]
     pub async fn worker_activity(&self, workers: &[LiveWorker]) -> Result<Vec<Option<WorkerActivity>>> {
         let keys = Vec::from_iter(workers.iter().map(|worker| worker.session.to_string()));
@@ -49,7 +49,6 @@ impl Store {
     }
 
     /// Reads the recent runs that each of these workers has reported, in the same order.
-    #[doc(hidden)]
     #[boxed]
     pub async fn reported_runs(&self, workers: &[LiveWorker]) -> Result<Vec<Vec<TagRuns>>> {
         let keys = Vec::from_iter(workers.iter().map(|worker| TagRuns::pulse_key(worker.session.as_str())));
@@ -59,7 +58,6 @@ impl Store {
     }
 
     /// Reads the last runs and the crashes of each tag's former workers.
-    #[doc(hidden)]
     #[boxed]
     pub async fn stored_runs(&self) -> Result<Vec<TagRuns>> {
         let latest = TagRuns::expiry(self.state().await?.clock.now);
@@ -74,14 +72,12 @@ impl Store {
     }
 
     /// Reads which worker with each of these tags was the last to exit cleanly, in the same order.
-    #[doc(hidden)]
     pub async fn last_workers(&self, tags: &[String]) -> Result<Vec<Option<LastWorker>>> {
         self.get_typed(tags.iter().map(|tag| KeyKind::LastWorker.key(tag)).collect())
             .await
     }
 
     /// Reads what kinds of agents the workspace has had.
-    #[doc(hidden)]
     pub async fn workforce(&self) -> Result<Workforce> {
         let mut stored = self.get_typed(vec![KeyKind::Workforce.key("")]).await?;
         Ok(stored.pop().flatten().unwrap_or_default())

@@ -9,6 +9,7 @@ use crate::op::Blob;
 use crate::record::KeyRecord;
 use crate::workflow::{CallLogRecord, LetterRecord, MailboxRecord, SavedStep, TaskMessage, letter_name};
 
+#[doc(hidden)]
 impl Store {
     /// Returns the record of the call log of the task with this full ID, which has its warnings.
     ///
@@ -21,7 +22,6 @@ impl Store {
     }
 
     /// Like [`Store::call_log`], but also returns the entries, if the task has a log.
-    #[doc(hidden)]
     #[boxed]
     pub async fn call_log_with_entries(&self, task: &Id) -> Result<(CallLogRecord, Option<String>)> {
         let mut log = self.call_log(task).await?;

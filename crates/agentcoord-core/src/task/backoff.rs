@@ -56,6 +56,7 @@ impl DigestField for Backoff {
 impl Backoff {
     /// Creates a backoff with the given initial delay in milliseconds, and defaults for everything else.
     #[must_use]
+    #[doc(hidden)]
     pub fn from_pause(first: u64) -> Self {
         Self {
             first,
@@ -73,6 +74,7 @@ impl Backoff {
     /// Returns the delay after a failed attempt, in milliseconds. `chance`, from 0 to 1,000, picks a point in the
     /// jitter range.
     #[must_use]
+    #[doc(hidden)]
     pub fn pause(&self, attempt: u32, chance: u32) -> u64 {
         // Shifting by 64 would overflow, and after 40 doublings any delay exceeds the maximum anyway.
         let doubled = self.first.saturating_mul(1 << attempt.saturating_sub(1).min(40));
@@ -83,6 +85,7 @@ impl Backoff {
 
     /// Returns the longest possible delay after a failed attempt, in milliseconds.
     #[must_use]
+    #[doc(hidden)]
     pub fn longest_pause(&self, attempt: u32) -> u64 {
         self.pause(attempt, MAX_CHANCE)
     }

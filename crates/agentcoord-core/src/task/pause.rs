@@ -38,6 +38,7 @@ impl TaskScope {
     }
 
     /// Returns the tag that the queue lists these tasks under, or `Invalid` for a bad name.
+    #[doc(hidden)]
     pub fn to_tag(&self) -> Result<String> {
         match self {
             Self::All => Ok(ANY_TAG.to_owned()),
@@ -94,6 +95,7 @@ impl Pause {
 
     /// Returns whether it applies to a task whose record has these tags.
     #[must_use]
+    #[doc(hidden)]
     pub fn applies_to(&self, tags: &[String]) -> bool {
         self.tag == ANY_TAG || tags.contains(&self.tag)
     }

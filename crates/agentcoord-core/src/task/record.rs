@@ -125,6 +125,7 @@ impl TaskRecord {
 
 impl TaskStatus {
     /// Returns the counter for tasks with this status.
+    #[doc(hidden)]
     pub fn counter(self, counts: &mut Counts) -> &mut i64 {
         match self {
             Self::Blocked => &mut counts.blocked,

@@ -1,7 +1,7 @@
 //! The tamper-evident log of decisions.
 //!
-//! Add to it with [`log_decision`](crate::CoordinationClient::log_decision), and read it with [`AuditLog`]. The
-//! functions here seal and verify it, and create anchors that you can store outside the backend.
+//! Add to it with [`log_decision`](crate::CoordinationClient::log_decision), and read it with [`AuditLog`]. To check
+//! that nobody has tampered with it, call [`verify`](fn@verify).
 
 mod anchor;
 pub(crate) mod entry;
@@ -9,13 +9,15 @@ mod explain;
 mod seal;
 mod verify;
 
-pub use self::anchor::{Anchor, MARK, anchor};
-#[doc(hidden)]
-pub use self::entry::BackendChange;
-pub use self::entry::Entry;
-pub use self::explain::explain;
-pub use self::seal::{head, seal};
+pub use self::anchor::Anchor;
 pub use self::verify::{Missing, Report, verify};
+#[doc(hidden)]
+pub use self::{
+    anchor::{MARK, anchor},
+    entry::{BackendChange, Entry},
+    explain::explain,
+    seal::{head, seal},
+};
 
 #[doc(inline)]
 #[rustfmt::skip]

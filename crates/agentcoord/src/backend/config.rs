@@ -34,6 +34,7 @@ pub enum BackendChoice {
 impl BackendChoice {
     /// Parses `auto`, `sqlite`, `redis` or `fallback`.
     #[must_use]
+    #[doc(hidden)]
     pub fn from_name(name: &str) -> Option<Self> {
         match name {
             "auto" => Some(Self::Auto),
@@ -46,6 +47,7 @@ impl BackendChoice {
 
     /// Returns the name of this choice, as it appears in JSON output.
     #[must_use]
+    #[doc(hidden)]
     pub fn word(self) -> &'static str {
         match self {
             Self::Auto => "auto",

@@ -8,6 +8,7 @@ use agentcoord_core::{Error, Result, boxed};
 use crate::backend::connection::Connection;
 use crate::backend::failover::replicate::run_blocking;
 
+#[doc(hidden)]
 impl Connection {
     /// Deletes finished tasks with their steps, messages, approvals and subtasks. The event log and the audit log keep
     /// their entries.

@@ -3,8 +3,7 @@
 //! Give a session a [`redis_url`](crate::session::SessionBuilder::redis_url) to use Redis. [`BackendChoice`] says when
 //! SQLite takes over during an outage, which by default is only if the server is on this machine.
 //!
-//! A session opens its own [`Connection`]. Open one yourself to read a workspace without joining it as an agent. Either
-//! way, listings and searches go through the [`Store`].
+//! Listings and searches go through the [`Store`], and people's votes through the session's [`Connection`].
 
 // From the top down: `connection` sends requests to the backend that `engine` has opened. `failover` chooses that
 // backend and keeps the other ready to take over, and `host` knows this machine's files and its Redis server.
@@ -20,8 +19,11 @@ pub mod outage;
 pub mod state_file;
 mod trim;
 
-pub use self::config::{BackendChoice, Config, Durability};
+#[doc(hidden)]
+pub use self::config::Config;
+pub use self::config::{BackendChoice, Durability};
 pub use self::connection::Connection;
+#[doc(hidden)]
 pub use self::engine::ProcessLifetime;
 
 #[doc(inline)]
@@ -30,5 +32,5 @@ pub use agentcoord_core::{
     engine::EngineKind,
     ids::{Csn, IdPrefix},
     page::Page,
-    store::{Backend, Store},
+    store::Store,
 };

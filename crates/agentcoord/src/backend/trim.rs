@@ -16,6 +16,7 @@ use crate::backend::connection::Connection;
 use crate::backend::failover::{failback, replicate, resync};
 use crate::backend::host::{Host, missing_mode_error};
 
+#[doc(hidden)]
 impl Connection {
     /// Deletes the events that exceed the age or count limit, and returns how many there were. Streams that haven't
     /// delivered them yet report a [gap](crate::messaging::StreamItem::Gap).

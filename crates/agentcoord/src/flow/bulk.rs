@@ -99,9 +99,9 @@ pub enum Retry {
     Redo(String, RedoStep),
 }
 
+#[doc(hidden)]
 impl Connection {
     /// Cancels the tasks that a selection has listed, and adds their short IDs to `cancelled`, even if it then fails.
-    #[doc(hidden)]
     #[boxed]
     pub async fn cancel_tasks(
         &self,
@@ -158,7 +158,6 @@ impl Connection {
     }
 
     /// Retries a task that a selection has listed, unless it no longer matches. Returns whether it did.
-    #[doc(hidden)]
     #[boxed]
     pub async fn retry_if_selected(&self, actor: &Actor, selection: &TaskSelection, retry: Retry) -> Result<bool> {
         let (Retry::Resume(key) | Retry::Restart(key) | Retry::Redo(key, _)) = &retry;
@@ -170,7 +169,6 @@ impl Connection {
     }
 
     /// Retries a task, and cancels any subtasks that it no longer needs.
-    #[doc(hidden)]
     #[boxed]
     pub async fn retry_task(&self, actor: &Actor, retry: Retry) -> Result<()> {
         match retry {

@@ -34,5 +34,5 @@ pub use self::semaphore::{Permit, PermitBuilder, Semaphore};
 #[rustfmt::skip]
 pub use agentcoord_core::{
     schedule::Schedule,
-    task::{Hold, Pause, TaskScope},
+    task::{Pause, TaskScope},
 };

@@ -55,9 +55,9 @@ impl CoordinationClient {
     }
 }
 
+#[doc(hidden)]
 impl Connection {
     /// Like [`CoordinationClient::pause_tasks`], but for any actor.
-    #[doc(hidden)]
     #[boxed]
     pub async fn pause_tasks(&self, actor: &Actor, scope: &TaskScope, reason: Option<String>) -> Result<bool> {
         let paused = self.run(actor, PauseTasks::new(scope, reason)?).await?;
@@ -73,7 +73,6 @@ impl Connection {
     }
 
     /// Like [`CoordinationClient::resume_tasks`], but for any actor.
-    #[doc(hidden)]
     #[boxed]
     pub async fn resume_tasks(&self, actor: &Actor, scope: &TaskScope) -> Result<bool> {
         let resumed = self.run(actor, ResumeTasks::new(scope)?).await?;

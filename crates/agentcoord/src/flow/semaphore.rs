@@ -68,6 +68,7 @@ impl Semaphore {
     ///
     /// # Errors
     /// `Unavailable` if the backend is unreachable.
+    #[doc(hidden)]
     pub async fn holders(&self) -> Result<Vec<(usize, Lock)>> {
         let prefix = format!("@{}/", self.name);
         let mut holders = Vec::new();
@@ -119,6 +120,7 @@ impl PermitBuilder {
     }
 
     /// Asks for this [slot number](Permit::slot) if it's free.
+    #[doc(hidden)]
     pub fn prefer(mut self, slot: usize) -> Self {
         self.preferred = Some(slot);
         self
@@ -245,6 +247,7 @@ pub struct Permit {
 impl Permit {
     /// Returns a number from 1 up that no other holder has, which is handy for choosing a port or a database.
     #[must_use]
+    #[doc(hidden)]
     pub fn slot(&self) -> usize {
         self.slot
     }

@@ -103,6 +103,7 @@ impl CoordinationClient {
     }
 }
 
+#[doc(hidden)]
 impl Connection {
     /// Returns a stream of the events after number `since`. Pass `None` to receive only new events.
     ///
@@ -125,6 +126,7 @@ impl EventStream {
     ///
     /// # Errors
     /// The same as [`EventStream::next`].
+    #[doc(hidden)]
     pub async fn begin(&mut self) -> Result<()> {
         self.advance(false).await
     }
@@ -160,6 +162,7 @@ impl EventStream {
     }
 
     /// Returns the next item if it has already been received, without waiting.
+    #[doc(hidden)]
     pub fn ready(&mut self) -> Option<StreamItem> {
         self.ready.pop_front()
     }

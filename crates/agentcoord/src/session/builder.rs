@@ -107,6 +107,7 @@ impl SessionBuilder {
 
     /// Opens the session as a child of `owner`, so that it acts for the same agent and isn't blocked by the owner's
     /// locks. Its own locks and tasks are released when this process exits.
+    #[doc(hidden)]
     pub fn parent(mut self, owner: Owner) -> Self {
         self.parent = Some(owner);
         self
@@ -154,6 +155,7 @@ impl SessionBuilder {
     }
 
     /// Sets where to create the state directory for a workspace that isn't in a git worktree.
+    #[doc(hidden)]
     pub fn state_home(mut self, dir: impl Into<PathBuf>) -> Self {
         self.options.state_home = Some(dir.into());
         self
@@ -180,18 +182,21 @@ impl SessionBuilder {
 
     /// Sets how long to retry calls while the backend is unreachable. Defaults to 5 seconds. A call that waits for
     /// something is retried until its own timeout.
+    #[doc(hidden)]
     pub fn patience(mut self, patience: Duration) -> Self {
         self.options.patience = Some(patience);
         self
     }
 
     /// Sets how long Redis can be unreachable before the workspace fails over to SQLite. Defaults to 1 second.
+    #[doc(hidden)]
     pub fn detection(mut self, window: Duration) -> Self {
         self.options.detection = Some(window);
         self
     }
 
     /// Sets how long Redis must stay healthy before the workspace switches back to it. Defaults to 10 seconds.
+    #[doc(hidden)]
     pub fn return_after(mut self, health: Duration) -> Self {
         self.options.return_after = Some(health);
         self
@@ -199,6 +204,7 @@ impl SessionBuilder {
 
     /// Uses an existing connection instead of opening a new one. The connection's [`Config`](crate::backend::Config) applies,
     /// including its approvers and all of its timeouts.
+    #[doc(hidden)]
     pub fn on(mut self, connection: Connection) -> Self {
         self.connection = Some(connection);
         self

@@ -36,6 +36,7 @@ use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::limits;
 use agentcoord_core::op::{Actor, Verb};
+use agentcoord_core::owner::Owner;
 use agentcoord_core::principal::Principal;
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Noun, Result, Store};
@@ -62,7 +63,6 @@ use crate::backend::connection::Connection;
 #[rustfmt::skip]
 pub use agentcoord_core::{
     agent::{Agent, AgentRegistry, AgentState, Suspect, Suspicion},
-    owner::Owner,
 };
 
 /// The boxed future that builders return.
@@ -185,6 +185,7 @@ impl CoordinationClient {
 
     /// Returns the agent's short ID.
     #[must_use]
+    #[doc(hidden)]
     pub fn agent(&self) -> &str {
         &self.session.registered.agent
     }
@@ -198,12 +199,14 @@ impl CoordinationClient {
     /// Returns this session as a lock owner. Pass it to [`SessionBuilder::parent`] to open a child session, or to a
     /// command in the `AGENTCOORD_OWNER` environment variable.
     #[must_use]
+    #[doc(hidden)]
     pub fn owner(&self) -> Owner {
         self.session.registered.session.clone().into()
     }
 
     /// Returns the session's ID. Every session gets a new one, even if it reuses an agent's name.
     #[must_use]
+    #[doc(hidden)]
     pub fn session_id(&self) -> &Id {
         &self.session.registered.session
     }
@@ -216,6 +219,7 @@ impl CoordinationClient {
     /// # Cancel safety
     /// If you drop the future, the request may or may not happen. The same goes for every call that changes something,
     /// unless its documentation says otherwise.
+    #[doc(hidden)]
     pub async fn run<V: Verb>(&self, body: V) -> Result<V::Reply> {
         let _call = self.begin_call();
         self.connection.run(self.actor(), body).await

@@ -28,6 +28,7 @@ impl CoordinationClient {
     ///
     /// # Cancel safety
     /// If you drop the future, the new session may stay registered until its TTL expires.
+    #[doc(hidden)]
     pub async fn reopen(&self) -> Result<Self> {
         self.open_successor().await
     }

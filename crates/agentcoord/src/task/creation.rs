@@ -6,13 +6,13 @@ use agentcoord_core::{Result, boxed};
 
 use crate::backend::connection::Connection;
 
+#[doc(hidden)]
 impl Connection {
     /// Runs the request. A task whose payload only differs in order from the one that its key was used for counts as a
     /// duplicate. Nothing extra is read or sent unless a digest differs.
     ///
     /// # Errors
     /// The same as for [`Connection::run`].
-    #[doc(hidden)]
     #[boxed]
     pub async fn create_tasks(&self, actor: &Actor, mut batch: CreateTasks) -> Result<Created> {
         if !batch.tasks.iter().any(NewTask::has_keyed_payload) {

@@ -15,13 +15,13 @@ use crate::backend::connection::Connection;
 /// How long a worker waits before it says what for. Short waits between a pipeline's stages aren't worth a line.
 const NOTICE_DELAY: Duration = Duration::from_secs(2);
 
+#[doc(hidden)]
 impl Connection {
     /// Waits until no task is claimed or scheduled, and returns the counts at that moment. From then on, no task can
     /// become ready unless a pending one is claimed or a new one is added. The claims of session `except` are ignored.
     ///
     /// # Errors
     /// `Unavailable` if the event log can't be followed.
-    #[doc(hidden)]
     pub async fn wait_for_idle_queue(&self, except: Option<&Id>) -> Result<Counts> {
         // Subscribe before reading the queue, so that no change is missed in between.
         let mut events = self.events(None);

@@ -235,6 +235,7 @@ impl Task {
     /// Returns the owner of this task's locks. Use it as the parent of a child session, or pass it to a command in the
     /// `AGENTCOORD_OWNER` environment variable.
     #[must_use]
+    #[doc(hidden)]
     pub fn owner(&self) -> Owner {
         Owner {
             session: self.client.session_id().clone(),

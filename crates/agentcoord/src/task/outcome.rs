@@ -145,6 +145,7 @@ impl TaskOutcome {
     }
 }
 
+#[doc(hidden)]
 impl Connection {
     /// Returns the outcomes of the tasks that `task` depends on, in the order they were created. It doesn't wait for
     /// them. Pruned tasks come last.

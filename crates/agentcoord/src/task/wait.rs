@@ -66,6 +66,7 @@ impl CoordinationClient {
     }
 }
 
+#[doc(hidden)]
 impl Connection {
     /// Like [`CoordinationClient::wait_tasks`], but without a session.
     pub fn wait_tasks(&self, ids: impl IntoIterator<Item = impl AsRef<str>>) -> WaitTasksBuilder {

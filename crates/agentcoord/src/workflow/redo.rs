@@ -25,9 +25,9 @@ impl CoordinationClient {
     }
 }
 
+#[doc(hidden)]
 impl Connection {
     /// Builds the request for [`CoordinationClient::restart_task_from`].
-    #[doc(hidden)]
     #[boxed]
     pub async fn plan_redo(&self, id: &str, step: &str) -> Result<RedoStep> {
         let store = self.store().await?;

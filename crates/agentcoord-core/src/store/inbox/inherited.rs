@@ -11,9 +11,9 @@ use crate::record::{AgentRecord, MessageRecord};
 use crate::store::Store;
 use crate::table::Range;
 
+#[doc(hidden)]
 impl Store {
     /// Returns whether a reader shares its configured name with other agents, whose inboxes it might inherit.
-    #[doc(hidden)]
     #[boxed]
     pub async fn has_namesakes(&self, reader: &str) -> Result<bool> {
         let Some(agent) = self.find_reader(reader).await? else {
@@ -34,7 +34,6 @@ impl Store {
     }
 
     /// Returns the oldest unread messages in the reader's own inbox and the `inherited` ones.
-    #[doc(hidden)]
     #[boxed]
     pub async fn merge_inboxes(&self, reader: &str, inherited: &[String], limit: usize) -> Result<Inbox> {
         // Every inbox is read up to the same message, or marking the page as read could skip one that was just posted.

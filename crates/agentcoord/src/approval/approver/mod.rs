@@ -18,9 +18,9 @@ use agentcoord_core::{Error, Result};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+#[doc(hidden)]
+pub use self::{signature::Doubt, signers::Roll};
 pub(crate) use count::{Tally, Terms};
-pub use signature::Doubt;
-pub use signers::Roll;
 
 /// The SSH signature namespace for votes (`ssh-keygen -Y sign -n`).
 pub const SIGNATURE_NAMESPACE: &str = "agentcoord-approval";
@@ -62,6 +62,7 @@ impl From<PathBuf> for KeyList {
 impl KeyList {
     /// Returns the file's path, even if its contents have already been read.
     #[must_use]
+    #[doc(hidden)]
     pub fn path(&self) -> &Path {
         let (Self::File(path) | Self::Read(path, _)) = self;
         path
@@ -79,6 +80,7 @@ impl KeyList {
 ///
 /// # Errors
 /// `Invalid` if the file can't be read. The error names the setting and the file.
+#[doc(hidden)]
 pub fn read_named(field: &'static str, path: &Path) -> Result<Vec<u8>> {
     agentcoord_fs::open::read_user_file(path, MAX_KEY_LIST_BYTES).map_err(|error| {
         let allowed = format!("a readable file no larger than 1 MiB ({error})");
@@ -91,6 +93,7 @@ impl Approvers {
     ///
     /// # Errors
     /// `Invalid` if a list can't be read or parsed, in which case no votes count. The error names the file and line.
+    #[doc(hidden)]
     pub fn read(&self) -> Result<Roll> {
         let allowed = &self.allowed_signers;
         let contents = allowed.contents("approvers")?;

@@ -15,6 +15,7 @@ use super::housekeeping::Blockers;
 use super::queued::send_and_wait;
 use super::{Cancellation, Connection};
 
+#[doc(hidden)]
 impl Connection {
     /// Acquires locks, waiting in the queue for up to `body.wait`.
     ///
@@ -23,7 +24,6 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe. Dropping the future leaves the queue or releases the locks.
-    #[doc(hidden)]
     pub async fn acquire(&self, actor: &Actor, mut body: AcquireLock) -> Result<Acquire> {
         body.paths = self.spell_for_locking(&self.config().root, &body.paths).await?;
 
@@ -39,7 +39,6 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe. Dropping the future leaves the queue.
-    #[doc(hidden)]
     pub async fn wait_free(&self, actor: &Actor, mut body: WaitLock) -> Result<Acquire> {
         body.paths = self.spell_as_locked(&body.paths).await?;
 
@@ -54,7 +53,6 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe. Dropping the future leaves the queue or puts the task back.
-    #[doc(hidden)]
     pub async fn claim(&self, actor: &Actor, body: ClaimTask) -> Result<Claim> {
         Ok(self.send_claim(actor, body).await?.reply)
     }
@@ -81,7 +79,6 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe. If the future is dropped, the next [`Connection::settle`] leaves the queue or puts the task back.
-    #[doc(hidden)]
     pub async fn claim_and_read(&self, actor: &Actor, body: ClaimTask) -> Result<Option<TaskDetail>> {
         let Some(claimed) = self.claim_unread(actor, body).await? else {
             return Ok(None);

@@ -8,12 +8,12 @@ use crate::backend::engine::Opened;
 use crate::backend::host::naming::DEFAULT_NAMESPACE;
 use crate::backend::host::{Host, clones};
 
+#[doc(hidden)]
 impl Connection {
     /// Creates the workspace if its server doesn't have it. The first write does this by itself.
     ///
     /// # Errors
     /// The same as [`Connection::open`].
-    #[doc(hidden)]
     pub async fn begin_writing(&self) -> Result<()> {
         if self.inner.link.first_write.try_lock().is_ok() && self.host().is_writer() {
             return Ok(());

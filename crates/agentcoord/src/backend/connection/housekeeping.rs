@@ -29,12 +29,12 @@ pub(crate) enum Blockers {
     Workers(Option<String>),
 }
 
+#[doc(hidden)]
 impl Connection {
     /// Resolves this process's in-doubt requests. It also fails back to Redis if that's due and there's no
     /// leader. Anything that fails is left for the next call.
     ///
     /// [`Connection::open`] does this too, and commands repeat it during long waits.
-    #[doc(hidden)]
     pub async fn housekeeping(&self) {
         self.resolve_in_doubt().await;
 
@@ -102,7 +102,6 @@ impl Connection {
     }
 
     /// Cancels the subtasks that didn't fit in the transaction that cancelled or restarted their parent.
-    #[doc(hidden)]
     pub async fn finish_cancelling(&self) {
         if let Err(error) = self.process_overdue_work().await {
             // They're on record, so the next transactions of any process will continue.
@@ -128,7 +127,6 @@ impl Connection {
 
     /// Evicts the agents whose process has died. Returns whether there were any, in which case anything that was read
     /// along with these agents is out of date.
-    #[doc(hidden)]
     pub async fn evict_ended(&self, agents: &[Agent]) -> bool {
         let mut has_evicted = false;
 

@@ -142,6 +142,7 @@ impl Shared {
     }
 }
 
+#[doc(hidden)]
 impl Connection {
     /// Opens a workspace on its active backend, choosing one if there isn't one yet.
     ///
@@ -162,7 +163,6 @@ impl Connection {
     /// # Errors
     /// `Unavailable` if the active backend is unreachable. `Refused` if it isn't the one that `config.backend`
     /// requires.
-    #[doc(hidden)]
     pub async fn ready(&self) -> Result<()> {
         let store = self.store().await?;
 
@@ -180,7 +180,6 @@ impl Connection {
     ///
     /// # Errors
     /// `Invalid` if the state directory is unusable.
-    #[doc(hidden)]
     pub fn unopened(config: Config, style: ProcessLifetime) -> Result<Self> {
         let engine = ActiveEngine::new(config, style)?;
         Ok(Self::new_client(Link::new(engine, Notifications::default())))
@@ -235,7 +234,6 @@ impl Connection {
     /// Returns a connection for waiting. During a backend outage, its calls are retried until `deadline`, or forever if
     /// that's `None`, and always for at least as long as other calls.
     #[must_use]
-    #[doc(hidden)]
     pub fn waiting_until(&self, deadline: Option<tokio::time::Instant>) -> Self {
         let extend = |current: Instant| deadline.map(|at| current.max(at.into_std()));
         Self {
@@ -297,7 +295,6 @@ impl Connection {
 
     /// Returns the configured Redis URL without its secrets.
     #[must_use]
-    #[doc(hidden)]
     pub fn shown_redis_url(&self) -> String {
         self.host().redacted_url()
     }
@@ -309,7 +306,6 @@ impl Connection {
     }
 
     /// Returns the namespace's name, unless it's a random one.
-    #[doc(hidden)]
     #[must_use]
     pub fn chosen_namespace(&self) -> Option<&str> {
         let name = self.namespace();
@@ -318,13 +314,11 @@ impl Connection {
 
     /// Returns the random client ID under which this process numbers its requests. Clones share it.
     #[must_use]
-    #[doc(hidden)]
     pub fn client(&self) -> &Id {
         self.inner.shared.requests.client()
     }
 
     /// Opens the active backend, unless it's already open. Unlike [`Connection::store`], this doesn't retry on failure.
-    #[doc(hidden)]
     pub async fn opened(&self) -> Result<Arc<Opened>> {
         // SQLite's reads never have to wait, so a loop of them would otherwise keep its thread.
         tokio::task::coop::consume_budget().await;
@@ -380,14 +374,12 @@ impl Connection {
     /// If this state directory turned out to be a copy when it was opened, returns the path of the original. The copy
     /// starts out as a separate workspace.
     #[must_use]
-    #[doc(hidden)]
     pub fn copied_from(&self) -> Option<&std::path::Path> {
         self.host().state_dir().copied_from()
     }
 
     /// Returns whether the state directory's disk has room for changes. If it doesn't, SQLite is read-only.
     #[must_use]
-    #[doc(hidden)]
     pub fn has_space(&self) -> bool {
         self.host().state_dir().has_space()
     }
@@ -395,7 +387,6 @@ impl Connection {
     /// Returns a warning for people and agents if the repository is on a file system that other machines may use, but
     /// its state isn't. Returns `None` if everyone who uses the repository sees the same state.
     #[must_use]
-    #[doc(hidden)]
     pub fn unseen(&self) -> Option<&'static str> {
         self.host().is_isolated().then_some(
             "other machines that use this repository do not see these locks and tasks; to share them, set \
@@ -508,7 +499,6 @@ impl Connection {
     ///
     /// # Cancel safety
     /// Cancel-safe. Outstanding cancellations are kept.
-    #[doc(hidden)]
     pub async fn settle(&self) -> Result<()> {
         while let Some(batch) = self.cancellations().start_batch() {
             for outcome in join_all(batch.into_iter().map(|running| running.run(self))).await {

@@ -54,6 +54,7 @@ impl ActiveReads {
     }
 }
 
+#[doc(hidden)]
 impl Connection {
     /// Returns a `Store` for reading the six components. Each read goes to whichever backend is active at the time, and
     /// waits out short outages, as this call does.
@@ -135,7 +136,6 @@ impl Connection {
     }
 
     /// Returns a thread's messages after number `after`. With `should_wait`, this waits until there's at least one.
-    #[doc(hidden)]
     #[boxed]
     pub async fn messages_after(&self, key: &str, after: u64, limit: usize, should_wait: bool) -> Result<Vec<Message>> {
         let id = IdPrefix::parse("thread", key)?;

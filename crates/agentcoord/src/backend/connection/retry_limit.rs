@@ -13,6 +13,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The delay between retries once an outage has outlasted the configured patience.
 const LONG_OUTAGE_RETRY_DELAY: Duration = Duration::from_millis(500);
 
+#[doc(hidden)]
 impl Connection {
     pub(crate) fn retry_limit(&self) -> RetryLimit {
         let progress = self.inner.link.progress.clone();
@@ -37,7 +38,6 @@ impl Connection {
 
     /// Resolves once the backend has made no progress for the configured patience. Use it to limit a wait for other
     /// calls to finish.
-    #[doc(hidden)]
     pub async fn stalled(&self) {
         self.inner.link.progress.wait_for_stall(self.config().patience).await;
     }

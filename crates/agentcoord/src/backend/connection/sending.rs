@@ -16,6 +16,7 @@ use crate::backend::engine::room::Occasion;
 /// Decodes and keeps the reply to a call. A trait object, so that the retry loop isn't compiled for every verb.
 type DecodeReply<'a> = &'a mut (dyn FnMut(&[u8]) -> Result<()> + Send);
 
+#[doc(hidden)]
 impl Connection {
     /// Runs one mutation and returns its outcome. Retries the request with the same number while the outcome is
     /// unknown, and waits out short backend outages.

@@ -21,12 +21,12 @@ const RECENT_FILE: &str = "spellings";
 const RECENT_PERIOD: Duration = Duration::from_secs(60);
 const MAX_RECENT: usize = 512;
 
+#[doc(hidden)]
 impl Connection {
     /// Spells paths like the locks and waiting requests that they overlap.
     ///
     /// # Errors
     /// Fails if the locks can't be read.
-    #[doc(hidden)]
     pub async fn spell_as_locked(&self, paths: &[LockPath]) -> Result<Vec<LockPath>> {
         let spelling = Spelling::of(&self.config().root);
         if !paths.iter().any(|path| spelling.is_ambiguous(path)) {
@@ -41,7 +41,6 @@ impl Connection {
     ///
     /// # Errors
     /// Fails if the locks can't be read.
-    #[doc(hidden)]
     pub async fn spell_for_locking(&self, root: &Path, paths: &[LockPath]) -> Result<Vec<LockPath>> {
         let spelling = Spelling::of(root);
         if !paths.iter().any(|path| spelling.is_ambiguous(path)) {

@@ -16,13 +16,13 @@ use crate::backend::host::{clones, run_on_own_thread};
 
 const WRITE_PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 
+#[doc(hidden)]
 impl Connection {
     /// Returns the workspace's status, even while neither backend is active. Returns `None` if no backend has been
     /// chosen yet.
     ///
     /// # Errors
     /// `Unavailable` if the state directory can't be read.
-    #[doc(hidden)]
     pub async fn condition(&self) -> Result<Option<Condition>> {
         if let Some(condition) = condition::read_condition(self.host()).await? {
             return Ok(Some(condition));
@@ -34,7 +34,6 @@ impl Connection {
     }
 
     /// Returns whether the configured Redis server is out of memory.
-    #[doc(hidden)]
     pub async fn is_redis_full(&self) -> bool {
         matches!(self.host().probe().await, Ok(ProbeResult::Unresponsive(error)) if is_out_of_memory(&error))
     }
@@ -60,7 +59,6 @@ impl Connection {
     /// # Errors
     /// `Unavailable` if a backend is unreachable, in which case nothing has moved. `Refused` if Redis holds another
     /// workspace's state, or if the workspace is Redis-only and has a live session.
-    #[doc(hidden)]
     pub async fn switch(&self, to: EngineKind, by: &str) -> Result<Switched> {
         // A workspace that has never been used gets its first backend as usual, which may be the one that's wanted.
         if self.host().namespace().mode_row()?.is_none() {
@@ -84,7 +82,6 @@ impl Connection {
     ///
     /// # Errors
     /// `Refused` if nothing was lost. `Unavailable` if Redis was last active and is unreachable.
-    #[doc(hidden)]
     pub async fn recover(&self, by: &str) -> Result<()> {
         let active = self.engine().clone();
         let by = by.to_owned();
@@ -95,7 +92,6 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` on failure, in which case some of the data may remain.
-    #[doc(hidden)]
     pub async fn forget_earlier(&self) -> Result<bool> {
         let host = self.host().clone();
         run_on_own_thread(move || async move { engine::delete_old_copies(&host).await }).await
@@ -106,7 +102,6 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` if Redis doesn't respond. `Invalid` if no Redis URL is set.
-    #[doc(hidden)]
     pub async fn of_clones(&self) -> Result<Option<(String, String)>> {
         let founder = clones::find_founder(self.host()).await?;
         Ok(founder.map(|founder| (founder.namespace, founder.host)))
@@ -117,7 +112,6 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` if Redis doesn't respond.
-    #[doc(hidden)]
     pub async fn other_repository(&self) -> Result<Option<String>> {
         clones::find_other_repository(self.host()).await
     }
@@ -126,7 +120,6 @@ impl Connection {
     ///
     /// # Errors
     /// `Refused` if the current namespace has a live session.
-    #[doc(hidden)]
     pub async fn join(&self, namespace: &str) -> Result<()> {
         if let Some(row) = self.host().namespace().mode_row()? {
             engine::ensure_no_live_sessions(self.engine(), &row).await?;
@@ -139,7 +132,6 @@ impl Connection {
     ///
     /// # Errors
     /// `Refused` if SQLite is active. `Unavailable` if Redis doesn't respond.
-    #[doc(hidden)]
     pub async fn share(&self, by: &str) -> Result<()> {
         // A workspace that belongs to another host can't be opened, but it can be shared.
         if self.host().is_new() && self.opened().await.is_ok_and(|opened| opened.is_absent()) {

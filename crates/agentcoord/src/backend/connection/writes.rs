@@ -4,9 +4,9 @@ use agentcoord_core::{Error, Result};
 
 use super::Connection;
 
+#[doc(hidden)]
 impl Connection {
     /// Returns whether the connection has been used for more than reads.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_writer(&self) -> bool {
         self.host().is_writer()
@@ -16,7 +16,6 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable`, with the ID of that process.
-    #[doc(hidden)]
     pub async fn probe_write_lock(&self) -> Result<()> {
         let namespace = self.host().namespace().clone();
         let probed = tokio::task::spawn_blocking(move || namespace.probe_write_lock()).await;

@@ -121,6 +121,7 @@ impl Limiter {
     ///
     /// # Errors
     /// `Invalid`, with what's allowed.
+    #[doc(hidden)]
     pub fn validate(&self) -> Result<()> {
         AdjustQuota::new(&self.name).validate()?;
 

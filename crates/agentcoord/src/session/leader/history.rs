@@ -66,11 +66,11 @@ fn take_if_due(last: &mut WallMs, interval: Duration) -> bool {
     is_due
 }
 
+#[doc(hidden)]
 impl Connection {
     /// Seals the audit log and prunes some history, if that's due and this host has no leader to do it.
     ///
     /// Most calls only check two local files. A failure is logged, and a later call tries again.
-    #[doc(hidden)]
     pub async fn upkeep(&self) {
         match tokio::time::timeout(UPKEEP_TIMEOUT, stand_in_for_leader(self)).await {
             Ok(Ok(())) => {}

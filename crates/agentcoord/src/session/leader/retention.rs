@@ -41,11 +41,11 @@ pub(super) fn record_raised_limits(connection: &Connection) {
     });
 }
 
+#[doc(hidden)]
 impl Connection {
     /// Records the limits that `settings` configure, for processes that can't see the same files and variables.
     ///
     /// A limit that they leave to the default keeps its recorded value.
-    #[doc(hidden)]
     pub fn record_retention(&self, settings: &Settings) {
         let Some(configured) = settings.configured_retention() else {
             return;

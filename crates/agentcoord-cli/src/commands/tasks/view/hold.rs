@@ -1,8 +1,8 @@
 //! What a task is waiting behind, such as a group, a pause or a limiter, and since when.
 
 use agentcoord::backend::Store;
+use agentcoord::core::task::Hold;
 use agentcoord::core::task::{Task, TaskStatus};
-use agentcoord::flow::Hold;
 use serde::Serialize;
 
 use super::wait::with_duration;
