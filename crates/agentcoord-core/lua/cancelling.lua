@@ -6,9 +6,10 @@ function task.describe_cancellation(by, reason)
     return 'cancelled by ' .. by .. (reason and ': ' .. reason or '')
 end
 
-function task.cancel_task(key, record, reason)
+function task.cancel_task(key, record, reason, task_reason)
     task.leave_line(key, record)
     record.error = reason
+    record.reason = task_reason or task.PLAIN
 
     -- Ending the claim clears both.
     local ticket = record.ticket

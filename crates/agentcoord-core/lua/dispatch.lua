@@ -15,7 +15,7 @@ function task.begin_claim(record, session, agent, name, ticket)
     record.ticket = ticket
     record.claimed_at = wall
 
-    record.note = nil
+    task.set_note(record, nil)
     record.percent = nil
     record.search = nil
     record.passed_over = nil

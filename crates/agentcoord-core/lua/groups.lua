@@ -29,6 +29,15 @@ function groups.with_tag(tags, name)
     return result
 end
 
+-- Refuses an edit that would give a task outside any group a group's tag.
+function groups.refuse_new_tag(tags, stored_tags)
+    for _, tag in ipairs(tags) do
+        if groups.parse_tag(tag) and not contains(stored_tags, tag) then
+            refuse_policy('group_tag', tag)
+        end
+    end
+end
+
 -- Records the group of a new task, if it has one.
 function groups.enroll(key, record, options)
     if options.group then

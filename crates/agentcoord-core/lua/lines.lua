@@ -33,7 +33,7 @@ end
 -- Stores a task as waiting in a line. The lowest rank comes first.
 function lines.add(line, rank, key, record)
     record.status = 'blocked'
-    record.note = lines.NOTES[line.hold]
+    task.set_note(record, lines.NOTES[line.hold])
     record.search = nil
 
     put('key', lines.position(line, rank, key), {key = '', digest = '', expires = limits.NEVER})

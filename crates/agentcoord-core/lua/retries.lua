@@ -76,7 +76,7 @@ function task.requeue(key, record)
     record.crashes = 0
     record.completed_at = nil
     record.error = nil
-    record.note = nil
+    task.set_note(record, nil)
     record.percent = nil
 
     local status = task.enqueue(key, record)

@@ -4,6 +4,14 @@ local task = {}
 -- Filled in by the files with the same names.
 local groups, pauses, cleanups, reruns = {}, {}, {}, {}
 
+-- The reason of a task whose texts are only for people. The rules pass the others on without reading them.
+task.PLAIN = 'plain'
+
+function task.set_note(record, note, reason)
+    record.note = note
+    record.reason = reason or task.PLAIN
+end
+
 function task.get_extras(record)
     return key_table.get(key_kinds.Extras, record.id) or {}
 end
@@ -36,6 +44,7 @@ function task.insert(new, created_by, options, holder)
     record.seq = next_seq()
     record.created_by = created_by
     record.created_at = wall
+    record.reason = task.PLAIN
     record.has_description = new.has_description or nil
     record.has_payload = new.has_payload or nil
     record.has_dependencies = #new.depends_on > 0 or nil
@@ -127,7 +136,7 @@ function task.leave_line(key, record)
     else
         pauses.leave_line(key, record)
     end
-    record.note = nil
+    task.set_note(record, nil)
     return true
 end
 
@@ -180,11 +189,13 @@ function task.put_edited(key, record)
     local member = groups.find_membership(stored)
     if member then
         record.tags = groups.with_tag(record.tags, member.group)
+    else
+        groups.refuse_new_tag(record.tags, stored.tags)
     end
 
     local status = record.status
     if task.leave_line(key, stored) then
-        record.note = nil
+        task.set_note(record, nil)
         status = task.enqueue(key, record)
     elseif status == 'pending' then
         status = task.make_ready(key, record)

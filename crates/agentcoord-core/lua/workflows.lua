@@ -124,7 +124,7 @@ function workflow.save_step(actor, request)
         record = amend_task(key)
         -- A task that gets further each time isn't what's killing its workers.
         record.crashes = 0
-        record.note = request.name
+        task.set_note(record, request.name)
     end
     return {['until'] = ends}
 end
@@ -276,7 +276,7 @@ function workflow.check_wait(key, record, parking)
     if not check_at then
         key_table.delete_if_stored(workflow.wait_key(key))
         record.retry_at = nil
-        record.note = nil
+        task.set_note(record, nil)
         return task.enqueue(key, record)
     end
 

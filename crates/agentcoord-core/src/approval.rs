@@ -13,6 +13,7 @@ use crate::ids::{Id, IdPrefix};
 use crate::op::{Blob, Verb, sha256};
 use crate::string_enum::string_enum;
 use crate::table::Keyed;
+use crate::task::facts::key::check_own_key;
 use crate::time::WallMs;
 use crate::{check, limits};
 
@@ -186,6 +187,7 @@ impl Verb for RequestApproval {
 
         check::duration("timeout", Some(self.expires_in))?;
         check::nonblank_text_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
+        check_own_key(self.key.as_deref(), &[])?;
         if self.digest.len() != 64 {
             return Err(Error::invalid("digest", &self.digest, "a sealed request"));
         }

@@ -1,8 +1,8 @@
 //! The persisted schema. Records, the shared state and events are stored as MessagePack arrays of their fields, in
 //! order. Values nested inside a field, such as an approval's votes, use named fields.
 //!
-//! These structs are released, and all their fields are public, so they can't gain one. An earlier release would also
-//! drop the field when it rewrote the record. Store anything new as a typed record instead (see `key_table.rs`). If an
+//! A record can gain an optional field at its end, but the previous release drops that field whenever it rewrites the
+//! record. Whatever has to survive that belongs in a typed record (see `key_table.rs`). If an
 //! earlier release would damage the new data, change the format in two releases, as CONTRIBUTING.md describes. The Lua
 //! scripts write the same formats, and the differential test compares the two.
 

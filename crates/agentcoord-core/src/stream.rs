@@ -47,6 +47,6 @@ pub enum PageRange {
 /// Returns the channel on which Redis announces a task's new pages.
 #[must_use]
 pub fn channel(task: &str) -> Channel {
-    // `Channel` can't gain a variant, and no thread's key has a slash.
+    // No thread's key has a slash, so the two can't be confused.
     Channel::Thread(format!("stream/{task}"))
 }

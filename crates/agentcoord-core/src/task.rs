@@ -17,12 +17,14 @@ mod options;
 mod pause;
 mod prolong;
 mod ready;
+mod reason;
 mod record;
 mod retry;
 mod setters;
 mod settle;
 mod status;
 mod turn;
+mod wait;
 mod wake;
 
 use std::ops::Deref;
@@ -41,7 +43,7 @@ pub use dependency::{Blocker, Dependency, DependencyRecord, DependencyState, Dep
 pub use edit::EditTask;
 pub(crate) use extras::TaskExtras;
 #[doc(inline)]
-pub use facts::{Hold, TaskFacts, Wait, WaitCause};
+pub use facts::{Hold, TaskFacts};
 pub use group::{Group, Membership};
 pub(crate) use group::{HistoryStart, Roster};
 pub use issue::Issue;
@@ -53,6 +55,8 @@ pub use prolong::{ProlongTask, Prolonged};
 pub(crate) use ready::BacklogSamples;
 #[doc(hidden)]
 pub use ready::{ReadyQueue, ReadyTask};
+#[doc(hidden)]
+pub use reason::TaskReason;
 pub use record::{FailedAttemptRecord, TaskRecord, TaskTicketRecord};
 pub use retry::{FailTask, RedriveTask};
 use serde::{Deserialize, Serialize};
@@ -61,6 +65,7 @@ pub use status::TaskStatus;
 pub use turn::{EndTask, NextTasks, TurnTasks, Turned};
 #[doc(hidden)]
 pub use turn::{FilteredTurn, SkippedGroup};
+pub use wait::{Wait, WaitCause};
 pub use wake::WakeTask;
 
 use crate::error::{Error, Result};
@@ -152,6 +157,8 @@ claim_verb! {
         delay: u64,
         /// The reason, which becomes the task's note.
         reason: Option<String>,
+        /// What `reason` stands for.
+        task_reason: TaskReason,
     } |this| {
         check::text_opt("reason", this.reason.as_deref(), limits::NOTE_BYTES)?;
         if this.delay > limits::DURATION {
@@ -178,6 +185,8 @@ claim_verb! {
         lease: Option<u64>,
         /// Replaces the task's note.
         note: Option<String>,
+        /// What the note stands for.
+        task_reason: TaskReason,
     } |this| {
         check::text_opt("note", this.note.as_deref(), limits::NOTE_BYTES)?;
         check::duration("lease", this.lease)
@@ -251,6 +260,20 @@ pub struct CancelTask {
     pub key: String,
     /// The reason for cancelling it.
     pub reason: Option<String>,
+    /// What `reason` stands for.
+    pub task_reason: TaskReason,
+}
+
+impl CancelTask {
+    /// Creates a request whose reason is only for people.
+    #[must_use]
+    pub fn new(key: String, reason: Option<String>) -> Self {
+        Self {
+            key,
+            reason,
+            task_reason: TaskReason::Plain,
+        }
+    }
 }
 
 impl Verb for CancelTask {

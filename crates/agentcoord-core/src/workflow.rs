@@ -25,9 +25,9 @@ pub use crate::check::oversized_result;
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix, Token};
 use crate::op::{Blob, Verb};
+use crate::task::{CreateTasks, Created, NewTask, TaskChanged, TaskOptions, TaskReason};
 #[doc(inline)]
-pub use crate::task::facts::{Origin, Wait};
-use crate::task::{CreateTasks, Created, NewTask, TaskChanged, TaskOptions};
+pub use crate::task::{Wait, facts::Origin};
 use crate::time::LeaseMs;
 use crate::{check, limits};
 
@@ -267,6 +267,8 @@ pub struct ParkTask {
     pub name: String,
     /// The task's note while it waits.
     pub note: String,
+    /// The wait that the note describes.
+    pub task_reason: TaskReason,
 }
 
 impl ParkTask {
@@ -279,6 +281,7 @@ impl ParkTask {
             kind: StoredKind::from(&wait.cause),
             name: wait.step.clone(),
             note: wait.to_string(),
+            task_reason: TaskReason::Wait(wait.clone()),
         }
     }
 }

@@ -14,7 +14,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::facts::landing::write_landing_note;
-use agentcoord::core::task::{CompleteTask, DelegateTask, FailTask, SnoozeTask, Task, TaskStatus};
+use agentcoord::core::task::{CompleteTask, DelegateTask, FailTask, SnoozeTask, Task, TaskReason, TaskStatus};
 use agentcoord::monitoring::task_state::MERGE_QUEUE_AGENT;
 use agentcoord::task::OutcomeKind;
 use agentcoord::{CoordinationClient, Error, audit};
@@ -96,6 +96,7 @@ impl Custody<'_> {
             to: claim.holder.clone(),
             lease: None,
             note: Some(write_landing_note(branch, &target.branch)),
+            task_reason: TaskReason::Landing,
         };
 
         let agent = Actor::Session(claim.agent_session.clone());
@@ -217,6 +218,7 @@ impl Custody<'_> {
             token: claim.token,
             delay: BROKEN_TARGET_DELAY,
             reason: Some(reason),
+            task_reason: TaskReason::Plain,
         };
 
         let holder = Actor::Session(claim.holder.clone());
@@ -270,6 +272,7 @@ impl Custody<'_> {
                 to: session,
                 lease: task.lease.or(default_lease),
                 note: Some(reason.to_owned()),
+                task_reason: TaskReason::Plain,
             };
             match connection.run(&Actor::Session(claim.holder.clone()), request).await {
                 Ok(_) => return Ok(true),

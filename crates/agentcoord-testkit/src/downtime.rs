@@ -3,7 +3,7 @@
 //! This isn't a conformance case, because a harness only has one epoch.
 
 use agentcoord_core::approval::{ApprovalStatus, RequestApproval};
-use agentcoord_core::task::{SnoozeTask, TaskStatus, WaitCause};
+use agentcoord_core::task::{SnoozeTask, TaskReason, TaskStatus, WaitCause};
 use agentcoord_core::workflow::StepKind;
 use agentcoord_core::{Error, limits};
 
@@ -78,6 +78,7 @@ async fn start_waits(agent: &TestClient, duration: u64) -> Vec<String> {
         token: claim.token,
         delay: duration,
         reason: None,
+        task_reason: TaskReason::Plain,
     };
     keys.push(agent.run(snooze).await.expect("claimed").key);
     keys

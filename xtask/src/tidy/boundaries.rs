@@ -7,8 +7,12 @@ use super::tree::{Tree, uses};
 /// The only file that may contain Redis key names.
 const KEYS: &str = "crates/agentcoord-redis/src/keys.rs";
 
-/// The only module that may spell out the texts in which a task's facts are stored.
-const FACTS: &str = "crates/agentcoord-core/src/task/facts/";
+/// The only code that may spell out the texts that stand for a task's facts.
+const FACTS: [&str; 3] = [
+    "crates/agentcoord-core/src/formats/reason.rs",
+    "crates/agentcoord-core/src/task/facts/",
+    "crates/agentcoord-core/src/task/wait.rs",
+];
 
 /// The code that may be platform-specific. The testkit runs servers that aren't available on Windows, and the sockets
 /// for Redis differ between systems.
@@ -43,9 +47,9 @@ pub(super) fn task_facts(tree: &Tree) -> Result<Vec<String>> {
         "may requeue it]",
         "from_key(task.",
     ];
-    let sources = tree
-        .rust()
-        .filter(|f| f.path.starts_with("crates/") && !f.is_test() && !f.path.starts_with(FACTS));
+    let sources = tree.rust().filter(|f| {
+        f.path.starts_with("crates/") && !f.is_test() && !FACTS.iter().any(|path| f.path.starts_with(path))
+    });
     Ok(sources.flat_map(|f| uses(f, &texts)).collect())
 }
 
@@ -98,7 +102,7 @@ mod tests {
         holds(task_facts);
         let text = "task.title.starts_with(\"Dropped: \")\n";
         assert_eq!(finds(task_facts, &[("crates/agentcoord-plan/src/graph.rs", text)]), 1);
-        assert_eq!(finds(task_facts, &[(&format!("{FACTS}dropped.rs"), text)]), 0);
+        assert_eq!(finds(task_facts, &[(&format!("{}dropped.rs", FACTS[1]), text)]), 0);
     }
 
     #[test]

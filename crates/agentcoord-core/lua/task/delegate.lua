@@ -1,5 +1,5 @@
 -- task/delegate: moves a claim to another session, which holds it on the agent's behalf.
--- request {key, token, to, lease, note}
+-- request {key, token, to, lease, note, task_reason}
 -- returns {key, status}
 
 return run_transaction(function(request)
@@ -9,7 +9,7 @@ return run_transaction(function(request)
     lock.release_claim_locks(record.session, key, record.token)
     record.session = request.to
     record.deadline = request.lease and now + request.lease
-    record.note = request.note
+    task.set_note(record, request.note, request.task_reason)
 
     put('task', key, record)
     return {key = key, status = record.status}

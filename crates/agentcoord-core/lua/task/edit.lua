@@ -1,5 +1,5 @@
 -- task/edit: changes the given fields of a task, and leaves the others as they are.
--- request {id, title, priority, tags, issue, text, remove_description}
+-- request {id, title, priority, tags, issue, text, remove_description, task_reason}
 -- returns {key, status}
 
 return run_transaction(function(request)
@@ -10,6 +10,7 @@ return run_transaction(function(request)
     record.priority = request.priority or record.priority
     record.tags = request.tags or record.tags
     record.issue = request.issue or record.issue
+    record.reason = request.task_reason or record.reason
     if request.text or request.remove_description then
         task.replace_description(record, request.text)
     end

@@ -6,7 +6,9 @@ return run_transaction(function(request)
     local key, record = task.require_claim(request.key, request.token)
 
     record.status = 'in_progress'
-    record.note = request.note or record.note
+    if request.note then
+        task.set_note(record, request.note)
+    end
     record.percent = request.percent or record.percent
 
     put('task', key, record)

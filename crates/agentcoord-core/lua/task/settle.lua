@@ -10,7 +10,9 @@ return run_transaction(function(request)
     end
 
     task.leave_line(key, record)
-    record.note = request.note or record.note
+    if request.note then
+        task.set_note(record, request.note)
+    end
     task.finish_task(key, record, 'completed')
     workflow.cue(workflow.abandon, key)
     return {key = key, status = 'completed'}

@@ -1,5 +1,5 @@
 -- task/snooze: returns a task to its place in the queue after a delay. The attempt doesn't count.
--- request {key, token, delay, reason}
+-- request {key, token, delay, reason, task_reason}
 -- returns {key, status}
 
 return run_transaction(function(request)
@@ -8,7 +8,7 @@ return run_transaction(function(request)
 
     record.attempt = math.max(0, record.attempt - 1)
     task.delay_task(key, record, request.delay)
-    record.note = request.reason
+    task.set_note(record, request.reason, request.task_reason)
     record.percent = nil
 
     return {key = key, status = task.enqueue(key, record)}

@@ -10,6 +10,6 @@ return run_transaction(function(request)
     end
 
     record.retry_at = nil
-    record.note = nil
+    task.set_note(record, nil)
     return {key = key, status = task.enqueue(key, record)}
 end)

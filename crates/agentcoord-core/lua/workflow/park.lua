@@ -1,5 +1,5 @@
 -- workflow/park: gives up a claim until a saved wait is over. The attempt doesn't count.
--- request {key, token, kind, name, note}
+-- request {key, token, kind, name, note, task_reason}
 -- returns {key, status}
 
 -- Stops a request from making its worker look as if it were waiting too.
@@ -17,7 +17,7 @@ return run_transaction(function(request)
     local key, record = task.require_claim(request.key, request.token)
     task.end_claim(key, record)
     record.attempt = math.max(0, record.attempt - 1)
-    record.note = request.note
+    task.set_note(record, request.note, request.task_reason)
     record.percent = nil
 
     local step_key = workflow.step_key(record.id, request.kind, request.name)

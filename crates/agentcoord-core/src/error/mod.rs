@@ -400,6 +400,8 @@ string_enum! {
         Exhausted = "exhausted",
         /// The operation needs a registered session.
         NoSession = "no_session",
+        /// An edit can't give a task the tag of a group that it isn't in.
+        GroupTag = "group_tag",
         /// Another record already has this ID.
         IdTaken = "id_taken",
         /// An owner can't upgrade its shared lock to an exclusive one, and neither can its descendants.
@@ -445,6 +447,7 @@ impl Policy {
             Self::NotCapable => "this task requires a capability that you don't have",
             Self::Exhausted => "this workspace has run out of fencing tokens; create a new workspace",
             Self::NoSession => "this operation requires a registered agent",
+            Self::GroupTag => "a tag can't start with `in-group:`, and a task can only join a group when it's created",
             Self::IdTaken => {
                 "this ID already belongs to another record; to reuse a `NewTask`, copy it with `with_new_id`"
             }

@@ -2,8 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::facts::flow::set_group_tag;
-use super::{Backoff, Issue, TaskOptions, TaskRecord, check_sorted};
+use super::facts::flow::{parse_group_tag, set_group_tag};
+use super::facts::key::check_own_key;
+use super::{Backoff, Issue, TaskOptions, TaskReason, TaskRecord, check_sorted};
 use crate::content_digest::content_digest;
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
@@ -204,6 +205,12 @@ impl NewTask {
 
         check::names("tags", &self.tags, limits::TAGS)?;
         check_sorted("tags", &self.tags)?;
+        if self.options.group.is_none()
+            && let Some(tag) = self.tags.iter().find(|tag| parse_group_tag(tag).is_some())
+        {
+            let allowed = "a tag that doesn't start with `in-group:`; to put the task in a group, set its group";
+            return Err(Error::invalid("tags", tag, allowed));
+        }
         check::names("requires", &self.requires, limits::TAGS)?;
         check_sorted("requires", &self.requires)?;
 
@@ -220,6 +227,7 @@ impl NewTask {
         self.check_touches()?;
 
         check::nonblank_text_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
+        check_own_key(self.key.as_deref(), &self.requires)?;
         check::blob("description", self.description.as_deref().map(str::as_bytes))?;
         check::blob("payload", self.payload.as_deref().map(str::as_bytes))
     }
@@ -280,6 +288,7 @@ impl From<NewTask> for TaskRecord {
             not_before: new.not_before,
             touches: (!touches.is_empty()).then_some(touches),
             issue: new.issue,
+            reason: Some(TaskReason::Plain),
             ..Self::default()
         }
     }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Issue, TaskChanged, check_sorted};
+use super::{Issue, TaskChanged, TaskReason, check_sorted};
 use crate::error::Result;
 use crate::ids::Id;
 use crate::op::{Blob, Verb, sha256};
@@ -34,6 +34,8 @@ pub struct EditTask {
     pub issue: Option<Issue>,
     /// The name that the new description is stored under. Stored texts never change, so each one needs its own name.
     pub text: Option<String>,
+    /// What the new title stands for.
+    pub task_reason: Option<TaskReason>,
     pub(crate) remove_description: bool,
     #[serde(skip)]
     description: Option<String>,
@@ -49,6 +51,7 @@ impl EditTask {
             tags: None,
             issue: None,
             text: None,
+            task_reason: None,
             remove_description: false,
             description: None,
         }

@@ -1,4 +1,4 @@
-//! The record that continues a task's own, which can't gain a field.
+//! The facts about a task that have to survive when an earlier release rewrites its own record.
 
 use serde::{Deserialize, Serialize};
 

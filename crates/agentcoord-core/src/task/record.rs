@@ -1,6 +1,6 @@
 //! Stored records for tasks.
 
-use super::{Backoff, Issue, TaskStatus};
+use super::{Backoff, Issue, TaskReason, TaskStatus};
 use crate::ids::{Id, Ticket, Token};
 use crate::limits;
 use crate::lock::LockPath;
@@ -96,11 +96,26 @@ record! {
         /// The issue it comes from.
         issue: Issue,
         /// The name of the blob that holds its description, if that has been edited. Defaults to `description`.
-        text: String
+        text: String,
+        /// What its note, error or title stands for. Read it through [`TaskRecord::facts`], because it's missing if an
+        /// earlier release was the last to write the task.
+        #[doc(hidden)]
+        reason: TaskReason
     }
 }
 
 impl TaskRecord {
+    /// Replaces the note with one that's only for people, or removes it.
+    pub(crate) fn set_note(&mut self, note: Option<String>) {
+        self.explain(note, TaskReason::Plain);
+    }
+
+    /// Replaces the note with one that stands for `reason`.
+    pub(crate) fn explain(&mut self, note: Option<String>, reason: TaskReason) {
+        self.note = note;
+        self.reason = Some(reason);
+    }
+
     pub(crate) fn description_name(&self) -> &str {
         self.text.as_deref().unwrap_or("description")
     }

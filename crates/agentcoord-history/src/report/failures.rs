@@ -24,6 +24,8 @@ pub struct ReportedFailure {
     /// Whether its task was completed or its branch landed later on. A check that belongs to neither has succeeded if
     /// the same agent has passed one since.
     pub succeeded_later: bool,
+    /// The short ID of the dropped task that its task is a cancelled copy of.
+    pub stands_in_for: Option<String>,
 }
 
 /// The ways in which work can fail.
@@ -116,13 +118,14 @@ fn find_failed_delegations<'a>(timeline: &'a Timeline, failures: &[ReportedFailu
 }
 
 fn from_task(task: &TaskOutcome, titles: &Titles<'_>) -> Option<ReportedFailure> {
-    let kind = match task.result.clone() {
+    let (kind, stands_in_for) = match task.result.clone() {
         TaskResult::Completed => return None,
-        TaskResult::Failed { reason, will_retry } => FailureKind::Attempt { reason, will_retry },
-        TaskResult::Cancelled { reason } => FailureKind::Cancelled(reason),
+        TaskResult::Failed { reason, will_retry } => (FailureKind::Attempt { reason, will_retry }, None),
+        TaskResult::Cancelled { reason, stands_in_for } => (FailureKind::Cancelled(reason), stands_in_for),
     };
 
     Some(ReportedFailure {
+        stands_in_for,
         at: task.at,
         who: task.who.clone(),
         kind,
@@ -149,6 +152,7 @@ fn from_span(who: &str, span: &Span, titles: &Titles<'_>) -> Option<ReportedFail
     };
 
     Some(ReportedFailure {
+        stands_in_for: None,
         at: span.end,
         who: Some(who.to_owned()),
         kind,

@@ -3,7 +3,7 @@
 use agentcoord::core::agent::Register;
 use agentcoord::core::approval::RequestApproval;
 use agentcoord::core::history::PruneHistory;
-use agentcoord::core::task::DelegateTask;
+use agentcoord::core::task::{DelegateTask, TaskReason};
 use agentcoord::monitoring::activity::Activity;
 use agentcoord::monitoring::outcome::Outcome;
 use agentcoord_testkit::actor::{TestClient, expect_queued, expect_waiting, registration};
@@ -252,6 +252,7 @@ async fn task_that_the_merge_queue_holds_is_not_work_even_if_its_landing_is_inte
         to: to.session().clone(),
         lease,
         note: None,
+        task_reason: TaskReason::Plain,
     };
 
     ada.run(delegate(&queue, None)).await.expect("delegated");

@@ -138,6 +138,8 @@ pub enum TaskResult {
     Cancelled {
         /// Who cancelled it, and why.
         reason: String,
+        /// The short ID of the dropped task that this is a copy of.
+        stands_in_for: Option<String>,
     },
 }
 

@@ -167,7 +167,8 @@ fn find_outcome(
         (None, TaskStatus::Completed) if has_just_finished => (&task.name, TaskResult::Completed),
         (None, TaskStatus::Cancelled) if has_just_finished => {
             let reason = task.error.clone().unwrap_or_default();
-            (&task.name, TaskResult::Cancelled { reason })
+            let stands_in_for = task.facts().stands_in_for();
+            (&task.name, TaskResult::Cancelled { reason, stands_in_for })
         }
         _ => return None,
     };

@@ -7,7 +7,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::facts::import::{KEY_PREFIX, SUSPENDED_MARK};
-use agentcoord::core::task::{CancelTask, NewTask, RedriveTask, SettleTask};
+use agentcoord::core::task::{CancelTask, NewTask, RedriveTask, SettleTask, TaskReason};
 
 use super::changes::{Diff, Edit, ExistingTask, PlannedTask};
 use super::keys::reconcile_keys;
@@ -73,7 +73,12 @@ impl<'a> DiffBuilder<'a> {
                 self.record(Mismatch::Suspended, format!("{name}, {reason}"));
 
                 let reason = Some(format!("{reason} in {} {SUSPENDED_MARK}", excerpt(self.file)));
-                Vec::from_iter(is_queued.then_some(Edit::Cancel(CancelTask { key, reason })))
+                let cancel = CancelTask {
+                    key,
+                    reason,
+                    task_reason: TaskReason::Suspended,
+                };
+                Vec::from_iter(is_queued.then_some(Edit::Cancel(cancel)))
             }
             Decision::Resume => vec![Edit::Requeue(RedriveTask { key })],
             Decision::Complete => {

@@ -221,8 +221,8 @@ fn handle_closed_issue(number: u32, task: &Keyed<TaskRecord>, reporter: &dyn Rep
         return None;
     }
 
-    Some(Edit::Cancel(CancelTask {
-        key: task.key.clone(),
-        reason: Some(format!("issue #{number} was closed")),
-    }))
+    Some(Edit::Cancel(CancelTask::new(
+        task.key.clone(),
+        Some(format!("issue #{number} was closed")),
+    )))
 }

@@ -137,7 +137,7 @@ async fn a_new_task_waits_for_a_dependency_that_failed_and_ticking_never_requeue
     let workspace = Workspace::new().await;
     workspace.import("- [ ] a").await;
     let key = workspace.task("a").await.key;
-    workspace.run(CancelTask { key, reason: None }).await;
+    workspace.run(CancelTask::new(key, None)).await;
 
     workspace.import("- [ ] a\n- [ ] b\n  Depends on: a").await;
     assert_eq!(workspace.claimable().await, NOTHING);

@@ -153,7 +153,7 @@ impl Subject<'_> {
             let key = task.key.clone();
             make_cancellable(connection, &actor, task).await?;
             let reason = Some(format!("the work of {} is being dropped", entry.id));
-            match connection.run(&actor, CancelTask { key, reason }).await {
+            match connection.run(&actor, CancelTask::new(key, reason)).await {
                 // If it has just landed, it's reverted with the rest.
                 Ok(_) | Err(agentcoord::Error::WrongState { .. }) => {}
                 Err(error) => return Err(error.into()),

@@ -11,7 +11,7 @@ use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::facts::dropped;
 use agentcoord::core::task::facts::run::{FOLLOW_UP, is_mark_tag};
-use agentcoord::core::task::{CancelTask, CreateTasks, EditTask, NewTask, Task};
+use agentcoord::core::task::{CancelTask, CreateTasks, EditTask, NewTask, Task, TaskReason, TaskStatus};
 
 use super::{Entry, RunRecord};
 use crate::error::Result;
@@ -51,6 +51,9 @@ impl RunRecord {
         let tags = task.tags.iter().filter(|tag| !self.tags().contains(tag)).cloned();
         let mut request = EditTask::new(task.id.clone()).tags(tags.collect()).description(None);
         request.title = Some(format!("{}{}", dropped::TITLE_PREFIX, to_note(&task.title)));
+        if task.status == TaskStatus::Completed {
+            request.task_reason = Some(TaskReason::Dropped);
+        }
         connection.run(&Actor::System, request).await?;
         Ok(())
     }
@@ -66,6 +69,7 @@ impl RunRecord {
         let request = CancelTask {
             key: id.to_string(),
             reason: Some(dropped::write_reason(&old.key)),
+            task_reason: TaskReason::StandsInFor(old.key.clone()),
         };
         match connection.run(&Actor::System, request).await {
             Ok(_) | Err(Error::WrongState { .. }) => {}

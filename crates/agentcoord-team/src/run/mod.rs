@@ -15,7 +15,9 @@ use std::time::Duration;
 use agentcoord::backend::Connection;
 use agentcoord::core::ids::{Id, IdPrefix, Token};
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::{CompleteTask, FailTask, ReleaseTask, SnoozeTask, Task, TaskDetail, TaskStatus};
+use agentcoord::core::task::{
+    CompleteTask, FailTask, ReleaseTask, SnoozeTask, Task, TaskDetail, TaskReason, TaskStatus,
+};
 use agentcoord::settings::keys::LAND_TIMEOUT;
 use agentcoord::{CoordinationClient, audit};
 use agentcoord_caller::Invocation;
@@ -50,8 +52,8 @@ const FILES_PER_SEAT: u64 = 256;
 pub(crate) enum Release {
     /// The task keeps all its attempts.
     Requeue,
-    /// The same, but nobody gets it for this long.
-    Snooze(Duration, String),
+    /// The same, but nobody gets it for this long. The text becomes its note, which stands for the reason.
+    Snooze(Duration, String, TaskReason),
     /// It's tried again if it has attempts left.
     Retry(String),
     /// It isn't tried again.
@@ -313,7 +315,7 @@ impl Run {
 
         match release {
             Release::Requeue => drop(self.connection.run(&actor, ReleaseTask { key, token }).await?),
-            Release::Snooze(delay, reason) => {
+            Release::Snooze(delay, reason, task_reason) => {
                 let delay = millis(*delay);
                 let reason = Some(to_note(reason));
                 let request = SnoozeTask {
@@ -321,6 +323,7 @@ impl Run {
                     token,
                     delay,
                     reason,
+                    task_reason: task_reason.clone(),
                 };
                 self.connection.run(&actor, request).await?;
             }

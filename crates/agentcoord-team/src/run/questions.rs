@@ -6,7 +6,7 @@ use agentcoord::CoordinationClient;
 use agentcoord::core::board::{ThreadStatus, UpdateThread};
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::facts::run::WAITING_FOR_ANSWER;
-use agentcoord::core::task::{TaskStatus, WakeTask};
+use agentcoord::core::task::{TaskReason, TaskStatus, WakeTask};
 use agentcoord::monitoring::attention::QUESTION_TAG;
 
 use crate::error::Result;
@@ -21,7 +21,7 @@ pub(crate) const MAX_WAIT: Duration = Duration::from_secs(365 * 24 * 3_600);
 
 /// Returns the way to end the claim on a task that has an open question.
 pub(crate) fn until_answered() -> Release {
-    Release::Snooze(MAX_WAIT, WAITING_FOR_ANSWER.to_owned())
+    Release::Snooze(MAX_WAIT, WAITING_FOR_ANSWER.to_owned(), TaskReason::AwaitingAnswer)
 }
 
 /// Posts a question, and returns its thread. The reply would interrupt the seat's next task, so it's not from the seat.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use agentcoord::core::task::TaskReason;
 use agentcoord_git::CommitId;
 
 use crate::error::{Result, TeamError};
@@ -32,7 +33,7 @@ impl Run {
         let cause = match error {
             // Stopping interrupts whatever is running.
             _ if self.is_stopping() => return Release::Requeue,
-            _ if error.is_temporary() => return Release::Snooze(RETRY_DELAY, error.to_string()),
+            _ if error.is_temporary() => return Release::Snooze(RETRY_DELAY, error.to_string(), TaskReason::Plain),
             TeamError::RemoteUnavailable(_) => Cause::Remote,
             TeamError::SetupFails { has_passed: true, .. } => Cause::Setup,
             TeamError::SetupFails { has_passed: false, .. } => Cause::UnprovenSetup,
@@ -55,6 +56,6 @@ impl Run {
             reason: format!("will be tried again: {reason}"),
         });
         // The queue counts in milliseconds.
-        Release::Snooze(pause.max(Duration::from_millis(1)), reason)
+        Release::Snooze(pause.max(Duration::from_millis(1)), reason, TaskReason::Plain)
     }
 }

@@ -8,7 +8,7 @@ use agentcoord::CoordinationClient;
 use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::facts::run::{WAITING_FOR_TASKS, is_wait_tag, wait_tag};
-use agentcoord::core::task::{EditTask, Task, TaskStatus, WakeTask};
+use agentcoord::core::task::{EditTask, Task, TaskReason, TaskStatus, WakeTask};
 use agentcoord_plan::TaskLabel;
 
 use crate::error::Result;
@@ -20,7 +20,7 @@ use crate::tasks::{drop_superseded, is_open, list_awaited_marks, waits_for};
 
 /// Returns the way to end the claim on a task that's waiting for others.
 pub(crate) fn until_others_are_done() -> Release {
-    Release::Snooze(MAX_WAIT, WAITING_FOR_TASKS.to_owned())
+    Release::Snooze(MAX_WAIT, WAITING_FOR_TASKS.to_owned(), TaskReason::AwaitingTasks)
 }
 
 /// Finds the tasks that an agent's closing line names by their IDs or labels, as in `T1/T2` or `Task 2, Task 3`.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentcoord::CoordinationClient;
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::{DelegateTask, TaskDetail};
+use agentcoord::core::task::{DelegateTask, TaskDetail, TaskReason};
 use agentcoord_git::CommitId;
 use tokio::sync::SemaphorePermit;
 
@@ -147,7 +147,11 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         // An earlier job has lost its claim on this task, and still has to park its work.
         if run.has_job(&mark) {
             let note = "its work is being saved".to_owned();
-            return Ok(Readiness::NotReady(Release::Snooze(RETRY_DELAY, note)));
+            return Ok(Readiness::NotReady(Release::Snooze(
+                RETRY_DELAY,
+                note,
+                TaskReason::Plain,
+            )));
         }
 
         // The order matters here. A task lands before it's marked as done, so if the awaited tasks are done, a target
@@ -209,6 +213,7 @@ impl<'scope, 'run> Seat<'scope, 'run> {
                 to: own_session,
                 lease: None,
                 note: None,
+                task_reason: TaskReason::Plain,
             };
             self.run.connection.run(&holder, request).await?;
         }

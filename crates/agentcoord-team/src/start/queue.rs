@@ -262,10 +262,7 @@ impl Writer<'_> {
         self.connection.run(&self.actor, request).await?;
 
         if !task.status.is_final() {
-            let request = CancelTask {
-                key: task.key.clone(),
-                reason: Some(reason.to_owned()),
-            };
+            let request = CancelTask::new(task.key.clone(), Some(reason.to_owned()));
             self.connection.run(&self.actor, request).await?;
         }
         Ok(())

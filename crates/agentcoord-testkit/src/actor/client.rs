@@ -299,10 +299,7 @@ impl TestClient {
 
     /// Cancels a task.
     pub async fn cancel(&self, key: &str, reason: Option<&str>) -> Result<TaskChanged> {
-        let body = CancelTask {
-            key: key.to_owned(),
-            reason: reason.map(str::to_owned),
-        };
+        let body = CancelTask::new(key.to_owned(), reason.map(str::to_owned));
         self.run(body).await
     }
 

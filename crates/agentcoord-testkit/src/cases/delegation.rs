@@ -3,7 +3,7 @@
 use agentcoord_core::Error;
 use agentcoord_core::lock::AcquireLock;
 use agentcoord_core::owner::Lane;
-use agentcoord_core::task::{Claim, ClaimRef, DelegateTask, TaskStatus};
+use agentcoord_core::task::{Claim, ClaimRef, DelegateTask, TaskReason, TaskStatus};
 
 use crate::actor::{Scene, TestClient, expect_granted, lock_request};
 use crate::assert_err;
@@ -15,6 +15,7 @@ fn delegate(claim: &ClaimRef, to: &TestClient, lease: Option<u64>) -> DelegateTa
         to: to.session().clone(),
         lease,
         note: Some("landing".to_owned()),
+        task_reason: TaskReason::Plain,
     }
 }
 

@@ -4,7 +4,7 @@ use agentcoord_core::Error;
 use agentcoord_core::ids::Csn;
 use agentcoord_core::limits;
 use agentcoord_core::task::{
-    Claim, CreateTasks, Dependency, DependencyState, NewTask, SettleTask, SnoozeTask, TaskStatus, WakeTask,
+    Claim, CreateTasks, Dependency, DependencyState, NewTask, SettleTask, SnoozeTask, TaskReason, TaskStatus, WakeTask,
 };
 use agentcoord_core::time::Clock;
 
@@ -244,6 +244,7 @@ pub async fn a_woken_task_can_be_claimed_at_once(scene: Scene) {
         token: scene.task(&key).await.token.expect("claimed"),
         delay: 3_600_000,
         reason: None,
+        task_reason: TaskReason::Plain,
     };
     ada.run(snooze).await.expect("claimed");
 

@@ -2,7 +2,7 @@
 
 use agentcoord_core::lock::AcquireLock;
 use agentcoord_core::owner::Lane;
-use agentcoord_core::task::{Claim, ClaimRef, NewTask, SnoozeTask, TaskStatus};
+use agentcoord_core::task::{Claim, ClaimRef, NewTask, SnoozeTask, TaskReason, TaskStatus};
 use agentcoord_core::{Error, limits};
 
 use crate::actor::{Scene, expect_granted, lock_request};
@@ -14,6 +14,7 @@ fn snooze(claim: &ClaimRef, delay: u64) -> SnoozeTask {
         token: claim.token,
         delay,
         reason: Some("rate limited".to_owned()),
+        task_reason: TaskReason::Plain,
     }
 }
 

@@ -59,7 +59,7 @@ impl Generator {
 
         if task.status != TaskStatus::Cancelled && task.token == Some(claim.token) {
             let (key, reason) = (claim.key, None);
-            return Some(self.encode(actor, CancelTask { key, reason }));
+            return Some(self.encode(actor, CancelTask::new(key, reason)));
         }
         let mut body = SaveStep::new(task.id, claim.token, StepKind::Step { order: 0 }, LATE_STEP.to_owned())
             .with_value("1".to_owned());
@@ -97,7 +97,7 @@ impl Generator {
                         },
                     )
                 }
-                None => self.encode(actor, CancelTask { key, reason: None }),
+                None => self.encode(actor, CancelTask::new(key, None)),
             };
         }
 

@@ -6,7 +6,7 @@ use agentcoord_core::op::Actor;
 use agentcoord_core::task::{
     AssignTask, Backoff, CancelTask, CancelTasks, ClaimTask, CompleteTask, ConfirmTask, DelegateTask, EditTask,
     EndTask, ExtendTask, FailTask, FilteredTurn, Issue, NewTask, NextTasks, ProgressTask, ProlongTask, RedriveTask,
-    ReleaseTask, SettleTask, SkippedGroup, SnoozeTask, StartTask, TurnTasks, WakeTask, WithdrawTask,
+    ReleaseTask, SettleTask, SkippedGroup, SnoozeTask, StartTask, TaskReason, TurnTasks, WakeTask, WithdrawTask,
 };
 
 use super::flow::CLEANUP_TAG;
@@ -234,7 +234,9 @@ impl Generator {
         edit.title = self.maybe(2, format!("task {number}"));
         edit.priority = self.maybe(2, priority);
         edit.issue = self.maybe(2, issue);
-        if let Some(tags) = self.maybe(2, tags) {
+        edit.task_reason = self.maybe(4, TaskReason::Dropped);
+        if let Some(mut tags) = self.maybe(2, tags) {
+            tags.extend(self.maybe(8, "in-group:other".to_owned()));
             edit = edit.tags(tags);
         }
         if self.random.one_in(2) {
@@ -346,7 +348,15 @@ impl Generator {
                     keys.extend([key, self.pick_task()]);
                     return self.encode(actor, CancelTasks::new(keys, reason));
                 }
-                self.encode(actor, CancelTask { key, reason })
+                let task_reason = self.maybe(2, TaskReason::Suspended).unwrap_or_default();
+                self.encode(
+                    actor,
+                    CancelTask {
+                        key,
+                        reason,
+                        task_reason,
+                    },
+                )
             }
             34..38 => {
                 let actor = self.pick_actor();
@@ -386,6 +396,7 @@ impl Generator {
                     to: to.unwrap_or_else(|| self.random.id()),
                     lease: self.maybe(2, lease),
                     note: self.maybe(2, "landing".to_owned()),
+                    task_reason: self.maybe(2, TaskReason::Landing).unwrap_or_default(),
                 };
                 self.encode(actor, body)
             }
@@ -401,6 +412,7 @@ impl Generator {
                     token,
                     delay,
                     reason,
+                    task_reason: self.maybe(2, TaskReason::AwaitingAnswer).unwrap_or_default(),
                 };
                 self.encode(actor, body)
             }

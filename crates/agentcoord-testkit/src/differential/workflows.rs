@@ -120,20 +120,8 @@ impl Generator {
         let any = self.pick_workflow(|_| true).map(|(key, _)| key);
 
         Some(match self.random.below(32) {
-            0..3 => self.encode(
-                actor,
-                CancelTask {
-                    key: waiting?,
-                    reason: None,
-                },
-            ),
-            3 => self.encode(
-                actor,
-                CancelTask {
-                    key: any?,
-                    reason: None,
-                },
-            ),
+            0..3 => self.encode(actor, CancelTask::new(waiting?, None)),
+            3 => self.encode(actor, CancelTask::new(any?, None)),
             4..8 => self.encode(actor, RedriveTask { key: stopped? }),
             8..10 => self.encode(actor, RestartTask { key: waiting? }),
             10 => self.encode(actor, RestartTask { key: stopped? }),

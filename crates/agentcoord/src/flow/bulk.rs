@@ -130,10 +130,7 @@ impl Connection {
         }
 
         for key in left {
-            let request = CancelTask {
-                key: key.clone(),
-                reason: reason.clone(),
-            };
+            let request = CancelTask::new(key.clone(), reason.clone());
             let current = selection.reread(&self.store().await?, key).await?;
             if current.is_some() && has_applied(self.run(actor, request).await)? {
                 cancelled.push(key.clone());

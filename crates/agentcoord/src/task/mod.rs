@@ -32,6 +32,7 @@ use agentcoord_core::op::Verb;
 use agentcoord_core::owner::{Lane, Owner};
 use agentcoord_core::task::{
     ClaimRef, CompleteTask, ExtendTask, FailTask, ProgressTask, ReleaseTask, SnoozeTask, StartTask, TaskChanged,
+    TaskReason,
 };
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::ParkTask;
@@ -423,6 +424,7 @@ impl Task {
                     token,
                     delay: millis(*delay),
                     reason,
+                    task_reason: TaskReason::Plain,
                 })
                 .await
             }

@@ -174,10 +174,7 @@ impl CoordinationClient {
     /// # Errors
     /// `NotFound` if the task doesn't exist, or `WrongState` if it has already finished.
     pub async fn cancel_task(&self, id: &str, reason: Option<String>) -> Result<()> {
-        let request = CancelTask {
-            key: id.to_owned(),
-            reason,
-        };
+        let request = CancelTask::new(id.to_owned(), reason);
         self.run(request).await?;
         self.connection().finish_cancelling().await;
         Ok(())

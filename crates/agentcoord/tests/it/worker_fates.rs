@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::{AssignTask, CompleteTask, DelegateTask, TaskStatus};
+use agentcoord::core::task::{AssignTask, CompleteTask, DelegateTask, TaskReason, TaskStatus};
 use agentcoord::worker::WorkerSummary;
 use agentcoord::{CoordinationClient, Failure, NewTask, Task};
 use tokio::sync::mpsc;
@@ -132,6 +132,7 @@ async fn delegate(from: &CoordinationClient, task: &Task, to: &CoordinationClien
         to: to.session_id().clone(),
         lease: None,
         note: Some(note.to_owned()),
+        task_reason: TaskReason::Plain,
     };
     from.run(request).await.unwrap();
 }

@@ -6,7 +6,6 @@ use std::collections::HashSet;
 use agentcoord::backend::EngineKind;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::redact;
-use agentcoord::core::task::facts::dropped;
 use agentcoord_history::BackendSwitch;
 use agentcoord_history::report::{
     AgentTime, Collision, CollisionKind, FailureKind, Report, ReportedFailure, TaskName, WaitCause,
@@ -94,12 +93,11 @@ pub(super) fn write(layout: &mut Layout<'_>, report: &Report) {
 fn take_out_dropped(mut report: Report) -> (Report, Vec<[String; 2]>) {
     let mut rows = Vec::new();
     report.failures.retain(|failure| {
-        let (FailureKind::Cancelled(reason), Some(task)) = (&failure.kind, &failure.task) else {
+        let (Some(original), Some(task)) = (&failure.stands_in_for, &failure.task) else {
             return true;
         };
-        let original = dropped::parse_reason(reason);
-        rows.extend(original.map(|id| [id.to_owned(), task.title.clone().unwrap_or_default()]));
-        original.is_none()
+        rows.push([original.clone(), task.title.clone().unwrap_or_default()]);
+        false
     });
     report.finished.retain(|task| rows.iter().all(|[id, _]| *id != task.id));
     (report, rows)

@@ -98,7 +98,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     make_cancellable(context.connection().await?, &actor, &task).await?;
 
     let reason = args.reason;
-    match change_task(context, &actor, &task.key, |key| CancelTask { key, reason }).await {
+    match change_task(context, &actor, &task.key, |key| CancelTask::new(key, reason)).await {
         Ok(cancelled) => {
             if args.revert {
                 context.note("that task wasn't finished, so there's nothing to revert");

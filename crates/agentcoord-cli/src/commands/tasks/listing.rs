@@ -184,7 +184,7 @@ pub(crate) async fn to_views(context: &Context, mut tasks: Vec<Task>) -> Vec<Tas
         missing = list_missing_work(context, &tasks).await;
         // People see a dropped task once, without its stand-in.
         let listed: HashSet<String> = tasks.iter().map(|task| task.key.clone()).collect();
-        tasks.retain(|task| task.facts().stands_in_for().is_none_or(|key| !listed.contains(key)));
+        tasks.retain(|task| task.facts().stands_in_for().is_none_or(|key| !listed.contains(&key)));
     }
 
     let to_view = |task: Task| {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use agentcoord::core::task::{ReleaseTask, SnoozeTask};
+use agentcoord::core::task::{ReleaseTask, SnoozeTask, TaskReason};
 use agentcoord_caller::is_agent;
 use agentcoord_util::duration;
 
@@ -49,6 +49,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
                 token,
                 delay: duration::millis(delay),
                 reason: args.reason,
+                task_reason: TaskReason::Plain,
             };
             task.change(context, body).await?
         }

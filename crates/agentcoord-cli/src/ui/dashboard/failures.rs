@@ -43,13 +43,7 @@ pub(super) async fn resolve_failures(
             Remedy::Retry => connection.run(&actor, RedriveTask { key }).await,
             Remedy::Cancel { reason } => {
                 connection
-                    .run(
-                        &actor,
-                        CancelTask {
-                            key,
-                            reason: Some(reason.to_owned()),
-                        },
-                    )
+                    .run(&actor, CancelTask::new(key, Some(reason.to_owned())))
                     .await
             }
         };

@@ -14,6 +14,7 @@ mod retry;
 mod show;
 mod snooze;
 mod titles;
+mod user_texts;
 mod wait;
 pub(crate) mod work;
 mod work_output;

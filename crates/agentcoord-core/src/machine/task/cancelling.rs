@@ -17,7 +17,7 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::{KeyRecord, TaskRecord};
 use crate::table::pad;
-use crate::task::{CancelTask, CancelTasks, Cancelling, TaskChanged, TaskStatus};
+use crate::task::{CancelTask, CancelTasks, Cancelling, TaskChanged, TaskReason, TaskStatus};
 
 pub(in crate::machine) fn cancel(txn: &mut Transaction<'_>, request: CancelTask) -> TransactionResult<TaskChanged> {
     let by = txn.require_principal()?;
@@ -30,7 +30,8 @@ pub(in crate::machine) fn cancel(txn: &mut Transaction<'_>, request: CancelTask)
         ));
     }
 
-    cancel_task(txn, &key, task, describe_cancellation(&by, request.reason))?;
+    let reason = describe_cancellation(&by, request.reason);
+    cancel_task(txn, &key, task, reason, request.task_reason)?;
     Ok(changed_reply(key, TaskStatus::Cancelled))
 }
 
@@ -60,9 +61,11 @@ pub(super) fn cancel_task(
     key: &str,
     mut task: TaskRecord,
     reason: String,
+    task_reason: TaskReason,
 ) -> TransactionResult<()> {
     leave_line(txn, key, &mut task)?;
     task.error = Some(reason);
+    task.reason = Some(task_reason);
 
     // Ending the claim clears both.
     let ticket = task.ticket.clone();
@@ -99,7 +102,7 @@ pub(in crate::machine) fn cancel_list(
         }
 
         if let Some(task) = txn.get::<TaskRecord>(key)?.filter(|task| !task.status.is_final()) {
-            cancel_task(txn, key, task, reason.clone())?;
+            cancel_task(txn, key, task, reason.clone(), TaskReason::Plain)?;
         }
         reads += 1;
         keys = rest;

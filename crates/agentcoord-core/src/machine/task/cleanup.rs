@@ -18,7 +18,7 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{DependencyRecord, KeyRecord, TaskRecord};
 use crate::table::index;
 use crate::task::facts::cleanup::{CLEANUP_CAPABILITY, cleanup_key};
-use crate::task::{DependencyState, Membership, TaskEnding, TaskExtras, TaskOptions, TaskStatus};
+use crate::task::{DependencyState, Membership, TaskEnding, TaskExtras, TaskOptions, TaskReason, TaskStatus};
 use crate::time::NEVER;
 
 /// Stores the options that a new task will need later, if it has any.
@@ -87,6 +87,7 @@ pub(super) fn follow_ending(
         key: Some(cleanup_key(key)),
         // The run's worker wakes it sooner.
         retry_at: stopping.map(|_| txn.now + limits::CLEANUP_DELAY),
+        reason: Some(TaskReason::Plain),
         ..TaskRecord::default()
     };
     enqueue(txn, &new_key, cleanup)?;

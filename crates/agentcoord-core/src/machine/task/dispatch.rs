@@ -200,7 +200,7 @@ pub(super) fn begin_claim(
     task.claimed_at = Some(txn.wall);
 
     // The note and progress belong to the previous attempt.
-    task.note = None;
+    task.set_note(None);
     task.percent = None;
     task.search = None;
     task.passed_over = None;

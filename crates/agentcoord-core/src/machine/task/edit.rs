@@ -5,9 +5,10 @@ use super::dispatch::make_ready;
 use super::group::find_membership;
 use super::placement::{enqueue, leave_line};
 use crate::error::Noun;
+use crate::error::Policy;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
-use crate::task::facts::flow::set_group_tag;
+use crate::task::facts::flow::{parse_group_tag, set_group_tag};
 use crate::task::{EditTask, TaskChanged, TaskStatus};
 
 pub(in crate::machine) fn edit(txn: &mut Transaction<'_>, request: EditTask) -> TransactionResult<TaskChanged> {
@@ -18,6 +19,7 @@ pub(in crate::machine) fn edit(txn: &mut Transaction<'_>, request: EditTask) -> 
     task.priority = request.priority.unwrap_or(task.priority);
     task.tags = request.tags.unwrap_or(task.tags);
     task.issue = request.issue.or(task.issue);
+    task.reason = request.task_reason.or(task.reason);
     if request.text.is_some() || request.remove_description {
         replace_description(txn, &mut task, request.text);
     }
@@ -41,10 +43,16 @@ fn put_edited(txn: &mut Transaction<'_>, key: String, mut task: TaskRecord) -> T
     let mut stored = txn.get::<TaskRecord>(&key)?.unwrap_or_default();
     if let Some(member) = find_membership(txn, &stored)? {
         set_group_tag(&mut task.tags, &member.group);
+    } else if let Some(tag) = task
+        .tags
+        .iter()
+        .find(|tag| parse_group_tag(tag).is_some() && !stored.tags.contains(tag))
+    {
+        return Err(Policy::GroupTag.refuse_value(tag).into());
     }
 
     let status = if leave_line(txn, &key, &mut stored)? {
-        task.note = None;
+        task.set_note(None);
         enqueue(txn, &key, task)?
     } else if task.status == TaskStatus::Pending {
         // With new tags, it may match a waiting claim.

@@ -36,7 +36,7 @@ impl Line {
         mut task: TaskRecord,
     ) -> TransactionResult<()> {
         task.status = TaskStatus::Blocked;
-        task.note = Some(self.hold.note().to_owned());
+        task.set_note(Some(self.hold.note().to_owned()));
         task.search = None;
 
         txn.put(&self.position(rank, key), &marker(NEVER))?;

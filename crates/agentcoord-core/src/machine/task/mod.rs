@@ -157,7 +157,9 @@ pub(super) fn progress(txn: &mut Transaction<'_>, request: ProgressTask) -> Tran
     let (key, mut task) = require_claim(txn, &request.key, request.token)?;
 
     task.status = TaskStatus::InProgress;
-    task.note = request.note.or(task.note);
+    if request.note.is_some() {
+        task.set_note(request.note);
+    }
     task.percent = request.percent.or(task.percent);
 
     txn.put(&key, &task)?;
@@ -193,7 +195,7 @@ pub(super) fn delegate(txn: &mut Transaction<'_>, request: DelegateTask) -> Tran
         lock::release_claim_locks(txn, &previous, &key, request.token)?;
     }
     task.deadline = request.lease.map(|lease| txn.now + lease);
-    task.note = request.note;
+    task.explain(request.note, request.task_reason);
 
     txn.put(&key, &task)?;
     Ok(changed_reply(key, task.status))
@@ -212,7 +214,9 @@ pub(super) fn settle(txn: &mut Transaction<'_>, request: SettleTask) -> Transact
     }
 
     leave_line(txn, &key, &mut task)?;
-    task.note = request.note.or(task.note);
+    if request.note.is_some() {
+        task.set_note(request.note);
+    }
     finish_task(txn, &key, task, TaskStatus::Completed)?;
     txn.work.cue(Cue::Abandoned, &key);
     Ok(changed_reply(key, TaskStatus::Completed))
@@ -226,7 +230,7 @@ pub(super) fn wake(txn: &mut Transaction<'_>, request: WakeTask) -> TransactionR
     }
 
     task.retry_at = None;
-    task.note = None;
+    task.set_note(None);
     let status = enqueue(txn, &key, task)?;
     Ok(changed_reply(key, status))
 }
@@ -248,7 +252,7 @@ pub(super) fn snooze(txn: &mut Transaction<'_>, request: SnoozeTask) -> Transact
 
     task.attempt = task.attempt.saturating_sub(1);
     delay_task(txn, &key, &mut task, request.delay)?;
-    task.note = request.reason;
+    task.explain(request.reason, request.task_reason);
     task.percent = None;
 
     let status = enqueue(txn, &key, task)?;

@@ -58,6 +58,6 @@ pub(super) fn leave_line(txn: &mut Transaction<'_>, key: &str, task: &mut TaskRe
         Some(Hold::Pause) => paused::leave_line(txn, key, task)?,
         None => return Ok(false),
     }
-    task.note = None;
+    task.set_note(None);
     Ok(true)
 }

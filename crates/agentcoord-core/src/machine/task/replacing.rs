@@ -8,7 +8,7 @@ use crate::error::{Noun, Refusal};
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
-use crate::task::{Group, Hold, Roster};
+use crate::task::{Group, Hold, Roster, TaskReason};
 
 /// Clears the way for the task `new_key`, which `by` is about to add to a group.
 pub(super) fn replace_tasks(txn: &mut Transaction<'_>, name: &str, new_key: &str, by: &str) -> TransactionResult<()> {
@@ -26,7 +26,7 @@ pub(super) fn replace_tasks(txn: &mut Transaction<'_>, name: &str, new_key: &str
     let reason = describe_cancellation(by, Some(format!("replaced by task {new_key}")));
     for key in keys {
         let task = txn.get::<TaskRecord>(&key)?.unwrap_or_default();
-        cancel_task(txn, &key, task.clone(), reason.clone())?;
+        cancel_task(txn, &key, task.clone(), reason.clone(), TaskReason::Plain)?;
 
         // With a limit above 1, a group doesn't usually wait for cleanups.
         for cleanup in cleanup::list_own_unfinished(txn, &key, &task)? {

@@ -8,7 +8,7 @@ use crate::error::Noun;
 use crate::key_table::KeyKind;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{DependencyRecord, KeyRecord, TaskRecord};
-use crate::task::{NewTask, TaskStatus};
+use crate::task::{NewTask, TaskReason, TaskStatus};
 
 /// Frees a key, and returns the task that had it. Unless the request `queues`, a task that can still run keeps its key.
 pub(super) fn free_key(
@@ -41,7 +41,7 @@ pub(super) fn free_key(
 
 fn supersede(txn: &mut Transaction<'_>, key: &str, task: TaskRecord, by: &str, why: &str) -> TransactionResult<()> {
     let reason = describe_cancellation(by, Some(format!("{why}, and has been rerun")));
-    cancel_task(txn, key, task, reason)
+    cancel_task(txn, key, task, reason, TaskReason::Plain)
 }
 
 /// Gives up on a task that has been rerun, if it has failed. Otherwise, a bulk retry could run it beside the new one.

@@ -135,7 +135,7 @@ pub(in crate::machine) fn requeue(
     task.crashes = 0;
     task.completed_at = None;
     task.error = None;
-    task.note = None;
+    task.set_note(None);
     task.percent = None;
 
     let status = enqueue(txn, key, task)?;

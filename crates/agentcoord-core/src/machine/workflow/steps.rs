@@ -42,7 +42,7 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> 
         // A task that gets further each time isn't what's killing its workers.
         task.crashes = 0;
         task.status = TaskStatus::InProgress;
-        task.note = Some(request.name);
+        task.set_note(Some(request.name));
         txn.put(&key, &task)?;
     }
     Ok(StepSaved { until })

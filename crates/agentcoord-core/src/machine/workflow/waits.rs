@@ -64,7 +64,7 @@ pub(in crate::machine) fn park(txn: &mut Transaction<'_>, request: ParkTask) -> 
     let (key, mut task) = task::require_claim(txn, &request.key, request.token)?;
     task::end_claim(txn, &key, &mut task)?;
     task.attempt = task.attempt.saturating_sub(1);
-    task.note = Some(request.note);
+    task.explain(Some(request.note), request.task_reason);
     task.percent = None;
 
     let step_key = step_key(&task.id, request.kind.word(), &request.name);
@@ -142,7 +142,7 @@ fn check_wait(
     let Some(check_at) = find_next_check(txn, &task.id, &mut parking)? else {
         forget_wait(txn, key)?;
         task.retry_at = None;
-        task.note = None;
+        task.set_note(None);
         return task::enqueue(txn, key, task);
     };
 

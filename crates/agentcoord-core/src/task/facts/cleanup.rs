@@ -18,16 +18,22 @@ pub(crate) fn cleanup_key(task: &str) -> String {
     format!("{KEY_PREFIX}{task}")
 }
 
+/// Returns the short ID that [`cleanup_key`] was given, if a task with this key and these requirements is a cleanup.
+pub(super) fn parse_cleanup_key<'a>(key: Option<&'a str>, requires: &[String]) -> Option<&'a str> {
+    let task = key?.strip_prefix(KEY_PREFIX)?;
+    (requires == [CLEANUP_CAPABILITY]).then_some(task)
+}
+
 /// Returns whether a claim for these tags has [`CLEANUP_CAPABILITY`].
 pub(crate) fn names_a_cleanup(tags: &[String]) -> bool {
     tags.iter().any(|tag| tag.ends_with(CLEANUP_SUFFIX))
 }
 
+#[doc(hidden)]
 impl<'a> TaskFacts<'a> {
     /// Returns the short ID of the task that this one cleans up after, if it's a cleanup task.
     #[must_use]
     pub fn cleanup_of(self) -> Option<&'a str> {
-        let task = self.task.key.as_deref()?.strip_prefix(KEY_PREFIX)?;
-        (self.task.requires == [CLEANUP_CAPABILITY]).then_some(task)
+        parse_cleanup_key(self.task.key.as_deref(), &self.task.requires)
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! A completed task can't be cancelled. So it's renamed, and a cancelled copy stands in for it.
 
-use super::{TaskFacts, is_id};
-use crate::task::status::TaskStatus;
+use super::TaskFacts;
+use crate::task::TaskReason;
 
 /// What people see as the state of either task.
 pub const WORD: &str = "dropped";
@@ -16,34 +16,20 @@ pub fn write_reason(key: &str) -> String {
     format!("the work of {key} was dropped")
 }
 
-/// Returns the short ID that [`write_reason`] was given, if a text ends with that reason.
-#[must_use]
-pub fn parse_reason(text: &str) -> Option<&str> {
-    let (_, key) = text.strip_suffix(" was dropped")?.rsplit_once("the work of ")?;
-    is_id(key).then_some(key)
-}
-
-impl<'a> TaskFacts<'a> {
+#[doc(hidden)]
+impl TaskFacts<'_> {
     /// Returns whether a team has dropped the task's work, or it [stands in](Self::stands_in_for) for such a task.
     #[must_use]
     pub fn is_dropped(self) -> bool {
-        match self.task.status {
-            // A task that still has its target is still in the run, whatever the plan calls it.
-            TaskStatus::Completed => self.has_dropped_title() && self.is_part_of_run() && self.target().is_none(),
-            _ => self.stands_in_for().is_some(),
-        }
+        matches!(self.reason(), TaskReason::Dropped | TaskReason::StandsInFor(_))
     }
 
     /// Returns the short ID of the dropped task that this is a cancelled copy of.
     #[must_use]
-    pub fn stands_in_for(self) -> Option<&'a str> {
-        match self.task.status {
-            TaskStatus::Cancelled => parse_reason(self.task.error.as_deref()?),
+    pub fn stands_in_for(self) -> Option<String> {
+        match self.reason() {
+            TaskReason::StandsInFor(key) => Some(key),
             _ => None,
         }
-    }
-
-    pub(super) fn has_dropped_title(self) -> bool {
-        self.task.title.starts_with(TITLE_PREFIX)
     }
 }

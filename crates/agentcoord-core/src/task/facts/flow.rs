@@ -54,6 +54,7 @@ impl Hold {
     }
 }
 
+#[doc(hidden)]
 impl<'a> TaskFacts<'a> {
     /// Returns the name of the task's group, if it has one.
     #[must_use]
@@ -68,7 +69,8 @@ impl<'a> TaskFacts<'a> {
         tags.filter(|tag| parse_group_tag(tag).is_none()).cloned().collect()
     }
 
-    /// Returns what keeps the task out of the queue, if it could otherwise run.
+    /// Returns what keeps the task out of the queue, if it could otherwise run. The rules of both releases need to know,
+    /// so it's in the note, which nobody else can write in this state.
     #[must_use]
     pub fn hold(self) -> Option<Hold> {
         if self.task.status != TaskStatus::Blocked || self.task.waits_for.is_some() {

@@ -10,9 +10,9 @@
 //! `<hashes>` is the context hash followed by the text hash. `<fields>` is `p<priority>t<tags hash>`, where either
 //! value can be empty. If both are, `<fields>` is left out along with its separator.
 
-use super::TaskFacts;
+use super::{TaskFacts, is_id};
 use crate::ids::Id;
-use crate::task::status::TaskStatus;
+use crate::task::TaskReason;
 
 /// What the idempotency keys that imports generate start with.
 pub const KEY_PREFIX: &str = "import/";
@@ -74,6 +74,7 @@ pub fn replacement_key(key: &str, attempt: u32) -> String {
     format!("{KEY_PREFIX}retry-{attempt}/{}", key.replacen(KEY_PREFIX, "", 1))
 }
 
+#[doc(hidden)]
 impl TaskFacts<'_> {
     /// Returns whether an import created the task for an item of a plan.
     #[must_use]
@@ -85,15 +86,26 @@ impl TaskFacts<'_> {
         key.rsplit('/').skip(1).any(|segment| segment == self.task.id.as_str())
     }
 
+    /// Returns whether an import has generated the task's key. A user's key may start the same way, as in
+    /// `import/2026-01`.
+    pub(super) fn has_generated_key(self) -> bool {
+        let Some(key) = self.task.key.as_ref().and_then(|key| key.strip_prefix(KEY_PREFIX)) else {
+            return false;
+        };
+        // All but an issue's have a full ID or a hash of the same length.
+        self.task.issue.is_some()
+            || key
+                .split('/')
+                .any(|segment| segment.len() == self.task.id.as_str().len() && is_id(segment))
+    }
+
     /// Returns whether an import has cancelled the task, in which case a later one may requeue it.
     #[must_use]
     pub fn is_suspended(self) -> bool {
-        let reason = self.task.error.as_deref().unwrap_or_default();
-        self.task.status == TaskStatus::Cancelled && reason.ends_with(SUSPENDED_MARK)
+        self.reason() == TaskReason::Suspended
     }
 
     /// Returns whether the description was last changed by something other than an import.
-    #[doc(hidden)]
     #[must_use]
     pub fn has_edited_description(self) -> bool {
         let name = self.task.text.as_deref();
@@ -102,7 +114,6 @@ impl TaskFacts<'_> {
 
     /// Recovers the fingerprint from the last import that updated the task, or else from the one that created it. If
     /// there is none, the result is empty and matches no item.
-    #[doc(hidden)]
     #[must_use]
     pub fn fingerprint(self) -> Fingerprint {
         let from_update = self

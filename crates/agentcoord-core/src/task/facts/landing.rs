@@ -1,11 +1,11 @@
 //! Where a task's work has to land, and whether it's on its way there.
 
 use super::TaskFacts;
-use crate::task::status::TaskStatus;
+use crate::task::TaskReason;
 
 const TARGET_PREFIX: &str = "onto:";
 /// What stands between the branch and its target in the note.
-const NOTE_MIDDLE: &str = " is in the merge queue for ";
+pub(crate) const NOTE_MIDDLE: &str = " is in the merge queue for ";
 
 /// Returns the tag that makes a task land on a branch, whoever works on it.
 #[must_use]
@@ -25,6 +25,7 @@ pub fn write_landing_note(branch: &str, target: &str) -> String {
     format!("{branch}{NOTE_MIDDLE}{target}")
 }
 
+#[doc(hidden)]
 impl<'a> TaskFacts<'a> {
     /// Returns the branch that the task has to land on, if it names one.
     #[must_use]
@@ -35,12 +36,6 @@ impl<'a> TaskFacts<'a> {
     /// Returns whether the task's branch is in the merge queue.
     #[must_use]
     pub fn is_landing(self) -> bool {
-        if !matches!(self.task.status, TaskStatus::Claimed | TaskStatus::InProgress) {
-            return false;
-        }
-
-        let names = self.task.note.as_deref().and_then(|note| note.split_once(NOTE_MIDDLE));
-        // Branch names have no spaces, unlike a progress note that quotes this one.
-        names.is_some_and(|(branch, target)| !branch.contains(' ') && !target.contains(' '))
+        self.reason() == TaskReason::Landing
     }
 }

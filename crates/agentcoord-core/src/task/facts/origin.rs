@@ -29,6 +29,7 @@ impl<'a> Origin<'a> {
     }
 }
 
+#[doc(hidden)]
 impl<'a> TaskFacts<'a> {
     /// Returns the task and the step that created this one, if it's a subtask.
     #[must_use]

@@ -1,6 +1,7 @@
 //! A task's part in a team's run. Its *mark* ties it to an entry of the run's record.
 
 use super::{TaskFacts, is_id};
+use crate::task::TaskReason;
 
 const MARK_PREFIX: &str = "item:";
 const PLAN_PREFIX: &str = "plan:";
@@ -50,6 +51,7 @@ pub fn is_wait_tag(tag: &str) -> bool {
     tag.strip_prefix(WAIT_PREFIX).is_some_and(is_id)
 }
 
+#[doc(hidden)]
 impl<'a> TaskFacts<'a> {
     /// Returns whether a team's run has an entry for the task.
     #[must_use]
@@ -67,9 +69,9 @@ impl<'a> TaskFacts<'a> {
             return Some(mark);
         }
 
-        // A dropped task has lost its target, and a person may have renamed it since.
+        // A dropped task has lost its target.
         let was_created_by_run = self.task.id.as_str().starts_with(mark);
-        (self.has_dropped_title() || was_created_by_run || self.is_from_plan()).then_some(mark)
+        (self.reason() == TaskReason::Dropped || was_created_by_run || self.is_from_plan()).then_some(mark)
     }
 
     /// Returns whether it's a change that a person has asked a team for.
@@ -81,13 +83,13 @@ impl<'a> TaskFacts<'a> {
     /// Returns whether a team has put the task aside until a person answers its agent's question.
     #[must_use]
     pub fn is_waiting_for_answer(self) -> bool {
-        self.snooze_note() == Some(WAITING_FOR_ANSWER)
+        self.reason() == TaskReason::AwaitingAnswer
     }
 
     /// Returns whether a team has put the task aside until the [awaited tasks](Self::awaited_marks) are done.
     #[must_use]
     pub fn is_waiting_for_tasks(self) -> bool {
-        self.snooze_note() == Some(WAITING_FOR_TASKS)
+        self.reason() == TaskReason::AwaitingTasks
     }
 
     /// Lists the marks of the tasks that its agent has waited for, or is still waiting for.

@@ -1,6 +1,8 @@
-//! The texts here are spelled out, because they're what releases have stored.
+//! The texts here are spelled out, because they're what releases have stored. Unless a test sets one, a task has no
+//! reason, as if an earlier release had written it.
 
 use super::*;
+use crate::task::WaitCause;
 use crate::task::status::TaskStatus::{self, Cancelled, Claimed, Completed, Pending, Scheduled};
 
 const ID: &str = "d9844fc5973eef340997d1b22446a9ad";
@@ -81,8 +83,23 @@ fn notes_and_errors_count_in_the_status_that_they_were_written_for() {
         }
         assert_eq!(list_facts(&task), expected, "{text}");
 
+        let from_a_user = TaskRecord {
+            reason: Some(TaskReason::Plain),
+            ..task.clone()
+        };
+        assert_eq!(list_facts(&from_a_user), "", "{text}");
+
+        // With its reason stored, the task needs no text.
+        let stored = String::from(task.facts().reason());
+        let mut explained = TaskRecord {
+            reason: Some(stored.into()),
+            ..self::task(status)
+        };
+        assert_eq!(list_facts(&explained), expected, "{text}");
+
         task.status = Pending;
-        assert_eq!(list_facts(&task), "", "{text}");
+        explained.status = Pending;
+        assert_eq!(list_facts(&task) + &list_facts(&explained), "", "{text}");
     }
 }
 
@@ -129,4 +146,29 @@ fn waits_are_read_back_from_their_notes() {
         assert_eq!(task.facts().wait(), Some(Wait::new(step, cause)));
         assert_eq!(task.facts().wait().map(|wait| wait.to_string()), task.note);
     }
+}
+
+#[test]
+fn reasons_are_stored_as_these_strings() {
+    let wait = |cause| TaskReason::Wait(Wait::new("chat/turn 1", cause));
+    for (reason, stored) in [
+        (TaskReason::Plain, "plain"),
+        (
+            wait(WaitCause::Approval("13decfa3".into())),
+            "approval/13decfa3/chat/turn 1",
+        ),
+        (wait(WaitCause::Subtasks(8)), "subtasks/8/chat/turn 1"),
+        (wait(WaitCause::Sleep), "sleep//chat/turn 1"),
+        (wait(WaitCause::Message), "receive//chat/turn 1"),
+        (TaskReason::Landing, "landing"),
+        (TaskReason::AwaitingAnswer, "awaiting_answer"),
+        (TaskReason::AwaitingTasks, "awaiting_tasks"),
+        (TaskReason::Suspended, "suspended"),
+        (TaskReason::Dropped, "dropped"),
+        (TaskReason::StandsInFor("13decfa3".into()), "stands_in_for/13decfa3"),
+    ] {
+        assert_eq!(String::from(reason.clone()), stored);
+        assert_eq!(TaskReason::from(stored.to_owned()), reason);
+    }
+    assert_eq!(TaskReason::from("from/a/later release".to_owned()), TaskReason::Plain);
 }

@@ -153,11 +153,7 @@ impl Person {
             6..9 => self.send(create(job.key(behavior).rerun())).await,
             9..11 => self.send(RedriveTask { key }).await,
             choice => {
-                self.send(CancelTask {
-                    key: key.clone(),
-                    reason: None,
-                })
-                .await;
+                self.send(CancelTask::new(key.clone(), None)).await;
                 if choice > 12 {
                     self.send(RedriveTask { key }).await;
                 }

@@ -353,7 +353,7 @@ impl Supervisor {
     /// Cancels one of the matching tasks, and returns its key.
     async fn cancel(&mut self, matches: impl Fn(&TaskRecord) -> bool) -> Option<String> {
         let key = self.pick(matches)?;
-        Some(self.send(CancelTask { key, reason: None }).await?.key)
+        Some(self.send(CancelTask::new(key, None)).await?.key)
     }
 
     fn pick(&mut self, matches: impl Fn(&TaskRecord) -> bool) -> Option<String> {

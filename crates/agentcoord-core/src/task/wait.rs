@@ -1,10 +1,6 @@
-//! The wait at which a task's handler has stopped. It's stored as the task's note, so that listings, events and earlier
-//! releases can all show it. The rules never read it.
+//! The wait at which a task's handler has stopped.
 
 use std::fmt;
-
-use super::TaskFacts;
-use crate::task::status::TaskStatus;
 
 /// The wait at which a task's handler has stopped. It displays as the task's note.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,29 +60,5 @@ impl fmt::Display for Wait {
             WaitCause::Message => f.write_str("waiting for a message")?,
         }
         write!(f, " (step: {})", self.step)
-    }
-}
-
-impl<'a> TaskFacts<'a> {
-    /// Returns the wait at which the task's handler has stopped, if any. Its status is then `Scheduled`.
-    #[must_use]
-    pub fn wait(self) -> Option<Wait> {
-        let (what, step) = self.snooze_note()?.strip_suffix(')')?.split_once(" (step: ")?;
-        let cause = match what.split(' ').collect::<Vec<_>>()[..] {
-            ["waiting", "for", "approval", key] => WaitCause::Approval(key.to_owned()),
-            ["waiting", "for", count, "subtask" | "subtasks"] => WaitCause::Subtasks(count.parse().ok()?),
-            ["waiting", "for", "a", "message"] => WaitCause::Message,
-            ["sleeping"] => WaitCause::Sleep,
-            _ => return None,
-        };
-        Some(Wait::new(step, cause))
-    }
-
-    /// Returns the note of a scheduled task. In any other status, a note about a wait is out of date.
-    pub(super) fn snooze_note(self) -> Option<&'a str> {
-        match self.task.status {
-            TaskStatus::Scheduled => self.task.note.as_deref(),
-            _ => None,
-        }
     }
 }
