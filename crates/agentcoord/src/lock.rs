@@ -31,7 +31,7 @@ use crate::session::{
 #[rustfmt::skip]
 pub use agentcoord_core::{
     ids::Token,
-    lock::{FileLocks, LockMode, LockPath, PathState},
+    lock::{FileLocks, Lock, LockMode, LockPath, PathState},
 };
 
 impl CoordinationClient {

@@ -26,6 +26,7 @@ pub use crate::backend::connection::Ballot;
 #[rustfmt::skip]
 pub use agentcoord_core::{
     approval::{Approval as ApprovalInfo, ApprovalDetail, ApprovalStatus, ApprovalWorkflow},
+    approval::{ApprovalRecord, ApprovalRef, Verdict, Vote},
 };
 
 /// The outcome of an approval request. A timeout is never reported as a rejection.

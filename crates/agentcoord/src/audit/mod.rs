@@ -22,5 +22,6 @@ pub use self::{
 #[doc(inline)]
 #[rustfmt::skip]
 pub use agentcoord_core::{
-    audit::{AuditEntry, AuditLog},
+    audit::{AuditEntry, AuditLog, Extent},
+    audit::{chain::Head, verify::{Finding, Witness}},
 };

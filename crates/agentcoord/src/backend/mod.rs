@@ -30,7 +30,8 @@ pub use self::engine::ProcessLifetime;
 #[rustfmt::skip]
 pub use agentcoord_core::{
     engine::EngineKind,
-    ids::{Csn, IdPrefix},
+    ids::{Csn, Id, IdPrefix},
     page::Page,
     store::Store,
+    table::{Counts, Keyed},
 };

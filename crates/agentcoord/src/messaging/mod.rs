@@ -16,5 +16,6 @@ pub use self::updates::Updates;
 #[rustfmt::skip]
 pub use agentcoord_core::{
     board::{Board, Inbox, Mail, Message, Search, Thread, ThreadFilter, ThreadPriority, ThreadStatus},
+    board::{Hit, ThreadRecord},
     record::Event,
 };

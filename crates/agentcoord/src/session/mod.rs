@@ -352,7 +352,7 @@ impl CoordinationClient {
         &self.session.cwd
     }
 
-    /// Returns a client whose writes are refused once `lock` is no longer held. See [`Connection::under`].
+    /// Returns a client whose writes are refused once `lock` is no longer held.
     pub(crate) fn under(&self, lock: Token) -> Self {
         Self {
             connection: self.connection.under(lock),

@@ -68,6 +68,7 @@ use crate::workflow::run::{RefusedCalls, Run, WorkerMode};
 #[rustfmt::skip]
 pub use agentcoord_core::{
     task::{Backoff, CreatedTask, Dependency, NewTask},
+    task::{DependencyState, EditTask, FailedAttemptRecord, TaskRecord},
     task::{Task as TaskInfo, TaskDetail, TaskFacts, TaskFilter, TaskQueue, TaskStatus},
 };
 
