@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use agentcoord::core::agent::EvictAgent;
 use agentcoord::core::ids::Csn;
+use agentcoord::core::lock::RevokeLock;
 use agentcoord::core::op::{Actor, Verb};
 use agentcoord::core::task::{TaskDetail, TaskStatus, TurnTasks};
 use agentcoord::worker::WorkerSummary;
@@ -203,4 +204,42 @@ async fn worker_stops_when_evicted_with_completions_queued() {
     for key in &fixture.keys {
         assert_eq!(fixture.show(key).await.task.status, TaskStatus::Pending);
     }
+}
+
+#[tokio::test]
+async fn outcome_of_a_dropped_worker_is_refused_once_its_lock_is_revoked() {
+    let server = RedisServer::start();
+    let proxy = Arc::new(FaultProxy::start(server.port()));
+    let env = TestEnv::with_redis_at(&server.url());
+    let lead = env.session("lead").await.unwrap();
+    let session = env.session("worker").redis_url(proxy.url()).await.unwrap();
+
+    let id = lead.create_task("Work").await.unwrap();
+    let lock = session.lock_file("a").await.unwrap();
+    let handler_proxy = Arc::clone(&proxy);
+    let fenced = env
+        .session("fenced")
+        .on(session.connection().under(lock.number()))
+        .await
+        .unwrap();
+    let worker = fenced.worker([]).limit(1).run(move |_| {
+        handler_proxy.hold_requests(Requests::containing("task_turn"));
+        async { Ok(()) }
+    });
+    tokio::select! {
+        summary = worker => panic!("the outcome should be held: {summary:?}"),
+        () = wait::until_async("a held request", async || proxy.held() > 0) => {}
+    }
+
+    let revoke = RevokeLock {
+        path: lock.paths()[0].clone(),
+        reason: "urgent".to_owned(),
+        audit: "{}".to_owned(),
+    };
+    let person = Actor::Human("grace".to_owned());
+    lead.connection().run(&person, revoke).await.unwrap();
+    proxy.release_requests();
+    fenced.close().await.unwrap();
+
+    assert_eq!(lead.task(id.id()).await.unwrap().task.status, TaskStatus::Pending);
 }
