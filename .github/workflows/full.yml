@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [land-and-team, macos-check, windows-check, api, site, msrv, rusqlite, old-git, models, random, servers, privileged, installers, promtool, portable, wine, wheel, deployment, python-versions, frameworks, support-page, web, local-model, agents, demo, packages]
+        stage: [land-and-team, macos-check, windows-check, api, site, msrv, rusqlite, old-git, models, random, servers, privileged, installers, promtool, portable, wine, wheel, deployment, python-versions, frameworks, support-page, web, rolling-upgrade, local-model, agents, demo, packages]
     runs-on: ubuntu-latest
     # Several stages unpack Debian packages, mount file systems or create namespaces.
     container:
@@ -26,7 +26,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The `packages` stage needs a clone that isn't shallow.
+          # The `packages` and `rolling-upgrade` stages need a clone that isn't shallow.
           fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
@@ -40,6 +40,6 @@ jobs:
         with:
           shared-key: full
           save-if: ${{ github.ref == 'refs/heads/main' && matrix.stage == 'models' }}
-      - if: contains(fromJSON('["old-git", "python-versions", "support-page", "web", "local-model"]'), matrix.stage)
+      - if: contains(fromJSON('["old-git", "python-versions", "support-page", "web", "rolling-upgrade", "local-model"]'), matrix.stage)
         uses: mamba-org/setup-micromamba@v2
       - run: cargo xtask ci setup ${{ matrix.stage }}

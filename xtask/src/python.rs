@@ -118,6 +118,20 @@ pub(crate) const WEB: Suite = Suite {
     is_parallel: false,
 };
 
+/// The previous release beside this one, and the programs in its manual, which include the recipes of [`WEB`].
+pub(crate) const ROLLING_UPGRADE: Suite = Suite {
+    tests: &["python/tests/rolling_upgrade"],
+    is_parallel: true,
+    ..WEB
+};
+
+/// Builds the previous release for [`ROLLING_UPGRADE`], unless an earlier run has, and runs that suite.
+pub(crate) fn test_rolling_upgrade() -> Result<()> {
+    let script = "python/tests/rolling_upgrade/previous.py";
+    command::run(environment().program("python").arg(script))?;
+    ROLLING_UPGRADE.test(Install::Workspace, &[])
+}
+
 /// The support example and the adapters, with a real model on this machine.
 pub(crate) const LOCAL_MODEL: Suite = Suite {
     packages: &["gguf", "huggingface-hub", "openai-agents", "pydantic-ai-slim[openai]"],
