@@ -282,21 +282,6 @@ def test_guide_restores_sqlite_and_leaves_other_keys_in_redis(server, home, agen
     assert_only_review_finishes(task)
 
 
-def test_doctor_names_processes_of_earlier_releases(server):
-    def list_warnings():
-        checks = json.loads(run_command("--json", "doctor").stdout)["data"]["checks"]
-        return str([check for check in checks if check["about"] == "agents"])
-
-    with CoordinationClient.session("veteran"):
-        assert list_warnings() == "[]"
-        # An earlier release stores the same session, without this record.
-        assert server.run("del", server.run("keys", "*:key:worker*")) == "1"
-        with CoordinationClient.session("newcomer"):
-            warnings = list_warnings()
-    assert "veteran (PID" in warnings
-    assert "newcomer" not in warnings
-
-
 def test_json_file_that_does_not_parse_is_warned_about(home):
     (home / "job.json").write_text('\n// The job\n{"pages": 3}')
     added = run_command("tasks", "add", "job", "--payload", "@job.json")

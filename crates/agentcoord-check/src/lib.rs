@@ -13,6 +13,7 @@
 mod configured;
 mod detect;
 mod error;
+mod formats;
 mod log;
 mod manifest;
 mod recipe;

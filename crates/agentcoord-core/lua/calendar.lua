@@ -20,7 +20,7 @@ end
 
 function calendar.correct_approval(key)
     local record = edit('approval', key)
-    if not record or not approval.follows_calendar(record) then
+    if not record or not formats.follows_calendar(record) then
         return
     end
 

@@ -41,7 +41,7 @@ end
 -- Records the group of a new task, if it has one.
 function groups.enroll(key, record, options)
     if options.group then
-        groups.start_history(record.seq)
+        formats.start_group_history(record.seq)
         groups.add_to_roster('members', options.group, key)
 
         local member = {group = options.group, limit = options.group_limit or 1, seq = record.seq}
@@ -71,10 +71,7 @@ function groups.join(key, record, member)
         group.limit = member.limit
         group.limit_seq = member.seq
     end
-    -- A place that was never freed soon becomes the oldest, so one read is enough to notice it.
-    if group.admitted[1] and groups.has_finished(group.admitted[1]) then
-        groups.free_finished_places(group)
-    end
+    formats.check_oldest_place(group)
 
     record.seq = member.seq
     lines.add(lines.new('group', member.group), groups.rank(record, member), key, record)
@@ -104,20 +101,9 @@ end
 function groups.refill(name)
     local group = key_table.get(key_kinds.Group, name)
     if group then
-        groups.free_finished_places(group)
+        formats.free_finished_places(group)
         groups.admit(name, group)
     end
-end
-
--- An earlier release doesn't free a task's place when it finishes the task.
-function groups.free_finished_places(group)
-    local unfinished = {}
-    for _, key in ipairs(group.admitted) do
-        if not groups.has_finished(key) then
-            unfinished[#unfinished + 1] = key
-        end
-    end
-    group.admitted = unfinished
 end
 
 function groups.has_finished(key)
@@ -161,25 +147,6 @@ function groups.admit(name, group)
 end
 
 -- A roster lists all a group's 'members', those that are 'outside' its line, or the 'cleanups' that it's waiting for.
-
--- Records that the groups list every finished task from this new one on, unless that has been recorded before, or a
--- process of the last release is still running.
-function groups.start_history(seq)
-    if not key_table.get(key_kinds.HistoryStart, '') and not groups.may_have_outdated_process() then
-        local has_earlier_members = key_table.list_all(key_kinds.Membership, 1)[1]
-        key_table.put(key_kinds.HistoryStart, '', {seq = has_earlier_members and seq or 0}, limits.NEVER)
-    end
-end
-
-function groups.may_have_outdated_process()
-    for _, key in ipairs(key_table.list_all(key_kinds.Worker, limits.SEEKS_PER_STEP)) do
-        local worker = key_table.get(key_kinds.Worker, key:sub(#key_kinds.Worker.prefix + 1))
-        if worker and not worker.keeps_group_history then
-            return true
-        end
-    end
-    return false
-end
 
 function groups.roster_folder(roster, name)
     return roster .. '/' .. format_int(#name) .. ':' .. name

@@ -94,13 +94,9 @@ end
 
 local schedules = {}
 
-function schedules.format_times(schedule)
-    return schedule.zone .. ' ' .. schedule.cron
-end
-
 function schedules.adopt_times(schedule, times)
     schedule.cron, schedule.zone = times.cron, times.zone
-    schedule.contestable_times = schedules.format_times(schedule)
+    schedule.contestable_times = times.zone .. ' ' .. times.cron
     schedule.bidder, schedule.bid_at = nil, nil
 end
 
@@ -126,9 +122,7 @@ function approval.insert(request, requested_by)
         record.session = ACTOR_NAME
     end
 
-    if not key_table.get(key_kinds.CalendarStart, '') then
-        key_table.put(key_kinds.CalendarStart, '', {seq = record.seq}, limits.NEVER)
-    end
+    formats.start_calendar(record.seq)
     put('approval', key, record)
     return approval.status_reply(key, record)
 end
@@ -138,18 +132,13 @@ function approval.same_name(one, other)
     return string.lower(one) == string.lower(other)
 end
 
-function approval.follows_calendar(record)
-    local start = key_table.get(key_kinds.CalendarStart, '')
-    return start and start.seq <= record.seq
-end
-
 function approval.is_overdue(record)
     if record.status ~= 'pending' then
         return false
     end
     -- The wall clock only counts after a pause, so that setting it doesn't expire anything.
     return record.deadline <= now
-        or (record.expires_at <= wall and calendar.is_catching_up() and approval.follows_calendar(record))
+        or (record.expires_at <= wall and calendar.is_catching_up() and formats.follows_calendar(record))
 end
 
 -- Refuses changes once the approval is decided or past its deadline. A transaction only processes a few due items, so

@@ -33,10 +33,10 @@ function workers.add_to_workforce(member)
     end
 end
 
--- Records a new session. A process's record tells it apart from the processes of earlier releases.
+-- Records a new session. Release 11 would take a process without a record for an outdated one.
 function workers.register(key, kind)
     if kind == 'process' then
-        key_table.put(key_kinds.Worker, key, {keeps_group_history = true}, limits.NEVER)
+        key_table.put(key_kinds.Worker, key, {}, limits.NEVER)
     else
         workers.add_to_workforce('has_had_shell_agent')
     end

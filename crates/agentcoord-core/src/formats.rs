@@ -4,6 +4,7 @@
 //! event log. No later format is converted in bulk: a release that changes one keeps the old form's reader here.
 
 mod first;
+pub(crate) mod groups;
 mod reason;
 
 use std::collections::{BTreeMap, HashMap};

@@ -102,7 +102,7 @@ pub const STREAM_TTL: u64 = 24 * 3_600_000; // ms
 pub const TASK_WARNINGS: usize = 10;
 /// Maximum subtasks per call.
 pub const SUBTASKS: usize = 10_000;
-/// Time until a waiting task is first rechecked, in case an earlier release didn't wake it. The interval then doubles.
+/// Time until a waiting task is first rechecked, in case a subtask can never run. The interval then doubles.
 pub const RECHECK_FIRST: u64 = 30_000; // ms
 /// Maximum time between those rechecks.
 pub const RECHECK_MOST: u64 = 3_600_000; // ms

@@ -42,7 +42,8 @@ pub struct Schedule {
     pub bidder: Option<WallMs>,
     /// When it made that bid.
     pub(crate) bid_at: Option<LeaseMs>,
-    /// The last times that were set by a release that answers bids. An earlier one leaves this as it is.
+    /// The zone and the expression again. It's only written for release 11, which would otherwise run its own task at
+    /// another process's times.
     pub(crate) contestable_times: Option<String>,
 }
 
@@ -56,18 +57,6 @@ impl Schedule {
 
     pub(crate) fn has_times_of(&self, request: &SetSchedule) -> bool {
         self.cron == request.cron && self.zone == request.zone
-    }
-
-    /// Returns whether a bid can change its times. It can't if an earlier release has set them, because that process's
-    /// silence wouldn't mean that it's gone.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_contestable(&self) -> bool {
-        self.contestable_times == Some(self.format_times())
-    }
-
-    pub(crate) fn format_times(&self) -> String {
-        format!("{} {}", self.zone, self.cron)
     }
 }
 

@@ -246,8 +246,8 @@ impl Verb for SpawnSubtasks {
 
 /// Gives up a claim until a saved wait is over, without counting the attempt.
 ///
-/// The task is snoozed in the meantime, which earlier releases understand. They don't wake it when they cast a vote, so
-/// the wait is also rechecked on a timer.
+/// The task is snoozed in the meantime. The wait is also rechecked on a timer, which finds a subtask that's stuck behind
+/// an indirect dependency.
 ///
 /// # Behavior
 /// - `a_waiting_task_holds_nothing`.

@@ -83,12 +83,6 @@ impl Note {
     }
 }
 
-/// Returns whether any process has a state file open.
-#[must_use]
-pub fn is_open(path: &Path) -> bool {
-    file_lock::is_locked(path) == Some(true)
-}
-
 /// Lists the state files in a directory. The list is empty if the directory doesn't exist.
 #[must_use]
 pub fn all(dir: &Path) -> Vec<PathBuf> {

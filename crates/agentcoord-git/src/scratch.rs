@@ -94,19 +94,6 @@ impl ScratchWorktree {
         delete_in_background(&[self.root]);
     }
 
-    /// Deletes the unused worktrees of a pool that's no longer needed.
-    pub fn retire_pool(pool: &Path) {
-        // This only frees disk space, so whatever can't be listed is left alone.
-        let Ok(entries) = std::fs::read_dir(pool) else { return };
-
-        for git_dir in entries.flatten().map(|entry| entry.path()) {
-            if std::fs::remove_file(git_dir.join(FREE_FILE)).is_ok() {
-                // The files go when the next worktree is created. Whatever is left is harmless.
-                drop(std::fs::remove_dir_all(git_dir));
-            }
-        }
-    }
-
     /// Takes the worktree with this git directory if it's free. If it's broken or was never released, deletes the git
     /// directory instead.
     fn reuse_or_delete(git_dir: &Path, homes: &[PathBuf]) -> Option<Self> {

@@ -28,6 +28,7 @@ mod custody;
 mod deliver;
 mod error;
 mod forecast;
+mod formats;
 mod history;
 mod outstanding;
 mod queue;
@@ -49,7 +50,7 @@ pub use deliver::{follow, push_branch};
 pub use error::{LandError, Result, Returning, Squash};
 pub use forecast::{list_unlanded_files, would_auto_merge};
 pub use history::{PlanUpdate, TICK_SUBJECT, ensure_nothing_is_restored, find_series_start, has_landed, record_merge};
-pub use queue::{OlderWorker, OutputWatch, Position, Queue};
+pub use queue::{OutputWatch, Position, Queue};
 pub use reinstall::{Reader, ReinstallNotice, announce_reinstall};
 pub use report::{Listener, Reports, describe_outcome, list_steps};
 pub use submission::{

@@ -20,6 +20,7 @@ mod call;
 mod change;
 mod commits;
 mod error;
+mod formats;
 mod gap;
 mod ignore;
 mod inventory;

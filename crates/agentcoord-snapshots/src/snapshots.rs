@@ -13,6 +13,7 @@ use crate::call::{Call, OpenCall, Party, Target, file_clock_now};
 use crate::change::{Change, ChangeKind, FileChange};
 use crate::commits::Committed;
 use crate::error::{Result, SnapshotError};
+use crate::formats;
 use crate::gap::{Gap, GapReason};
 use crate::ignore::is_ignored;
 use crate::inventory::Inventory;
@@ -29,9 +30,6 @@ use crate::working_file;
 
 /// How long people are reminded of a loss.
 const ALARM_PERIOD: Duration = Duration::from_secs(24 * 3_600);
-
-/// Where releases before snapshots kept their copies.
-const LEGACY_REFS: &str = "refs/agentcoord/discarded/";
 
 /// The snapshots of one repository, with all its worktrees.
 #[derive(Debug)]
@@ -256,8 +254,7 @@ impl Snapshots {
 
     /// Whether an earlier release has kept copies in git.
     pub fn has_legacy_copies(&self) -> bool {
-        let refs = Git::at(&self.places.home).list_refs(LEGACY_REFS);
-        refs.is_ok_and(|refs| !refs.is_empty())
+        formats::has_legacy_copies(&self.places)
     }
 
     /// Reverts a call, or brings back a version. If its worktree has been removed, the files go to this checkout.
@@ -341,12 +338,7 @@ impl Snapshots {
 
     fn list_changes(&self) -> Result<Vec<Change>> {
         let mut changes = self.store.read_changes()?;
-
-        // Release 10 recorded a submodule's changes apart from its checkout's.
-        for change in changes.iter_mut().filter(|change| change.root() != self.places.home) {
-            change.place.parent = self.places.locate(&change.place).and_then(|place| place.parent);
-            change.move_to_checkout();
-        }
+        formats::upgrade_changes(&mut changes, &self.places);
         Ok(changes)
     }
 

@@ -23,6 +23,7 @@ mod agent;
 mod error;
 mod event;
 mod feedback;
+mod formats;
 mod git;
 mod handover;
 mod job;

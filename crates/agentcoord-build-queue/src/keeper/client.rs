@@ -96,8 +96,8 @@ impl Keeper {
 pub struct KeptSlot {
     /// The slot's number, starting at 1.
     pub number: usize,
-    /// The fencing token of its permit, unless the keeper is too old to send it.
-    pub token: Option<Token>,
+    /// The fencing token of its permit.
+    pub token: Token,
     /// How long the keeper waited.
     pub waited: Duration,
     /// The intent of a command that it waited for, if the wait was noticeable.

@@ -36,8 +36,7 @@ pub(super) enum Response {
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Grant {
     pub(super) slot: usize,
-    /// Older keepers don't send this.
-    pub(super) token: Option<Token>,
+    pub(super) token: Token,
     pub(super) waited_ms: u64,
     /// The intent of a command that was running before, if the wait was noticeable.
     pub(super) behind: Option<String>,
@@ -83,7 +82,7 @@ mod tests {
     fn responses_keep_their_released_form() {
         let granted = Response::Granted(Grant {
             slot: 2,
-            token: Some(Token(7)),
+            token: Token(7),
             waited_ms: 40,
             behind: None,
         });
@@ -110,14 +109,5 @@ mod tests {
             assert_eq!(String::from_utf8_lossy(&written), format!("{json}\n"));
             assert_eq!(read_message(written.as_slice()).ok(), Some(response));
         }
-    }
-
-    #[test]
-    fn grant_from_an_older_keeper_has_no_token() {
-        let line = br#"{"slot":{"slot":1,"waited_ms":0,"behind":null}}"#;
-
-        let response = read_message(line.as_slice());
-
-        assert!(matches!(response, Ok(Response::Granted(Grant { token: None, .. }))));
     }
 }

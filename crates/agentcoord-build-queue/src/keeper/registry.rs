@@ -16,9 +16,8 @@ pub(crate) struct KeeperEntry {
     keeper: ProcessIdentity,
     pub(crate) name: String,
     pub(crate) slot: usize,
-    /// The permit's token, which older keepers didn't store.
-    #[serde(default)]
-    pub(crate) token: Option<Token>,
+    /// The permit's token.
+    pub(crate) token: Token,
     #[serde(rename = "watched")]
     command: WatchedCommand,
     /// Whether the coding agent has reported that the command has finished.
@@ -68,7 +67,7 @@ impl Registry {
             keeper: process::own_identity(),
             name: name.to_owned(),
             slot: permit.slot(),
-            token: Some(permit.token()),
+            token: permit.token(),
             command,
             reported_finished: false,
         };

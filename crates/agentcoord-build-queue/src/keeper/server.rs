@@ -113,7 +113,7 @@ fn describe_grant(permit: &Permit, waited: Duration, usage_before: SlotUsage) ->
 
     Grant {
         slot: permit.slot(),
-        token: Some(permit.token()),
+        token: permit.token(),
         waited_ms: duration::millis(waited),
         behind,
     }

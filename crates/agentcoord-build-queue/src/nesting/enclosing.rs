@@ -27,7 +27,7 @@ impl BuildQueue<'_> {
         let mut tokens = parse_tokens(&inherited);
 
         // A hook can't change the environment of the command that it takes a slot for.
-        tokens.extend(self.enclosing_keepers().iter().filter_map(|keeper| keeper.token));
+        tokens.extend(self.enclosing_keepers().iter().map(|keeper| keeper.token));
         tokens
     }
 

@@ -12,6 +12,7 @@ use super::filling::Filling;
 use super::ignored::{Treatment, is_generated};
 use super::settings::{Contents, Purpose, ScratchSettings};
 use crate::error::{CheckError, Result};
+use crate::formats::retire_former_pools;
 
 /// A scratch worktree that holds exactly one tree, along with its dependencies and build caches.
 #[derive(Debug)]
@@ -31,13 +32,13 @@ impl PreparedWorktree {
         settings: &ScratchSettings,
         interrupt: &Interrupt,
     ) -> Result<Self> {
-        let (parent, name, former_name) = match purpose {
-            Purpose::Landing(_) => (&checkout.common_dir, "land", "landed"),
-            Purpose::Try | Purpose::Work => (&checkout.git_dir, "try", "check"),
-            Purpose::Hooks => (&checkout.git_dir, "hooks", "second"),
+        retire_former_pools(checkout);
+
+        let (parent, name) = match purpose {
+            Purpose::Landing(_) => (&checkout.common_dir, "land"),
+            Purpose::Try | Purpose::Work => (&checkout.git_dir, "try"),
+            Purpose::Hooks => (&checkout.git_dir, "hooks"),
         };
-        // Earlier releases kept their worktrees under other names.
-        ScratchWorktree::retire_pool(&parent.join("agentcoord").join(former_name));
         let pool = parent.join("agentcoord/scratch").join(name);
 
         // A reused worktree that can't be filled is discarded, and we try the next. A failure in a new one is final.

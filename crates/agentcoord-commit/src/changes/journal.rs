@@ -161,11 +161,6 @@ impl Journal {
             .map_err(GitError::io("write", &self.file))
     }
 
-    /// Returns whether a hook has ever recorded anything here. The hooks of older releases only took locks.
-    pub(crate) fn exists(&self) -> bool {
-        self.file.exists()
-    }
-
     /// Reads the histories of the `changed` files, and brings them up to date with the disk. Calls that are still
     /// running count too, if `is_own` accepts their author.
     pub(crate) fn read_histories(

@@ -68,7 +68,9 @@ impl Survey {
 
         let holders = Holders::list(invocation, owner).await?;
         let locked = list_locked_paths(invocation, owner, &mapper).await?;
-        let claimed = locked.find_claimed_files(checkout, &journal, &statuses)?;
+        // These count as the agent's even if no hook has seen it change them.
+        let explicit: Vec<RepoPath> = locked.explicit.iter().cloned().collect();
+        let claimed = find_matches(checkout, &explicit, statuses.keys())?;
 
         let mut files = BTreeMap::new();
         for (path, status) in statuses {
@@ -87,25 +89,6 @@ impl Survey {
             files,
             locked: locked.explicit.into_iter().chain(locked.automatic).collect(),
         })
-    }
-}
-
-impl LockedPaths {
-    /// Finds the files that count as the agent's because of a lock alone, even if no hook has seen it change them.
-    fn find_claimed_files(
-        &self,
-        checkout: &Checkout,
-        journal: &Journal,
-        changed: &BTreeMap<RepoPath, Status>,
-    ) -> Result<BTreeSet<RepoPath>> {
-        let explicit: Vec<RepoPath> = self.explicit.iter().cloned().collect();
-        let mut claimed = find_matches(checkout, &explicit, changed.keys())?;
-
-        // The hooks of older releases kept no journal, so their locks are the only evidence of the agent's work.
-        if !journal.exists() {
-            claimed.extend(self.automatic.iter().cloned());
-        }
-        Ok(claimed)
     }
 }
 

@@ -8,13 +8,11 @@ return run_transaction(function(request)
     end
 
     local key, record = resolve('agent', request.agent)
-    local session = live_session(record.session) and edit('session', record.session)
+    local session = live_session(record.session) and get('session', record.session)
     if not session then
         refuse({wrong_state = {noun = 'agent', id = key, actual = 'gone', expected = 'live'}})
     end
 
     put_key_record(key_kinds.AgentSnooze.prefix .. key, key, '', request.time)
-    session.busy_until = now + request.time
-    put('session', record.session, session)
     return {ttl = session.ttl}
 end)

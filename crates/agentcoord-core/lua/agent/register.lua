@@ -94,12 +94,6 @@ local function create_agent(request)
     return key, record
 end
 
-local function announce_session()
-    wake('leader-session')
-    -- The leaders of earlier releases only know this topic.
-    wake('leader')
-end
-
 local function resume_session(key, record, request)
     record_heartbeat(record.session, true)
 
@@ -108,7 +102,7 @@ local function resume_session(key, record, request)
         session.working_on = request.working_on or session.working_on
         if request.process then
             session.process = request.process
-            announce_session()
+            wake('leader-session')
         end
         put('session', record.session, session)
     end
@@ -171,6 +165,6 @@ return run_transaction(function(request)
     workers.register(request.session, request.kind)
 
     record_heartbeat(request.session, true)
-    announce_session()
+    wake('leader-session')
     return {agent = key, session = request.session, name = record.name, resumed = false}
 end)

@@ -17,10 +17,8 @@ return run_transaction(function(request)
         return {name = times.name, has_changed = false}
     end
 
-    -- If an earlier release has set the times, silence wouldn't mean that its process is gone.
-    local is_contestable = schedule.contestable_times == schedules.format_times(schedule)
     local has_changed = false
-    if (schedule.cron == times.cron and schedule.zone == times.zone) or not is_contestable then
+    if schedule.cron == times.cron and schedule.zone == times.zone then
         schedule.bidder, schedule.bid_at = nil, nil
     elseif bidder ~= request.started then
         schedule.bidder, schedule.bid_at = request.started, now

@@ -13,8 +13,6 @@ use crate::time::WallMs;
 pub(crate) struct WorkerRecord {
     pub(crate) tags: Vec<String>,
     pub(crate) is_service: bool,
-    /// Whether its release lists each group's finished tasks.
-    pub(crate) keeps_group_history: bool,
 }
 
 /// The last worker with some tag that has closed its session.

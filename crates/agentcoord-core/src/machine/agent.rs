@@ -4,7 +4,7 @@ use crate::agent::{
     Beat, Deregister, Deregistered, EvictAgent, Evicted, HandlerPulse, Heartbeat, LeaveAgent, PulseRecord, Register,
     Registered, SessionKind, Tick, Ticked, UpdateAgent, WorkerPulse,
 };
-use crate::engine::{LEADER, NEW_SESSION};
+use crate::engine::NEW_SESSION;
 use crate::error::{Noun, Policy, Refusal};
 use crate::key_table::KeyKind;
 use crate::limits;
@@ -74,7 +74,7 @@ pub(super) fn register(txn: &mut Transaction<'_>, request: Register) -> Transact
     txn.put(request.session.as_str(), &session)?;
     workers::register(txn, request.session.as_str(), &session)?;
     txn.record_heartbeat(&request.session, true)?;
-    announce_session(txn);
+    txn.wake(NEW_SESSION);
 
     Ok(Registered {
         agent: key,
@@ -99,7 +99,7 @@ fn resume_session(
         // The conversation may have moved to another terminal, and therefore to another process.
         if request.process.is_some() {
             record.process = request.process;
-            announce_session(txn);
+            txn.wake(NEW_SESSION);
         }
         txn.put(session.as_str(), &record)?;
     }
@@ -489,16 +489,12 @@ pub(super) fn leave(txn: &mut Transaction<'_>, request: LeaveAgent) -> Transacti
     }
 
     let (key, agent) = txn.resolve::<AgentRecord>(Noun::Agent, &request.agent, |record| &record.id)?;
-    let Some(mut session) = txn.live_session(&agent.session)? else {
+    let Some(session) = txn.live_session(&agent.session)? else {
         return Err(not_live(Noun::Agent, &key).into());
     };
 
     // The snooze gets its own record, because the agent resets `busy_until` and may start another session.
     txn.put_key_record(Some(KeyKind::AgentSnooze.key(&key)), key, String::new(), request.time)?;
-
-    // This is the only field that earlier releases read.
-    session.busy_until = Some(txn.now + request.time);
-    txn.put(agent.session.as_str(), &session)?;
     Ok(Beat { ttl: session.ttl })
 }
 
@@ -515,10 +511,4 @@ pub(super) fn tick(txn: &mut Transaction<'_>, request: Tick) -> TransactionResul
         settled: txn.reaped,
         next_in,
     })
-}
-
-fn announce_session(txn: &mut Transaction<'_>) {
-    txn.wake(NEW_SESSION);
-    // The leaders of earlier releases only know this topic.
-    txn.wake(LEADER);
 }

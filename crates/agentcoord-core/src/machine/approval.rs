@@ -1,8 +1,9 @@
 //! The rules for approvals, which people vote on and agents wait for.
 
+use super::formats::{follows_calendar, start_calendar};
 use crate::approval::{
-    ApprovalRef, ApprovalStatus, CalendarStart, CancelApproval, CastVote, ConsumeApproval, Consumed, RequestApproval,
-    Verdict, Vote, same_name,
+    ApprovalRef, ApprovalStatus, CancelApproval, CastVote, ConsumeApproval, Consumed, RequestApproval, Verdict, Vote,
+    same_name,
 };
 use crate::error::{Noun, Policy, Refusal};
 use crate::key_table::KeyKind;
@@ -12,7 +13,6 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::op::Actor;
 use crate::principal::Principal;
 use crate::record::ApprovalRecord;
-use crate::time::NEVER;
 
 pub(super) fn request(txn: &mut Transaction<'_>, request: RequestApproval) -> TransactionResult<ApprovalRef> {
     let requested_by = txn.require_principal()?;
@@ -71,9 +71,7 @@ pub(super) fn insert(
         consumed_at: None,
     };
 
-    if txn.get_typed::<CalendarStart>("")?.is_none() {
-        txn.put_typed("", &CalendarStart { seq: approval.seq }, NEVER)?;
-    }
+    start_calendar(txn, approval.seq)?;
     txn.put(&key, &approval)?;
     Ok(status_reply(key, &approval))
 }
@@ -160,11 +158,6 @@ fn is_overdue(txn: &mut Transaction<'_>, approval: &ApprovalRecord) -> Transacti
     // The wall clock only counts after a pause, so that setting it doesn't expire anything.
     Ok(approval.deadline <= txn.now
         || (approval.expires_at <= txn.wall && txn.is_catching_up()? && follows_calendar(txn, approval)?))
-}
-
-pub(super) fn follows_calendar(txn: &mut Transaction<'_>, approval: &ApprovalRecord) -> TransactionResult<bool> {
-    let start = txn.get_typed::<CalendarStart>("")?;
-    Ok(start.is_some_and(|start| start.seq <= approval.seq))
 }
 
 pub(super) fn decide(txn: &mut Transaction<'_>, key: &str, approval: &mut ApprovalRecord, status: ApprovalStatus) {

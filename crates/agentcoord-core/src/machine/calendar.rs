@@ -7,7 +7,7 @@
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
-use crate::machine::{approval, task, workflow};
+use crate::machine::{approval, formats, task, workflow};
 use crate::record::{ApprovalRecord, KeyRecord, TaskRecord};
 use crate::table::{Range, Table};
 use crate::task::{DelayRecord, TaskStatus};
@@ -39,7 +39,7 @@ fn correct_approval(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<(
     let Some(mut approval) = txn.get::<ApprovalRecord>(key)? else {
         return Ok(());
     };
-    if !approval::follows_calendar(txn, &approval)? {
+    if !formats::follows_calendar(txn, &approval)? {
         return Ok(());
     }
 

@@ -10,6 +10,7 @@ mod approval;
 mod audit;
 mod board;
 mod calendar;
+mod formats;
 mod history;
 mod limiter;
 mod lock;

@@ -48,7 +48,7 @@ pub(super) fn bid(txn: &mut Transaction<'_>, request: BidForSchedule) -> Transac
     }
 
     let mut has_changed = false;
-    if schedule.has_times_of(&times) || !schedule.is_contestable() {
+    if schedule.has_times_of(&times) {
         schedule.bidder = None;
         schedule.bid_at = None;
     } else if bidder != Some(request.started) {
@@ -68,7 +68,7 @@ pub(super) fn bid(txn: &mut Transaction<'_>, request: BidForSchedule) -> Transac
 fn adopt_times(schedule: &mut Schedule, times: &SetSchedule) {
     schedule.cron.clone_from(&times.cron);
     schedule.zone.clone_from(&times.zone);
-    schedule.contestable_times = Some(schedule.format_times());
+    schedule.contestable_times = Some(format!("{} {}", times.zone, times.cron));
     schedule.bidder = None;
     schedule.bid_at = None;
 }

@@ -24,7 +24,7 @@ use crate::limits;
 use crate::machine::rows::Rows;
 use crate::machine::work::PendingWork;
 use crate::op::{Blob, Call, decode};
-use crate::record::State;
+use crate::record::{State, TaskRecord};
 use crate::table::{Entry, Range, Record, Table};
 use crate::time::{LeaseMs, Reading, WallMs};
 
@@ -154,6 +154,11 @@ impl<'a> Transaction<'a> {
 
     pub(crate) fn get<T: Record>(&mut self, key: &str) -> TransactionResult<Option<T>> {
         Ok(load_record(&mut self.cache, self.rows, T::TABLE, key)?.decode()?)
+    }
+
+    /// Returns whether a task has finished or has been deleted.
+    pub(crate) fn has_finished(&mut self, task: &str) -> TransactionResult<bool> {
+        Ok(self.get::<TaskRecord>(task)?.is_none_or(|task| task.status.is_final()))
     }
 
     pub(crate) fn put<T: Record>(&mut self, key: &str, record: &T) -> TransactionResult<()> {

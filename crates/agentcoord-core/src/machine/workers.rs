@@ -11,15 +11,11 @@ use crate::request::KeyRecord;
 use crate::task::BacklogSamples;
 use crate::time::NEVER;
 
-/// Records a new session. A process's record tells it apart from the processes of earlier releases. A shell session
-/// doesn't belong to any one release.
+/// Records a new session. Release 11 would take a process without a record for an outdated one, and stop reporting
+/// overdue tasks.
 pub(super) fn register(txn: &mut Transaction<'_>, key: &str, session: &SessionRecord) -> TransactionResult<()> {
     if session.kind == SessionKind::Process {
-        let worker = WorkerRecord {
-            keeps_group_history: true,
-            ..WorkerRecord::default()
-        };
-        txn.put_typed(key, &worker, NEVER)
+        txn.put_typed(key, &WorkerRecord::default(), NEVER)
     } else {
         add_to_workforce(txn, |workforce| &mut workforce.has_had_shell_agent)
     }

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use futures_util::future::{try_join, try_join_all};
 
 use super::{Store, record_keys};
+use crate::formats::groups::ranges_before;
 use crate::key_table::KeyKind;
-use crate::table::{Range, index};
-use crate::task::{HistoryStart, Hold, Roster, TaskRecord, TaskStatus};
+use crate::task::{HistoryStart, Hold, Roster, TaskStatus};
 use crate::{Result, boxed};
 
 impl Store {
@@ -41,24 +41,4 @@ impl Store {
         keys.extend(record_keys(&earlier.concat()));
         Ok(Some(keys))
     }
-}
-
-/// Returns the parts of the states' lists that have the tasks with a lower sequence number: one for each priority.
-fn ranges_before(seq: u64, statuses: &[TaskStatus]) -> impl Iterator<Item = Range> {
-    let statuses = if seq == 0 { &[] } else { statuses };
-    let bound = |status: &TaskStatus, priority, seq| {
-        let task = TaskRecord {
-            priority,
-            seq,
-            ..TaskRecord::default()
-        };
-        index::status(status.word(), &task.order(), "").0
-    };
-
-    statuses.iter().flat_map(move |status| {
-        (1..=5).map(move |priority| Range {
-            from: bound(status, priority, 0),
-            to: bound(status, priority, seq),
-        })
-    })
 }

@@ -8,25 +8,37 @@ use futures_util::future::{try_join, try_join3};
 
 use super::{FETCH_PAGE_SIZE, Store, record_keys};
 use crate::agent::{
-    ANY_TAG, LastWorker, LiveWorker, PulseRecord, SessionKind, TagRuns, UnservedTasks, Vacancy, WorkerActivity,
-    WorkerPulse, WorkerRecord, Workforce,
+    ANY_TAG, LastWorker, LiveWorker, PulseRecord, TagRuns, UnservedTasks, Vacancy, WorkerActivity, WorkerPulse,
+    WorkerRecord, Workforce,
 };
 use crate::ids::Id;
 use crate::key_table::KeyKind;
 use crate::record::SessionRecord;
-use crate::table::{Keyed, Range};
+use crate::table::Range;
 use crate::task::{Task, TaskFilter, TaskStatus};
 use crate::time::LeaseClock;
 use crate::{Result, boxed, limits};
 
 #[doc(hidden)]
 impl Store {
-    /// Lists the processes that claim tasks, apart from any that run a release which doesn't record its tags.
+    /// Lists the processes that claim tasks.
     #[boxed]
     pub async fn workers(&self) -> Result<Vec<LiveWorker>> {
+        let keys = record_keys(&self.scan_all(Range::under(&["live"])).await?);
+        let ids = keys.iter().map(|key| key.parse()).collect::<Result<Vec<Id>>>()?;
+        let (records, sessions, (live, _)) = try_join3(
+            self.get_typed::<WorkerRecord>(keys.iter().map(|key| KeyKind::Worker.key(key)).collect()),
+            self.get_all::<SessionRecord>(&keys),
+            self.filter_live_sessions(ids.iter().cloned().collect()),
+        )
+        .await?;
+
         let mut workers = Vec::new();
-        for (id, session, record) in self.list_worker_records().await? {
-            if let Some(record) = record.filter(|record| !record.tags.is_empty()) {
+        for ((id, session), record) in ids.into_iter().zip(sessions).zip(records) {
+            if let (Some(session), Some(record)) = (session, record)
+                && live.contains(&id)
+                && !record.tags.is_empty()
+            {
                 workers.push(LiveWorker {
                     session: id,
                     name: session.name,
@@ -81,37 +93,6 @@ impl Store {
     pub async fn workforce(&self) -> Result<Workforce> {
         let mut stored = self.get_typed(vec![KeyKind::Workforce.key("")]).await?;
         Ok(stored.pop().flatten().unwrap_or_default())
-    }
-
-    /// Lists the sessions of the live processes that run release 8 or an earlier one.
-    #[boxed]
-    pub async fn outdated_sessions(&self) -> Result<Vec<Keyed<SessionRecord>>> {
-        let mut outdated = Vec::new();
-        for (id, session, record) in self.list_worker_records().await? {
-            if session.kind == SessionKind::Process && record.is_none() {
-                outdated.push(Keyed {
-                    key: id.to_string(),
-                    record: session,
-                });
-            }
-        }
-        Ok(outdated)
-    }
-
-    /// Lists the live sessions, each with its record if it has one.
-    async fn list_worker_records(&self) -> Result<Vec<(Id, SessionRecord, Option<WorkerRecord>)>> {
-        let keys = record_keys(&self.scan_all(Range::under(&["live"])).await?);
-        let ids = keys.iter().map(|key| key.parse()).collect::<Result<Vec<Id>>>()?;
-        let (records, sessions, (live, _)) = try_join3(
-            self.get_typed::<WorkerRecord>(keys.iter().map(|key| KeyKind::Worker.key(key)).collect()),
-            self.get_all::<SessionRecord>(&keys),
-            self.filter_live_sessions(ids.iter().cloned().collect()),
-        )
-        .await?;
-
-        let all = ids.into_iter().zip(sessions).zip(records);
-        let stored = all.filter_map(|((id, session), record)| Some((id, session?, record)));
-        Ok(stored.filter(|(id, ..)| live.contains(id)).collect())
     }
 
     /// Finds the ready tasks whose last worker has been lost, by tag. Unless one has been, this is a single scan.

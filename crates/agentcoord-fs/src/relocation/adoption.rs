@@ -14,7 +14,6 @@ use agentcoord_core::{Result, failpoint};
 use crate::error::Fault;
 use crate::ipc::fair_file_lock::FairFileLock;
 use crate::layout::{self, Files};
-use crate::namespace::Namespace;
 use crate::open;
 use crate::sqlite::schema;
 use crate::state_dir::host_id;
@@ -99,27 +98,6 @@ fn remove(path: &Path) -> Result<()> {
     }
 }
 
-/// Puts an empty database where older releases look for the namespace, unless there's already one there. They refuse to
-/// open it, and ask the user to upgrade.
-///
-/// # Errors
-/// `Unavailable` on I/O errors.
-pub fn block_older_releases(default_dir: &Path, namespace: &Namespace) -> Result<()> {
-    let old = Files::new(layout::namespace_dir(default_dir, namespace.name())?);
-    if old.database.exists() || !open::is_foreign(default_dir) {
-        return Ok(());
-    }
-
-    fs::create_dir_all(&old.directory).map_err(Fault::io("create", &old.directory))?;
-    replace_with_placeholder(&old, namespace.files())?;
-
-    let name_file = layout::default_namespace_file(default_dir);
-    if !name_file.exists() {
-        open::replace(&name_file, namespace.name())?;
-    }
-    Ok(())
-}
-
 /// Replaces a namespace's database with one that has no tables. The new one is created on a local disk, where SQLite
 /// works reliably.
 fn replace_with_placeholder(old: &Files, new: &Files) -> Result<()> {
@@ -142,6 +120,7 @@ mod tests {
 
     use super::*;
     use crate::failover::mode::ModeLock;
+    use crate::namespace::Namespace;
     use crate::state_dir::StateDir;
 
     thread_local!(static INTERRUPT_AT: Cell<&'static str> = const { Cell::new("") });

@@ -21,7 +21,6 @@ use agentcoord_core::Result;
 use agentcoord_core::op::sha256;
 use agentcoord_system::files::{read_pointer, replace, write_pointer};
 
-pub use self::adoption::block_older_releases;
 use crate::error::Fault;
 use crate::ipc::file_lock;
 use crate::state_dir::{StateDir, host_id};

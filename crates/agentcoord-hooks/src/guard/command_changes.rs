@@ -8,14 +8,13 @@ use std::path::{Path, PathBuf};
 use agentcoord::backend::Store;
 use agentcoord::core::board::ThreadPriority;
 use agentcoord::core::ids::Id;
-use agentcoord::core::lock::{Lock, LockPath, PathState};
+use agentcoord::core::lock::{Lock, LockPath};
 use agentcoord_caller::{is_in_owner_chain, is_team_worktree};
 use agentcoord_commit::is_on_file;
 use agentcoord_git::{Git, RepoPath};
 use agentcoord_land::was_changed_by_landing;
 use agentcoord_util::escape::mention;
 
-use super::renewal::LOCK_TTL;
 use super::saving::is_reported_as_lost;
 use crate::briefing::messages::send_message_once;
 use crate::context::Checkouts;
@@ -44,7 +43,6 @@ struct TouchedFile<'a> {
     root: &'a Path,
     lock: &'a Lock,
     /// All locks on the path, in any checkout.
-    path_state: &'a PathState,
     /// When the file last changed, or `None` if it's missing.
     changed_at: Option<u64>,
     /// When the file last changed, or if it's missing, when its directory did.
@@ -116,7 +114,6 @@ impl CommandChanges<'_> {
                     checkout,
                     root: &root,
                     lock,
-                    path_state: &path_state,
                     changed_at,
                     touched_at,
                 };
@@ -181,7 +178,7 @@ impl CommandChanges<'_> {
     /// Works out what happened to another agent's file. Returns `None` if its holder made the change, or if it was
     /// already missing at `since`.
     fn identify_change(&self, file: &TouchedFile<'_>, since: u64) -> Option<FileChange> {
-        let record = self.find_holder_record(file.lock, file.path_state, file.checkout, file.path);
+        let record = self.find_holder_record(file.lock, file.checkout, file.path);
 
         if let Some(at) = file.changed_at {
             // The holder is free to edit its file while this agent's command is running.
@@ -212,28 +209,15 @@ impl CommandChanges<'_> {
     }
 
     /// Reads what the conversation that holds `lock` has recorded about one of its files.
-    fn find_holder_record(&self, lock: &Lock, state: &PathState, checkout: &Id, path: &LockPath) -> Option<FileRecord> {
+    fn find_holder_record(&self, lock: &Lock, checkout: &Id, path: &LockPath) -> Option<FileRecord> {
         let state_dir = self.checkouts.state_dir;
         let file = FileKey::new(checkout, path);
 
         let editors = EditorsFile::new(state_dir, path).read();
         let editor = editors
             .iter()
-            .rfind(|editor| editor.checkout == *checkout && is_in_owner_chain(lock, &editor.owner));
-        if let Some(editor) = editor {
-            return editor.state_file(state_dir).read().files.swap_remove(&file);
-        }
-
-        // The hooks of earlier versions lock files without registering as their editor.
-        let is_locked_by_hook = state
-            .holders
-            .iter()
-            .any(|held| held.checkout.as_ref() == Some(checkout));
-        if !is_locked_by_hook {
-            return None;
-        }
-        let records = FileRecord::find_all(state_dir, &file, LOCK_TTL);
-        records.into_iter().find(|record| record.agent_name == lock.name)
+            .rfind(|editor| editor.checkout == *checkout && is_in_owner_chain(lock, &editor.owner))?;
+        editor.state_file(state_dir).read().files.swap_remove(&file)
     }
 
     /// Sends the holder an urgent message, and returns the warning for this agent.

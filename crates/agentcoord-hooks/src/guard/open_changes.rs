@@ -8,9 +8,8 @@ use agentcoord::core::lock::{LockPath, PathState};
 use agentcoord_git::{Checkout, RepoPath};
 use agentcoord_land::list_unlanded_files;
 
-use super::renewal::LOCK_TTL;
 use crate::context::error::Result;
-use crate::state::conversation::{FileKey, StateFile};
+use crate::state::conversation::StateFile;
 use crate::state::editors::{Editor, EditorsFile};
 
 /// An agent's change to a file in one checkout.
@@ -20,7 +19,7 @@ pub(super) struct OpenChange {
     pub(super) agent_name: String,
     /// The owner path of the agent's locks.
     pub(super) owner: String,
-    /// This is missing if the hook of an earlier version locked the file.
+    /// This is missing until the hook that has locked the file has recorded it.
     editor: Option<Editor>,
 }
 
@@ -30,25 +29,9 @@ impl OpenChange {
     }
 
     /// Finds the conversation in which the agent made the change, unless it has ended.
-    pub(super) fn find_conversations(&self, state_dir: &Path, checkout: &Id) -> Vec<StateFile> {
-        if let Some(editor) = &self.editor {
-            let state_file = editor.state_file(state_dir);
-            return if state_file.exists() {
-                vec![state_file]
-            } else {
-                Vec::new()
-            };
-        }
-
-        // Without an editor to name the conversation, search all recent ones for a record of the change.
-        let file = FileKey::new(checkout, &self.path);
-        let has_made_change = |state_file: &StateFile| {
-            let record = state_file.read().files.swap_remove(&file);
-            record.is_some_and(|record| record.agent_name == self.agent_name)
-        };
-        StateFile::list_active(state_dir, LOCK_TTL)
-            .filter(has_made_change)
-            .collect()
+    pub(super) fn find_conversation(&self, state_dir: &Path) -> Option<StateFile> {
+        let state_file = self.editor.as_ref()?.state_file(state_dir);
+        state_file.exists().then_some(state_file)
     }
 }
 

@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use agentcoord::backend::state_file::{self, CacheFile};
 use agentcoord::core::agent::Agent;
-use agentcoord::core::ids::Id;
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::sha256;
 use agentcoord::settings::keys::LAND_ONTO;
@@ -173,7 +172,6 @@ pub fn run_trial_merge(pair_file: &Path, environment: &Environment) -> Result<()
     let reporter = ConflictReporter {
         state_dir: &state_dir,
         roots: &roots,
-        checkouts: &checkouts,
         agents: &agents,
     };
     for conflict in &conflicts {
@@ -191,7 +189,6 @@ pub fn run_trial_merge(pair_file: &Path, environment: &Environment) -> Result<()
 struct ConflictReporter<'a> {
     state_dir: &'a Path,
     roots: &'a [PathBuf; 2],
-    checkouts: &'a [Id; 2],
     agents: &'a [Agent],
 }
 
@@ -216,7 +213,7 @@ impl ConflictReporter<'_> {
             other_agent: &other.agent_name,
         };
 
-        for state_file in own.find_conversations(self.state_dir, &self.checkouts[side]) {
+        if let Some(state_file) = own.find_conversation(self.state_dir) {
             state_file.update(|state| {
                 let is_news = state.told.insert(topic);
                 if is_news {

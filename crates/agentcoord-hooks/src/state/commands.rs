@@ -96,15 +96,12 @@ impl ConversationState {
             self.background_started_at = Some(now);
         }
 
-        // Earlier versions only record the last check, which then stands in for the start. Without either time, there's
-        // nothing to watch.
-        let started_at = self.background_started_at.or(checked_at)?;
+        let started_at = self.background_started_at?;
         if now.saturating_sub(started_at) > MAX_COMMAND_TIME_MS {
             self.stop_watching_background();
             return None;
         }
 
-        self.background_started_at = Some(started_at);
         self.background_checked_at = now;
         checked_at
     }

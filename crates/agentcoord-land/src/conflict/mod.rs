@@ -7,6 +7,6 @@ mod record;
 mod session;
 mod stop;
 
-pub(crate) use record::Record;
+pub(crate) use record::{Record, is_in_progress_with};
 pub(crate) use session::{begin, resume};
 pub use stop::{ConflictKind, ConflictedFile, Conflicts};

@@ -13,8 +13,6 @@ use crate::submission::Options;
 
 /// Git deletes this file along with the rest of its state, so it can't outlive our rebase and mark someone else's.
 const REBASE_MARKER: &str = "rebase-merge/agentcoord";
-/// Where an earlier version of agentcoord kept the commit that it was rebasing onto.
-const LEGACY_FILE: &str = "agentcoord/conflict";
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Record {
@@ -33,7 +31,7 @@ pub(crate) struct Record {
 }
 
 impl Record {
-    pub(super) fn new(branch: &str, options: Options, auto_merged: Vec<AutoMerge>, onto: CommitId) -> Self {
+    pub(crate) fn new(branch: &str, options: Options, auto_merged: Vec<AutoMerge>, onto: CommitId) -> Self {
         Self {
             branch: branch.to_owned(),
             options,
@@ -51,7 +49,7 @@ impl Record {
     /// This also brings what's stored up to date: it claims an operation that a killed `land` has started, links the
     /// commits of a rebase that the agent has finished, and removes the record of an operation that was abandoned.
     pub(crate) fn load(checkout: &Checkout) -> Result<Option<Self>> {
-        adopt_legacy(checkout)?;
+        Self::adopt_legacy(checkout)?;
         let Some(mut record) = record_file(checkout).read()? else {
             return Ok(None);
         };
@@ -141,7 +139,7 @@ impl Record {
     }
 
     /// Claims the operation that's in progress as ours.
-    pub(super) fn claim_operation(&mut self, checkout: &Checkout) -> Result<()> {
+    pub(crate) fn claim_operation(&mut self, checkout: &Checkout) -> Result<()> {
         self.merge_head = identify_merge_head(checkout);
         if self.merge_head.is_none() {
             let marker = checkout.git_dir.join(REBASE_MARKER);
@@ -180,21 +178,8 @@ fn identify_merge_head(checkout: &Checkout) -> Option<String> {
 }
 
 /// Returns whether a rebase onto this commit, or a merge of it, is in progress.
-fn is_in_progress_with(checkout: &Checkout, commit: &str) -> bool {
+pub(crate) fn is_in_progress_with(checkout: &Checkout, commit: &str) -> bool {
     let names_it =
         |file: &&str| std::fs::read_to_string(checkout.git_dir.join(file)).is_ok_and(|id| id.trim() == commit);
     ["rebase-merge/onto", "MERGE_HEAD"].iter().any(names_it)
-}
-
-/// Takes over a conflict that was handed out before an upgrade.
-fn adopt_legacy(checkout: &Checkout) -> Result<()> {
-    let read = |file: &str| std::fs::read_to_string(checkout.git_dir.join(file)).ok();
-    let Some(onto) = read(LEGACY_FILE) else { return Ok(()) };
-
-    if is_in_progress_with(checkout, onto.trim()) {
-        let rebased = read("rebase-merge/head-name").map(|name| name.trim().replacen("refs/heads/", "", 1));
-        let branch = rebased.or(checkout.git.current_branch()?).unwrap_or_default();
-        Record::new(&branch, Options::default(), Vec::new(), CommitId::parse(onto)?).claim_operation(checkout)?;
-    }
-    Ok(state_file::remove(&checkout.git_dir.join(LEGACY_FILE))?)
 }

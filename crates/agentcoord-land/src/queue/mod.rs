@@ -12,5 +12,4 @@ pub use outputs::OutputWatch;
 pub use position::Position;
 pub use store::Queue;
 pub(crate) use store::{Contents, Notice};
-pub use upgrade::OlderWorker;
 pub(crate) use waiting::Feed;

@@ -7,14 +7,13 @@ use agentcoord::core::principal::Principal;
 use agentcoord_system::quote::shell_quote;
 
 use crate::error::Result;
+use crate::formats::threads::parse_review_title;
 use crate::state::{Fate, LastStop, RunState};
 
 /// The tag of a thread that asks for a review. Its link is the run's branch.
 const REVIEW_TAG: &str = "team-review";
 /// The same for a thread about a run that has stopped early, with nothing to review.
 const STOP_TAG: &str = "team-stopped";
-/// Earlier releases only had the branch in the thread's title, followed by this.
-const RELEASED_TITLE_END: &str = " is ready for your review";
 
 /// Returns whether a tag marks a thread in which a run reports that it has stopped.
 pub fn is_notice_tag(tag: &str) -> bool {
@@ -29,7 +28,7 @@ pub fn find_reviewed_branch(thread: &Thread) -> Option<&str> {
     if thread.tags.iter().any(|tag| tag == REVIEW_TAG) {
         return thread.link.as_deref();
     }
-    thread.title.strip_suffix(RELEASED_TITLE_END)
+    parse_review_title(thread)
 }
 
 /// Takes a branch out of the inbox.

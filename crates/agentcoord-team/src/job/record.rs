@@ -12,10 +12,11 @@ use agentcoord_land::Queue;
 use agentcoord_util::digest::short_digest;
 use serde::{Deserialize, Serialize};
 
-use super::state::{Progress, State};
+use super::state::Progress;
 use super::submodule_state::Submodule;
 use crate::agent::Keyword;
 use crate::error::Result;
+use crate::formats;
 use crate::marks::Mark;
 use crate::record::dir::JOB_DIR;
 use crate::team::Team;
@@ -111,40 +112,13 @@ pub(crate) struct Session {
     pub(crate) cost: f64,
 }
 
-/// A job's file, as any release has written it. Release 5 stored no `progress`.
-#[derive(Default, Serialize, Deserialize)]
-struct StoredJob {
-    progress: Option<Progress>,
-    #[serde(default)]
-    is_conflict_untouched: bool,
-    #[serde(flatten)]
-    record: JobRecord,
-}
-
-impl StoredJob {
-    /// Works out the state of a job whose file has none. It has a summary once its agent has said that it's done, and
-    /// feedback if the work has been sent back since.
-    fn infer_state(&self) -> State {
-        match (&self.record.summary, &self.record.feedback) {
-            (None, _) => State::Open,
-            (Some(_), None) => State::Ready,
-            (Some(_), Some(_)) if self.is_conflict_untouched => State::Conflicted,
-            (Some(_), Some(_)) => State::Rejected,
-        }
-    }
-}
+#[derive(Default, Deserialize)]
+struct StoredJob(#[serde(deserialize_with = "formats::job::deserialize")] JobRecord);
 
 /// Reads a job from the directory of its run.
 pub(crate) fn read_job(run_dir: &Path, mark: &Mark) -> Result<JobRecord> {
-    let stored: StoredJob = DurableFile::new(locate_job(run_dir, mark)).read()?.unwrap_or_default();
-    let progress = stored.progress.unwrap_or_else(|| Progress {
-        state: stored.infer_state(),
-        ..Progress::default()
-    });
-    Ok(JobRecord {
-        progress,
-        ..stored.record
-    })
+    let StoredJob(record) = DurableFile::new(locate_job(run_dir, mark)).read()?.unwrap_or_default();
+    Ok(record)
 }
 
 fn locate_job(run_dir: &Path, mark: &Mark) -> PathBuf {

@@ -65,6 +65,7 @@ pub(crate) enum Verdict {
 
 /// A job's state, and how often it has been set back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub(crate) struct Progress {
     pub(crate) state: State,
     /// Failed turns and rejections count alike.

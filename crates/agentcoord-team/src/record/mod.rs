@@ -9,7 +9,6 @@ mod kind;
 mod outcomes;
 mod store;
 pub(crate) mod threads;
-mod upgrade;
 
 use std::collections::BTreeSet;
 

@@ -103,11 +103,10 @@ impl Threads {
     }
 
     fn about(&self, mark: &Mark) -> impl Iterator<Item = &Thread> {
-        // Release 5 didn't tag a question, but only linked it to its task. Such a task's ID is also its mark.
         self.0.iter().filter(
             move |thread| match thread.record.tags.iter().find(|tag| is_mark_tag(tag)) {
                 Some(tag) => *tag == mark.to_tag(),
-                None => thread.record.link.as_deref() == Some(mark.as_str()),
+                None => mark.owns_untagged_question(thread),
             },
         )
     }

@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-pub use agentcoord_fs::notes::{Note as LockedFile, all as list, is_open};
+pub use agentcoord_fs::notes::{Note as LockedFile, all as list};
 use agentcoord_system::files;
 use parking_lot::Mutex;
 use serde::Serialize;

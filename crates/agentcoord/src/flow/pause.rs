@@ -9,7 +9,7 @@ use crate::session::CoordinationClient;
 
 impl CoordinationClient {
     /// Keeps tasks from starting, including any that are added later. Running tasks finish, and no attempt is used.
-    /// Returns `false` if this pause was already in effect. It logs a warning if a worker may be too old to obey.
+    /// Returns `false` if this pause was already in effect.
     ///
     /// ```
     /// use agentcoord::flow::TaskScope;
@@ -66,9 +66,6 @@ impl Connection {
         if let Err(error) = self.finish_sweep(scope, paused).await {
             tracing::warn!(%error, "paused {scope}, but some may still be listed as ready");
         }
-        if let Err(error) = self.warn_about_outdated_workers().await {
-            tracing::warn!(%error, "could not check for workers that are too old to obey the pause");
-        }
         Ok(paused.has_changed)
     }
 
@@ -82,16 +79,6 @@ impl Connection {
             tracing::warn!(%error, "resumed {scope}, but some aren't queued yet; if they stay paused, resume again");
         }
         Ok(resumed.has_changed)
-    }
-
-    /// Warns if a live process runs a release that has no pauses. Those don't record whether they claim tasks.
-    async fn warn_about_outdated_workers(&self) -> Result<()> {
-        let sessions = self.store().await?.outdated_sessions().await?;
-        if !sessions.is_empty() {
-            let names = Vec::from_iter(sessions.iter().map(|session| session.name.as_str())).join(", ");
-            tracing::warn!("processes of an earlier release may ignore the pause; upgrade or stop them: {names}");
-        }
-        Ok(())
     }
 
     /// Moves the tasks that didn't fit in the transaction that paused or resumed them.

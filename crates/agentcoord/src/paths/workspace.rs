@@ -139,9 +139,9 @@ impl<'a> Worktree<'a> {
     }
 }
 
-/// If `state_dir` is the relocated state directory of a repository that isn't on a local disk, creates it. Returns its
-/// path, along with the path that it would normally have in the git directory.
-pub(crate) fn create_relocated_state_dir(root: &Path, state_dir: &Path) -> Result<Option<(PathBuf, PathBuf)>> {
+/// If `state_dir` is the relocated state directory of a repository that isn't on a local disk, creates it and returns
+/// its path.
+pub(crate) fn create_relocated_state_dir(root: &Path, state_dir: &Path) -> Result<Option<PathBuf>> {
     let Some(home) = state_dir.parent().filter(|home| home.ends_with(STATE_DIR_NAME)) else {
         return Ok(None);
     };
@@ -154,8 +154,7 @@ pub(crate) fn create_relocated_state_dir(root: &Path, state_dir: &Path) -> Resul
         return Ok(None);
     }
 
-    let relocated_dir = relocation::prepare_state_dir(&default_dir, home)?;
-    Ok(Some((relocated_dir, default_dir)))
+    relocation::prepare_state_dir(&default_dir, home).map(Some)
 }
 
 /// Returns whether a directory is anywhere inside a git worktree or a jj workspace.

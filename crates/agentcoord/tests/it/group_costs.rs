@@ -43,36 +43,31 @@ async fn listing_and_cancelling_a_group_read_no_other_task() {
     );
 }
 
-/// A process of the last release creates and finishes tasks without listing them, and its record doesn't say otherwise.
+/// Release 10 created and finished tasks without listing them, and recorded no start of the history.
 #[tokio::test]
-async fn tasks_that_finish_during_a_deploy_are_listed_too() {
+async fn tasks_that_an_earlier_release_has_finished_are_listed_too() {
     let server = RedisServer::start();
     let env = TestEnv::shared_at(&server.url());
-    let old = env.session("old").await.unwrap();
-    let disguise = "local key = redis.call('KEYS', '*:key:worker/*')[1] \
-                    redis.call('SET', key, (string.gsub(redis.call('GET', key), 'keeps_group', 'xxxxx_group')))";
-    server.command(&["EVAL", disguise, "0"]);
-
-    let client = env.session("new").await.unwrap();
+    let client = env.session("shop").await.unwrap();
+    let reply = || NewTask::titled("Reply").group("chat");
+    client.create_task(reply()).await.unwrap();
     client
-        .create_task(NewTask::titled("Reply").group("chat"))
+        .claim_task([])
+        .await
+        .unwrap()
+        .unwrap()
+        .complete(())
         .await
         .unwrap();
-    old.claim_task([]).await.unwrap().unwrap().complete(()).await.unwrap();
+
     let unlist = "local index = redis.call('KEYS', '*:index')[1] \
                   for _, entry in ipairs(redis.call('ZRANGE', index, 0, -1)) do \
-                      if string.find(entry, 'roster/members', 1, true) then return redis.call('ZREM', index, entry) end \
-                  end";
+                      if string.find(entry, 'roster/members', 1, true) then redis.call('ZREM', index, entry) end \
+                  end \
+                  return redis.call('DEL', unpack(redis.call('KEYS', '*:key:group-history/')))";
     assert_eq!(server.command(&["EVAL", unlist, "0"]), ":1");
     assert_eq!(list_group(&client, "chat").await, 1);
 
-    old.close().await.unwrap();
-    client
-        .create_task(NewTask::titled("Reply").group("chat"))
-        .await
-        .unwrap();
+    client.create_task(reply()).await.unwrap();
     assert_eq!(list_group(&client, "chat").await, 2);
-
-    // This release lists a task from the start, so it doesn't matter which release finishes it.
-    assert_eq!(server.command(&["EVAL", unlist, "0"]), ":1");
 }

@@ -93,29 +93,7 @@ async fn check_backend(context: &Context) -> Vec<Check> {
     for risk in &condition.risks {
         checks.push(Check::warning("backend", risk.to_string()).with_next_step(risk.advice("the Redis server")));
     }
-    // A backend that can't be read has been reported above.
-    if !matches!(condition.redis, RedisNow::Away(_)) || condition.engine == EngineKind::Sqlite {
-        checks.extend(check_releases(&connection).await.unwrap_or_default());
-    }
     checks
-}
-
-/// Names the live processes that haven't been upgraded.
-async fn check_releases(connection: &Connection) -> agentcoord::Result<Option<Check>> {
-    let sessions = connection.store().await?.outdated_sessions().await?;
-    if sessions.is_empty() {
-        return Ok(None);
-    }
-
-    let names = sessions.iter().map(|session| match &session.process {
-        Some(process) => format!("{} (PID {} on {})", session.name, process.pid, session.host),
-        None => format!("{} (on {})", session.name, session.host),
-    });
-    let message = format!("still running an earlier release: {}", Vec::from_iter(names).join(", "));
-    let next_step = "upgrade and restart them; an earlier release may prune what waiting workflows need";
-    Ok(Some(
-        Check::warning("agents", message).with_next_step(next_step.to_owned()),
-    ))
 }
 
 /// Reports the backend's most serious problem, or that it has none.

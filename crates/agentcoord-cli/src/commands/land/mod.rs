@@ -9,7 +9,6 @@ mod cancel;
 mod follow;
 mod interruption;
 pub(crate) mod listing;
-mod older;
 mod run;
 mod submit;
 pub(crate) mod view;
@@ -28,7 +27,6 @@ use tokio::time::Instant;
 pub(crate) use self::args::Args;
 use self::cancel::cancel;
 use self::follow::Follower;
-use self::older::wait_for_older_workers;
 use self::run::land_run;
 use self::submit::land;
 pub(crate) use self::view::View;
@@ -64,9 +62,6 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     let repository = Repository::open(context)?;
     let queue = repository.land_context(context);
-    if let Some(view) = wait_for_older_workers(queue, args.cancel, deadline).await? {
-        return Ok(view);
-    }
 
     if let Some(branch) = &args.run
         && !args.cancel

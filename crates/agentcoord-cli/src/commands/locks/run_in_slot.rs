@@ -66,7 +66,7 @@ impl Admission {
             Self::Enclosing(number) => {
                 command.env(SLOT, number.to_string());
             }
-            Self::Borrowed(slot) => export_slot(command, queue, slot.number, Some(slot.token)),
+            Self::Borrowed(slot) => export_slot(command, queue, slot.number, slot.token),
             Self::Kept(slot) => export_slot(command, queue, slot.number, slot.token),
         }
     }
@@ -77,7 +77,7 @@ impl Admission {
             // An enclosing slot is monitored by the command that took it.
             Self::WithoutSlot | Self::Enclosing(_) => None,
             Self::Borrowed(slot) => Some(slot.token),
-            Self::Kept(slot) => slot.token,
+            Self::Kept(slot) => Some(slot.token),
         }
     }
 }
@@ -232,9 +232,9 @@ async fn announce_wait(context: &Context, name: &str) -> Infallible {
 }
 
 /// Passes on a slot's number, and adds its token to the tokens of the slots that this process already runs inside.
-fn export_slot(command: &mut Command, queue: BuildQueue<'_>, number: usize, token: Option<Token>) {
+fn export_slot(command: &mut Command, queue: BuildQueue<'_>, number: usize, token: Token) {
     let mut tokens = queue.enclosing_tokens();
-    tokens.extend(token);
+    tokens.push(token);
 
     command
         .env(SLOT, number.to_string())

@@ -130,7 +130,7 @@ fn forget_records(redis: &RedisServer, kind: &str) {
 }
 
 #[test]
-fn earlier_release_gets_a_warning_and_cannot_stall_a_group_for_good() {
+fn place_that_an_earlier_release_never_freed_does_not_stall_its_group_for_good() {
     let redis = RedisServer::start();
     let repository = Repository::new();
     let terminal = &repository.on_redis(&redis.url());
@@ -147,31 +147,4 @@ fn earlier_release_gets_a_warning_and_cannot_stall_a_group_for_good() {
         assert_eq!(run(terminal, "-o id tasks --status ready"), second);
         run(terminal, "tasks cancel --group chat --yes");
     }
-
-    let task = run(terminal, add);
-    let _worker = terminal.agent("heron").start(&["tasks", "work", "--", "true"]);
-    run(terminal, &format!("tasks wait {}", task.trim()));
-    assert!(!terminal.run(&["tasks", "pause"]).stderr.contains("earlier release"));
-    forget_records(&redis, "worker");
-    assert_says(
-        &terminal.run(&["tasks", "pause"]).stderr,
-        &["may ignore the pause", "heron"],
-    );
-}
-
-#[test]
-fn pause_succeeds_even_if_the_workers_cannot_be_checked() {
-    let redis = RedisServer::start();
-    let repository = Repository::new();
-    let terminal = &repository.on_redis(&redis.url());
-    let task = run(terminal, "-o id tasks add Reply");
-    let _worker = terminal.agent("heron").start(&["tasks", "work", "--", "true"]);
-    run(terminal, &format!("tasks wait {}", task.trim()));
-
-    let script = "for _, key in ipairs(redis.call('KEYS', ARGV[1])) do redis.call('SET', key, 'damaged') end return 1";
-    drop(redis.command(&["EVAL", script, "0", "*:key:worker/*"]));
-
-    let paused = terminal.run(&["tasks", "pause"]);
-    assert_says(&paused.text(), &["paused all tasks", "could not check"]);
-    assert_eq!(paused.exit, 0);
 }

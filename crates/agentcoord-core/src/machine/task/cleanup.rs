@@ -8,7 +8,7 @@
 use super::claimed::holder_name;
 use super::dependency::add_dependency;
 use super::extras::get_extras;
-use super::group::{self, has_finished};
+use super::group;
 use super::placement::enqueue;
 use crate::error::{Noun, Refusal};
 use crate::ids::{Id, SHORT_ID, Token};
@@ -219,7 +219,7 @@ pub(super) fn prepare_retry(txn: &mut Transaction<'_>, key: &str, task: &mut Tas
     }
 
     if let Some(last) = find_last(txn, task)?
-        && !has_finished(txn, &last)?
+        && !txn.has_finished(&last)?
         && txn
             .get::<DependencyRecord>(&DependencyRecord::key(&last, key))?
             .is_none()

@@ -5,9 +5,9 @@
 
 use super::dispatch::make_ready;
 use super::line::{Line, sweep_later};
-use super::roster::start_history;
 use crate::key_table::KeyKind;
 use crate::limits;
+use crate::machine::formats;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::table::pad;
@@ -25,7 +25,7 @@ pub(super) fn enroll(
     let Some(group) = options.group.clone() else {
         return Ok(());
     };
-    start_history(txn, task.seq)?;
+    formats::start_group_history(txn, task.seq)?;
     Roster::Members.add(txn, &group, key)?;
 
     let member = Membership {
@@ -61,12 +61,7 @@ pub(super) fn join(
         group.limit = member.limit;
         group.limit_seq = member.seq;
     }
-    // A place that was never freed soon becomes the oldest, so one read is enough to notice it.
-    if let Some(oldest) = group.admitted.first()
-        && has_finished(txn, oldest)?
-    {
-        free_finished_places(txn, &mut group)?;
-    }
+    formats::check_oldest_place(txn, &mut group)?;
 
     task.seq = member.seq;
     Line::new(Hold::Group, &member.group).add(txn, &rank(&task, member), key, task)?;
@@ -111,22 +106,8 @@ pub(super) fn refill(txn: &mut Transaction<'_>, name: &str) -> TransactionResult
     let Some(mut group) = txn.get_typed::<Group>(name)? else {
         return Ok(());
     };
-    free_finished_places(txn, &mut group)?;
+    formats::free_finished_places(txn, &mut group)?;
     admit(txn, name, group)
-}
-
-/// An earlier release doesn't free a task's place when it finishes the task.
-fn free_finished_places(txn: &mut Transaction<'_>, group: &mut Group) -> TransactionResult<()> {
-    for key in std::mem::take(&mut group.admitted) {
-        if !has_finished(txn, &key)? {
-            group.admitted.push(key);
-        }
-    }
-    Ok(())
-}
-
-pub(super) fn has_finished(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<bool> {
-    Ok(txn.get::<TaskRecord>(key)?.is_none_or(|task| task.status.is_final()))
 }
 
 /// Returns whether `replace` may have to find a task while it has no place, and isn't in line.
@@ -169,7 +150,7 @@ pub(super) fn stop_waiting_for_cleanup(txn: &mut Transaction<'_>, name: &str, cl
 
 fn has_unfinished_cleanup(txn: &mut Transaction<'_>, name: &str) -> TransactionResult<bool> {
     while let Some(cleanup) = Roster::Cleanups.list(txn, name, 1)?.pop() {
-        if !has_finished(txn, &cleanup)? {
+        if !txn.has_finished(&cleanup)? {
             return Ok(true);
         }
         Roster::Cleanups.remove(txn, name, &cleanup)?;

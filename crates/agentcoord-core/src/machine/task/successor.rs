@@ -6,7 +6,6 @@
 use super::cleanup;
 use super::dependency::{add_dependency, remove_dependency};
 use super::extras::{get_extras, put_extras};
-use super::group::has_finished;
 use super::placement::enqueue;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
@@ -110,7 +109,7 @@ pub(in crate::machine) fn has_unfinished_predecessor(
     task: &TaskRecord,
 ) -> TransactionResult<bool> {
     match get_extras(txn, task)?.predecessor {
-        Some(predecessor) => Ok(!has_finished(txn, &predecessor)?),
+        Some(predecessor) => Ok(!txn.has_finished(&predecessor)?),
         None => Ok(false),
     }
 }

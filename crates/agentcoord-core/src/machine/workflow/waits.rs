@@ -1,7 +1,8 @@
 //! Parks a task, and returns it to the queue when its wait is over.
 //!
 //! Whether a wait is over is always worked out from the approval, subtasks or messages themselves. Nothing is counted,
-//! so checking twice is harmless, and a later check makes up for one that an earlier release didn't make.
+//! so checking twice is harmless. Waits are also rechecked on a timer, because nothing else notices a subtask that's
+//! stuck behind an indirect dependency.
 
 use super::steps::get_step;
 use crate::approval::ApprovalStatus;

@@ -10,7 +10,6 @@ use agentcoord_git::{Checkout, CommitId, Git, RepoPath, checkout_roots, git_dir_
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::older_worker::OlderWorker;
 use crate::auto_merge::AutoMerge;
 use crate::error::Result;
 use crate::history::LandedCommits;
@@ -72,22 +71,6 @@ enum Outcome {
     Error(WorkerError),
 }
 
-pub(super) fn list_workers(queue: &Queue, checkout: &Checkout) -> Vec<OlderWorker> {
-    if !state_file::is_open(&outcome_file(&checkout.root)) {
-        return Vec::new();
-    }
-
-    // That worker rewrites the file in place, and removes its entry just before it exits. So the file may be unreadable
-    // or lack the entry, and then we list the worker without its branch and process.
-    let contents = read::<Contents>(&queue.dir.join(STATE_FILE)).ok().flatten();
-    let mut entries = contents.unwrap_or_default().entries.into_iter();
-    let entry = entries.find(|entry| entry.root == checkout.root);
-    let (branch, process) = entry.map(|entry| (entry.branch, entry.process)).unwrap_or_default();
-
-    let root = checkout.root.clone();
-    vec![OlderWorker { branch, root, process }]
-}
-
 /// Imports each worktree's landing. `onto` is the configured target, which that release didn't store.
 pub(super) fn import(queue: &Queue, checkout: &Checkout, onto: Option<&str>) -> Result<()> {
     let git = &checkout.git;
@@ -98,13 +81,9 @@ pub(super) fn import(queue: &Queue, checkout: &Checkout, onto: Option<&str>) -> 
     let target = Target::find(git, onto, Delivery::Local)?;
     record_landed_commits(git, &contents.entries, &target)?;
 
-    let mut has_worker = false;
     for root in checkout_roots(&checkout.common_dir) {
         let outcome_file = outcome_file(&root);
-        // A worker that's still running keeps this file open. Its landing is imported once it has exited.
-        if state_file::is_open(&outcome_file) {
-            has_worker = true;
-        } else if outcome_file.exists()
+        if outcome_file.exists()
             && let Some(worktree) = Checkout::open(&root)
         {
             let old = contents.entries.iter().find(|entry| entry.root == worktree.root);
@@ -114,10 +93,7 @@ pub(super) fn import(queue: &Queue, checkout: &Checkout, onto: Option<&str>) -> 
         }
     }
 
-    if !has_worker {
-        state_file::remove(&path)?;
-    }
-    Ok(())
+    Ok(state_file::remove(&path)?)
 }
 
 /// Records which commits have landed, so that they aren't replayed when their branch is submitted again.

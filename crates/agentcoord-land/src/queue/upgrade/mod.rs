@@ -1,10 +1,9 @@
 //! Opens the queue, taking over whatever earlier releases have left in it.
 //!
-//! Each release has its own files, so an older one can't damage ours. Its files are imported once its workers have
-//! exited, and then removed. The import can be repeated, so a kill loses nothing.
+//! Each format has its own files, which are imported and then removed. The import can be repeated, so a kill loses
+//! nothing.
 
 mod first;
-mod older_worker;
 mod second;
 
 use std::path::Path;
@@ -14,7 +13,6 @@ use agentcoord::settings::keys::LAND_ONTO;
 use agentcoord_git::{Checkout, Git, common_dir_of};
 use agentcoord_system::files::real;
 
-pub use self::older_worker::OlderWorker;
 use super::store::Queue;
 use crate::error::Result;
 use crate::submission::Submission;
@@ -38,11 +36,6 @@ impl Queue {
             }
         }
         Ok(queue)
-    }
-
-    /// Lists the workers of earlier releases. Their landings appear in the queue once they've all exited.
-    pub fn list_older_workers(&self, checkout: &Checkout) -> Result<Vec<OlderWorker>> {
-        Ok([first::list_workers(self, checkout), second::list_workers(self)?].concat())
     }
 
     /// Stores imported submissions, except those that an interrupted import has already stored.

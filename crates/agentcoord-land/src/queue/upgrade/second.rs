@@ -12,11 +12,9 @@ use agentcoord_git::{CommitId, Git, raw_path};
 use agentcoord_util::digest::short_digest;
 use serde::Deserialize;
 
-use super::older_worker::OlderWorker;
 use crate::auto_merge::AutoMerge;
 use crate::error::Result;
 use crate::queue::store::{Notice, Queue, lock_file};
-use crate::queue::waiting::is_worker_alive;
 use crate::submission::{CheckRun, Claim, LandingFailure, Options, Seen, State, Submission, Withdrawal};
 use crate::target::Target;
 
@@ -79,24 +77,8 @@ struct Handoff {
     thread: Option<String>,
 }
 
-pub(super) fn list_workers(queue: &Queue) -> Result<Vec<OlderWorker>> {
-    let entries = read(queue)?.entries.into_iter();
-    let running = entries.filter(|entry| is_worker_alive(&branch_dir(queue, &entry.branch)));
-
-    let to_worker = |entry: Entry| OlderWorker {
-        branch: entry.branch,
-        root: entry.root,
-        process: entry.process,
-    };
-    Ok(running.map(to_worker).collect())
-}
-
 pub(super) fn import(queue: &Queue, git: &Git) -> Result<()> {
     let _lock = lock_file(&queue.dir.join("queue.lock"))?;
-    if !list_workers(queue)?.is_empty() {
-        return Ok(());
-    }
-
     let old = read(queue)?;
     let handoffs_file = DurableFile::<Vec<Handoff>>::new(queue.dir.join(HANDOFFS_FILE));
     let handoffs = handoffs_file.read()?.unwrap_or_default();

@@ -67,9 +67,8 @@ impl Host {
     pub(crate) fn new(mut config: Config) -> Result<Self> {
         let url = parse_configured_url(&config)?;
 
-        let relocated = workspace::create_relocated_state_dir(&config.root, &config.state_dir)?;
-        if let Some((relocated_dir, _)) = &relocated {
-            config.state_dir.clone_from(relocated_dir);
+        if let Some(relocated) = workspace::create_relocated_state_dir(&config.root, &config.state_dir)? {
+            config.state_dir = relocated;
         }
         let state_dir = StateDir::open(&config.state_dir)?;
 
@@ -79,9 +78,6 @@ impl Host {
 
         let name = naming::choose_name(&config, url.as_ref(), &state_dir)?;
         let first_directory = Namespace::open(&state_dir, &name)?;
-        if let Some((_, default_dir)) = &relocated {
-            relocation::block_older_releases(default_dir, &first_directory)?;
-        }
         upgrade::upgrade(&first_directory)?;
 
         // A namespace has an additional directory for each further shared server that it's used with.

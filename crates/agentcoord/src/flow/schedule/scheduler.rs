@@ -42,7 +42,7 @@ impl Scheduler {
             max_sleep: MAX_SLEEP,
             started: AtomicU64::new(0),
         };
-        let times = scheduler.plan(&scheduler.cron, &scheduler.zone, now_millis())?;
+        let times = scheduler.plan(now_millis())?;
         RunSchedule::new(times, scheduler.task.clone()).validate()?;
         Ok(scheduler)
     }
@@ -66,7 +66,7 @@ impl Scheduler {
     pub async fn start(&self, connection: &Connection, actor: &Actor) -> Result<Schedule> {
         let now = connection.store().await?.state().await?.clock.wall;
         self.started.store(now, Ordering::Relaxed);
-        connection.run(actor, self.plan(&self.cron, &self.zone, now)?).await?;
+        connection.run(actor, self.plan(now)?).await?;
 
         let (schedule, _) = self.catch_up(connection).await?;
         Ok(schedule)
@@ -89,7 +89,7 @@ impl Scheduler {
                     if schedule.bidder == Some(self.started.load(Ordering::Relaxed)) {
                         // Take over soon after the bid has stood for long enough.
                         RECHECK_INTERVAL
-                    } else if self.is_overruled(&schedule) {
+                    } else if !self.has_own_times(&schedule) {
                         self.max_sleep
                     } else {
                         Duration::from_millis(schedule.next_run.saturating_sub(now))
@@ -127,12 +127,12 @@ impl Scheduler {
     #[boxed]
     async fn act(&self, connection: &Connection, schedule: Schedule, now: WallMs) -> Result<(Schedule, WallMs)> {
         let (schedule, now) = self.bid_if_contested(connection, schedule, now).await?;
-        if schedule.is_removed || now < schedule.next_run || self.is_overruled(&schedule) {
+        // Another process's times were chosen for its own task, which may not be this one's.
+        if schedule.is_removed || now < schedule.next_run || !self.has_own_times(&schedule) {
             return Ok((schedule, now));
         }
 
-        // If an earlier release has set other times, they may outlast its process, so follow those.
-        let times = self.plan(&schedule.cron, &schedule.zone, now)?;
+        let times = self.plan(now)?;
         let mut request = RunSchedule::new(times, self.task.with_new_id());
         request.skip_if_unfinished = self.skip_if_unfinished;
         connection.run(&Actor::System, request).await?;
@@ -152,7 +152,7 @@ impl Scheduler {
             return Ok((schedule, now));
         }
 
-        let times = self.plan(&self.cron, &self.zone, now)?;
+        let times = self.plan(now)?;
         let bid = BidForSchedule::new(times, self.started.load(Ordering::Relaxed));
         connection.run(&Actor::System, bid).await?;
         self.read(connection).await
@@ -168,7 +168,7 @@ impl Scheduler {
                 return Ok((schedule, state.clock.wall));
             }
 
-            let times = self.plan(&self.cron, &self.zone, state.clock.wall)?;
+            let times = self.plan(state.clock.wall)?;
             connection.run(&Actor::System, times).await?;
         }
     }
@@ -177,12 +177,8 @@ impl Scheduler {
         schedule.cron == self.cron && schedule.zone == self.zone
     }
 
-    /// Returns whether another process decides. Its times were chosen for its own task, which may not be this one's.
-    fn is_overruled(&self, schedule: &Schedule) -> bool {
-        !self.has_own_times(schedule) && schedule.is_contestable()
-    }
-
-    fn plan(&self, cron: &str, zone: &str, now: WallMs) -> Result<SetSchedule> {
-        Ok(SetSchedule::new(&self.name, cron, zone, find_next(cron, zone, now)?))
+    fn plan(&self, now: WallMs) -> Result<SetSchedule> {
+        let next_run = find_next(&self.cron, &self.zone, now)?;
+        Ok(SetSchedule::new(&self.name, &self.cron, &self.zone, next_run))
     }
 }

@@ -137,26 +137,6 @@ async fn an_old_version_never_runs_its_task_at_a_new_versions_times() {
     assert_eq!(Vec::from_iter(tasks.iter().map(|task| &task.title)), ["Check"]);
 }
 
-#[tokio::test]
-async fn times_that_an_earlier_release_has_set_are_never_contested() {
-    let server = RedisServer::start();
-    let dir = tempfile::tempdir().unwrap();
-    let mut config = Config::new(dir.path(), dir.path().join("state"));
-    config.redis_url = Some(server.url());
-    config.detection = TEST_TIMEOUT;
-    let connection = Connection::open(config, ProcessLifetime::LongRunning).await.unwrap();
-    let scheduler = Scheduler::new("sync".into(), "0 0 29 2 *".into(), "UTC".into(), "Sync".into()).unwrap();
-    scheduler.start(&connection, &Actor::System).await.unwrap();
-
-    // An earlier release changes the expression, and keeps the members that it doesn't know.
-    let roll_back = r#"local key = redis.call('KEYS', '*:key:schedule/all/sync')[1]
-        redis.call('SET', key, (string.gsub(redis.call('GET', key), '"cron":"0 0', '"cron":"0 1')))"#;
-    drop(server.command(&["EVAL", roll_back, "0"]));
-
-    let (schedule, _) = scheduler.catch_up(&connection).await.unwrap();
-    assert_eq!((schedule.cron.as_str(), schedule.bidder), ("0 1 29 2 *", None));
-}
-
 #[test]
 fn a_time_that_is_skipped_or_repeated_runs_once() {
     for (cron, after, next) in [

@@ -214,8 +214,6 @@ struct Staff<'a> {
     live: Vec<(&'a LiveWorker, WorkerActivity)>,
     /// By tag.
     last: HashMap<String, LastWorker>,
-    /// Whether a process of an early release is running. It may be a worker with any tags.
-    has_outdated_process: bool,
     threshold: u64,
 }
 
@@ -232,12 +230,7 @@ impl<'a> Staff<'a> {
         tags.insert(ANY_TAG.to_owned());
         let tags = Vec::from_iter(tags);
 
-        let (activity, last, outdated) = tokio::try_join!(
-            biased;
-            store.worker_activity(workers),
-            store.last_workers(&tags),
-            store.outdated_sessions(),
-        )?;
+        let (activity, last) = tokio::try_join!(biased; store.worker_activity(workers), store.last_workers(&tags))?;
         let live = workers.iter().zip(activity);
         let last = tags.into_iter().zip(last);
         Ok(Self {
@@ -247,7 +240,6 @@ impl<'a> Staff<'a> {
                 .filter_map(|(worker, activity)| Some((worker, activity?)))
                 .collect(),
             last: last.filter_map(|(tag, worker)| Some((tag, worker?))).collect(),
-            has_outdated_process: !outdated.is_empty(),
             threshold,
         })
     }
@@ -265,7 +257,7 @@ impl<'a> Staff<'a> {
     async fn explain(&self, task: &ReadyTask) -> Result<Option<(WallMs, Holdup)>> {
         let record = &task.record;
         // A team that has stopped says so itself, and how to continue.
-        if record.facts().is_part_of_run() || self.has_outdated_process {
+        if record.facts().is_part_of_run() {
             return Ok(None);
         }
 

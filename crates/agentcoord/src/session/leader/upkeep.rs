@@ -100,8 +100,7 @@ pub(super) async fn run(connection: &Connection, mut candidacy_count: watch::Rec
         tokio::select! {
             _ = candidacy_count.wait_for(|n| *n == 0) => return,
             () = new_sessions.changed() => leader.sessions_at = Instant::now(),
-            // A session of an earlier release only shows in the count.
-            () = wake_ups.changed() => leader.poll_at = Instant::now(),
+            () = wake_ups.changed() => {}
             Some(process) = exits.recv() => {
                 leader.evict_sessions(&process).await;
                 while let Ok(process) = exits.try_recv() {

@@ -101,9 +101,8 @@ impl Entry {
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Role {
+    #[serde(alias = "side_step")]
     Step,
-    /// The same as `Step`. Only earlier releases write this.
-    SideStep,
     /// A wait or a section.
     Wait,
 }
@@ -119,7 +118,8 @@ pub(super) struct FailedTry {
     pub(super) saved_before: usize,
     /// Whether the handler had been making calls side by side.
     pub(super) is_concurrent: bool,
-    /// Only earlier releases use this, but they can't read an entry without it.
+    /// Only written for release 11, which can't read an entry without it.
+    #[serde(default)]
     pub(super) is_side_branch: bool,
     pub(super) fault: Fault,
     /// Identifies it in the order of outcomes, if it was concurrent.
@@ -244,7 +244,9 @@ mod tests {
         let log = CallLog::deserialize(stored).expect("a readable log");
         let written = serde_json::to_value(log).expect("an encodable log");
 
-        for (member, value) in stored.as_object().expect("an object") {
+        let expected = stored.to_string().replace(r#""role":"side_step""#, r#""role":"step""#);
+        let expected: Value = serde_json::from_str(&expected).expect("JSON");
+        for (member, value) in expected.as_object().expect("an object") {
             assert_eq!(&written[member], value, "`{member}` of {stored}");
         }
     }
@@ -259,6 +261,15 @@ mod tests {
             assert!(!logs.is_empty());
             logs.iter().for_each(assert_survives);
         }
+    }
+
+    #[test]
+    fn is_side_branch_is_optional_but_still_written() {
+        let fault = json!({"error": {"reason": "busy", "policy": "retry"}});
+        let stored = json!({"step": "pay", "count": 1, "saved_before": 0, "is_concurrent": false, "fault": fault});
+
+        let tried = FailedTry::deserialize(&stored).expect("a readable try");
+        assert_eq!(json!(tried)["is_side_branch"], false);
     }
 
     /// The sample was recorded from Python, which stores exceptions instead.

@@ -190,13 +190,6 @@ impl View {
         )
     }
 
-    pub(super) fn cancelled(branch: String, onto: String) -> Self {
-        let status = Status::Cancelled {
-            was_requested_here: false,
-        };
-        Self::new(branch, onto, status, Vec::new())
-    }
-
     /// Makes a cancellation a success, for the command that asked for it.
     pub(super) fn requested_here(mut self) -> Self {
         if let Status::Cancelled { was_requested_here } = &mut self.status {

@@ -19,26 +19,23 @@ fn result_order(step: &SavedStep) -> Option<u32> {
 impl History {
     /// Call this once, when the steps and the log have been read.
     pub(super) fn load_order(&mut self, has_log: bool) {
-        let stored = self.log.order.take();
-        let numbers = || self.earlier.values().filter_map(|step| result_order(step));
-        let last_result = numbers().max().unwrap_or_default();
-        // Only an earlier release leaves out the order, or saves a step without a number.
-        let is_older = stored.is_none() && (has_log || numbers().any(|number| number == UNNUMBERED));
+        let upgraded = self.upgrade_order(has_log);
+        let is_older = upgraded.is_some();
+        let implied = self.list_implied(upgraded.unwrap_or_default(), is_older);
 
-        let mut last_failure = self.failures().filter_map(|(_, tried)| tried.number).max().unwrap_or(0);
-        let mut failures = Vec::new();
-        for tried in self.failures_mut().filter(|_| is_older) {
-            if tried.is_concurrent && tried.enclosing.is_none() && !tried.is_cancellation() {
-                last_failure += 1;
-                tried.number = Some(last_failure);
-                let tries = std::iter::repeat_n(Outcome::Failure(tried.step.clone(), last_failure), tried.count);
-                failures.extend(tries.map(|outcome| (tried.saved_before, outcome)));
-            }
-        }
-
-        let implied = self.list_implied(failures, is_older);
-        self.order = Order::new(stored.unwrap_or_default(), implied, last_result, last_failure);
+        let stored = self.log.order.take().unwrap_or_default();
+        let last_result = self.earlier.values().filter_map(|step| result_order(step)).max();
+        self.order = Order::new(
+            stored,
+            implied,
+            last_result.unwrap_or_default(),
+            self.last_failure_number(),
+        );
         self.prune_order();
+    }
+
+    pub(super) fn last_failure_number(&self) -> u32 {
+        self.failures().filter_map(|(_, tried)| tried.number).max().unwrap_or(0)
     }
 
     /// Sorts the outcomes that the log needn't list. Each of `failures` comes with the number of steps before it.

@@ -2,6 +2,7 @@
 
 mod cut;
 mod failures;
+mod formats;
 mod implied_order;
 mod sections;
 

@@ -15,10 +15,10 @@ use agentcoord_git::{CommitId, Git};
 use agentcoord_plan::{Part, PartKey, PlanFile};
 use serde::Deserialize;
 
-use super::{Entry, Outcome, RunRecord};
 use crate::error::Result;
 use crate::git::trailers::Trailers;
 use crate::marks::Mark;
+use crate::record::{Entry, Outcome, RunRecord};
 use crate::tasks::list_tasks;
 
 /// The part of a job's file that has its old mark.

@@ -1,0 +1,42 @@
+-- formats: the rules for what earlier releases have stored. Mirrors src/machine/formats.rs.
+
+local formats = {}
+
+-- Records that approvals follow the calendar from this new one on, unless that has been recorded before.
+function formats.start_calendar(seq)
+    if not key_table.get(key_kinds.CalendarStart, '') then
+        key_table.put(key_kinds.CalendarStart, '', {seq = seq}, limits.NEVER)
+    end
+end
+
+-- Returns whether an approval counts the time during which the lease clock is paused.
+function formats.follows_calendar(record)
+    local start = key_table.get(key_kinds.CalendarStart, '')
+    return start and start.seq <= record.seq
+end
+
+-- Records that the groups list every finished task from this new one on, unless that has been recorded before.
+function formats.start_group_history(seq)
+    if not key_table.get(key_kinds.HistoryStart, '') then
+        local has_earlier_members = key_table.list_all(key_kinds.Membership, 1)[1]
+        key_table.put(key_kinds.HistoryStart, '', {seq = has_earlier_members and seq or 0}, limits.NEVER)
+    end
+end
+
+-- Frees the places of the tasks that a release without groups has finished.
+function formats.free_finished_places(group)
+    local unfinished = {}
+    for _, key in ipairs(group.admitted) do
+        if not groups.has_finished(key) then
+            unfinished[#unfinished + 1] = key
+        end
+    end
+    group.admitted = unfinished
+end
+
+-- Does the same, but usually with a single read, because a place that was never freed soon becomes the oldest.
+function formats.check_oldest_place(group)
+    if group.admitted[1] and groups.has_finished(group.admitted[1]) then
+        formats.free_finished_places(group)
+    end
+end

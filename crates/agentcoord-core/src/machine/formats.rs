@@ -1,0 +1,51 @@
+//! The rules for what earlier releases have stored, which is never converted in bulk. Mirrors `lua/formats.lua`.
+
+use super::transaction::{Transaction, TransactionResult};
+use crate::approval::CalendarStart;
+use crate::key_table::KeyKind;
+use crate::record::ApprovalRecord;
+use crate::task::{Group, HistoryStart};
+use crate::time::NEVER;
+
+/// Records that approvals follow the calendar from this new one on, unless that has been recorded before.
+pub(super) fn start_calendar(txn: &mut Transaction<'_>, seq: u64) -> TransactionResult<()> {
+    if txn.get_typed::<CalendarStart>("")?.is_some() {
+        return Ok(());
+    }
+    txn.put_typed("", &CalendarStart { seq }, NEVER)
+}
+
+/// Returns whether an approval counts the time during which the lease clock is paused.
+pub(super) fn follows_calendar(txn: &mut Transaction<'_>, approval: &ApprovalRecord) -> TransactionResult<bool> {
+    let start = txn.get_typed::<CalendarStart>("")?;
+    Ok(start.is_some_and(|start| start.seq <= approval.seq))
+}
+
+/// Records that the groups list every finished task from this new one on, unless that has been recorded before.
+pub(super) fn start_group_history(txn: &mut Transaction<'_>, seq: u64) -> TransactionResult<()> {
+    if txn.get_typed::<HistoryStart>("")?.is_some() {
+        return Ok(());
+    }
+
+    let has_earlier_members = !txn.scan(&KeyKind::Membership.all_entries(), 1)?.is_empty();
+    let seq = if has_earlier_members { seq } else { 0 };
+    txn.put_typed("", &HistoryStart { seq }, NEVER)
+}
+
+/// Frees the places of the tasks that a release without groups has finished.
+pub(super) fn free_finished_places(txn: &mut Transaction<'_>, group: &mut Group) -> TransactionResult<()> {
+    for key in std::mem::take(&mut group.admitted) {
+        if !txn.has_finished(&key)? {
+            group.admitted.push(key);
+        }
+    }
+    Ok(())
+}
+
+/// Does the same, but usually with a single read, because a place that was never freed soon becomes the oldest.
+pub(super) fn check_oldest_place(txn: &mut Transaction<'_>, group: &mut Group) -> TransactionResult<()> {
+    match group.admitted.first() {
+        Some(oldest) if txn.has_finished(oldest)? => free_finished_places(txn, group),
+        _ => Ok(()),
+    }
+}
