@@ -320,8 +320,7 @@ fn hooks_that_only_sh_understands_are_replaced() {
         repository.terminal().data(&["init", "--host", "claude-code", "--yes"]);
     }
 
-    // An upgrade only changes the commands, so an entry keeps its status message.
-    let upgraded = read_file(&old.root(), CLAUDE_SETTINGS).replace("waiting for its turn", "waiting for a build slot");
+    let upgraded = read_file(&old.root(), CLAUDE_SETTINGS);
     let parse = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap();
     assert_eq!(parse(&upgraded), parse(&read_file(&new.root(), CLAUDE_SETTINGS)));
 }

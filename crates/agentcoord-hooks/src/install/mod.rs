@@ -10,6 +10,7 @@ mod detect;
 mod edit;
 mod error;
 mod file_change;
+mod formats;
 mod gaps;
 mod git_hook;
 mod plan;

@@ -5,10 +5,8 @@ use agentcoord::settings::{REPOSITORY_FILE, Settings, approve_shown_commands};
 use agentcoord_caller::is_agent;
 use serde::Serialize;
 
-use super::edit::JsonHooks;
 use super::file_change::{Consumer, Edited, FileChange, Skipped};
 use super::project_commands::ProjectCommand;
-use crate::integrations::{HookConfig, Integration};
 
 /// The changes that would install or remove AgentCoord's configuration. Nothing has been written yet.
 #[derive(Debug)]
@@ -139,23 +137,6 @@ impl Report {
             .filter(|change| change.consumers.contains(&consumer))
             .map(|change| change.file.as_str())
             .collect()
-    }
-
-    /// Whether a coding agent's files work as they are, and the changes only add features to its hooks.
-    pub fn is_update_optional(&self, integration: &'static Integration) -> bool {
-        let HookConfig::Json(config) = &integration.hooks else {
-            return false;
-        };
-        let hooks = JsonHooks::new(integration, config);
-
-        self.changed_files()
-            .filter(|change| change.consumers.contains(&Consumer::CodingAgent(integration)))
-            .all(|change| {
-                change
-                    .old_text
-                    .as_ref()
-                    .is_some_and(|text| hooks.add_extras(text.clone()).ok() == change.new_text)
-            })
     }
 
     /// Whether no essential file had to be skipped.

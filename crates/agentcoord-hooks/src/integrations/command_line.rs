@@ -10,8 +10,6 @@
 //! | `$CALL` | [`Integration::sh_command`] | any shell on a system that has `sh` |
 //! | `$SHORT` | [`Integration::short_command`] | `sh`, fish and PowerShell |
 //! | `$EITHER` | [`Integration::polyglot_command`] | `sh` and PowerShell |
-//!
-//! The forms that earlier versions wrote are kept too, so that `init` can recognize them and upgrade or remove them.
 
 use agentcoord_system::programs::USES_POWERSHELL;
 
@@ -133,7 +131,7 @@ impl Integration {
     ///   PowerShell part to `/dev/null`, and then runs its own.
     /// - For PowerShell, a backslash escapes nothing and `''` is an empty string. So it runs its own part, and
     ///   everything from `#` on is a comment.
-    fn polyglot_command(&self, call: HookCall) -> String {
+    pub(crate) fn polyglot_command(&self, call: HookCall) -> String {
         let hook = self.bare_command(call);
         let powershell = format!("if (Get-Command agentcoord -ErrorAction Ignore) {{ {hook} }}");
         let sh = self.sh_command(call);
@@ -148,33 +146,6 @@ impl Integration {
             template if template.contains("$EITHER") => self.polyglot_command(call),
             _ => self.sh_command(call),
         }
-    }
-
-    /// Lists the command lines that earlier versions of `init` may have written instead, with the same timeout.
-    pub(crate) fn earlier_commands(&self, call: HookCall) -> [String; 2] {
-        [self.sh_command(call), self.polyglot_command(call)]
-    }
-
-    /// Returns the command line that the first version installed.
-    pub(crate) fn legacy_command(&self) -> String {
-        let on_failure = match self.response_format {
-            ResponseFormat::ExitCode => "[ $? -ne 2 ] || exit 2",
-            _ => "exit 0",
-        };
-        let hook = self.bare_command(HookCall::Standard);
-
-        format!("command -v agentcoord >/dev/null 2>&1 || exit 0; {hook} || {on_failure}")
-    }
-
-    /// Returns whether a command line is exactly one that some version of `init` has written.
-    pub(crate) fn is_generated_command(&self, command: &str) -> bool {
-        for call in [HookCall::Standard, HookCall::BeforeShell, HookCall::Wake] {
-            let is_current = command == self.bare_command(call) || command == self.installed_command(call);
-            if is_current || self.earlier_commands(call).iter().any(|earlier| earlier == command) {
-                return true;
-            }
-        }
-        command == self.legacy_command()
     }
 
     /// Returns whether this coding agent's hooks run through `sh` on the current system.

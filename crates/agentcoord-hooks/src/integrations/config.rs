@@ -66,6 +66,13 @@ pub(crate) struct JsonHookConfig {
     pub(crate) off_switch: Option<OffSwitch>,
 }
 
+impl JsonHookConfig {
+    /// Returns a pattern that matches the tools that edit files or run commands.
+    pub(crate) fn match_changing_tools(&self) -> String {
+        format!("{}|{}", self.edit_matcher, self.shell_matcher)
+    }
+}
+
 /// A TOML file that can also define hooks. The coding agent only reads them from one of the two files.
 #[derive(Debug)]
 pub(crate) struct CompetingFile {

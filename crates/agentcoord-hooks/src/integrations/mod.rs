@@ -16,7 +16,7 @@ pub use self::command_line::HookCall;
 pub(crate) use self::command_line::{INSTALL_DIRS, find_agentcoord_script};
 pub(crate) use self::config::{HookConfig, JsonHookConfig, McpConfig, OwnedFile};
 pub use self::event::{EventFields, EventKind, ToolKind};
-use self::response::ResponseFormat;
+pub(crate) use self::response::ResponseFormat;
 pub use self::response::{Reply, Response};
 pub(crate) use self::response::{add_user_notes, escape_for_model};
 pub use self::table::INTEGRATIONS;
@@ -42,7 +42,7 @@ pub struct Integration {
     context_events: &'static [EventKind],
     /// The tools that hooks care about, by the names it gives them.
     tools: &'static [(&'static str, ToolKind)],
-    response_format: ResponseFormat,
+    pub(crate) response_format: ResponseFormat,
     /// Whether it normally runs commands in a sandbox that keeps them from writing to the git directory.
     pub(crate) has_sandbox: bool,
     /// The name of its executable.

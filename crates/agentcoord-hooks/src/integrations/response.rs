@@ -100,7 +100,7 @@ pub(crate) fn add_user_notes(response: Option<Response>, sender: &str, notes: &[
 
 /// A way of encoding replies. The JSON formats are named after the coding agent that defined them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ResponseFormat {
+pub(crate) enum ResponseFormat {
     Claude,
     Copilot,
     Gemini,

@@ -180,10 +180,7 @@ fn check_coding_agents(settings: &Settings, workspace: &Workspace, args: &Args) 
     for integration in integrations {
         match check_configuration(&report, integration) {
             Some(problem) => checks.push(problem),
-            None => {
-                checks.extend(check_hooks(settings, integration));
-                checks.extend(suggest_update(&report, integration));
-            }
+            None => checks.extend(check_hooks(settings, integration)),
         }
     }
 
@@ -205,21 +202,12 @@ fn check_configuration(report: &Report, integration: &'static Integration) -> Op
     }
 
     let pending = report.pending_files(consumer);
-    if !pending.is_empty() && !report.is_update_optional(integration) {
+    if !pending.is_empty() {
         let message = format!("outdated or not set up in {}", pending.join(", "));
         let next_step = format!("agentcoord init --host {}", integration.name);
         return Some(Check::problem(integration.title, message).with_next_step(next_step));
     }
     None
-}
-
-/// Warns about hooks that still work, but that `init` would add to.
-fn suggest_update(report: &Report, integration: &'static Integration) -> Option<Check> {
-    let file = report.pending_files(Consumer::CodingAgent(integration)).pop()?;
-    let message =
-        format!("the hooks in {file} are outdated: they can't wake an idle agent, or tell who made an MCP call");
-    let next_step = format!("agentcoord init --host {}", integration.name);
-    Some(Check::warning(integration.title, message).with_next_step(next_step))
 }
 
 /// Tests a coding agent's hooks, and reports on its real calls to them.

@@ -9,7 +9,7 @@ const INIT: [&str; 3] = ["init", "--host", "claude-code"];
 const LOCAL_SETTINGS: &str = ".claude/settings.local.json";
 
 #[test]
-fn released_hooks_pass_doctor_which_says_how_to_update_them() {
+fn doctor_says_how_to_update_released_hooks() {
     let repository = Repository::init();
     let terminal = repository.terminal().with_binary_on_path();
     let init = || terminal.data(&[&INIT[..], &["--yes"]].concat());
@@ -18,8 +18,8 @@ fn released_hooks_pass_doctor_which_says_how_to_update_them() {
     let current = fs::read_to_string(&file).unwrap();
     fs::write(&file, RELEASED_HOOKS).unwrap();
 
-    let report = terminal.run(&["doctor"]).expect_success();
-    for words in ["the hooks work", "are outdated", "agentcoord init --host claude-code"] {
+    let report = terminal.run(&["doctor"]).text();
+    for words in ["outdated", "agentcoord init --host claude-code"] {
         assert_says(&report, words);
     }
 

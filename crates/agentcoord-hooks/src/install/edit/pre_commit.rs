@@ -2,15 +2,12 @@
 
 use super::Edit;
 use crate::install::error::ConfigError;
+use crate::install::formats::LEGACY_PRE_COMMIT_LINE;
 use crate::integrations::find_agentcoord_script;
 
 const CHECK_COMMAND: &str = "agentcoord commit --check";
 
 const COMMENT: &str = "# AgentCoord refuses files that another agent is editing.\n";
-
-/// The line that an earlier version wrote below the comment.
-const LEGACY_LINE: &str =
-    "if command -v agentcoord >/dev/null 2>&1; then agentcoord commit --check || [ $? -ne 4 ] || exit 1; fi\n";
 
 /// The first line of a hook that we created.
 const OUR_SHEBANG: &str = "#!/usr/bin/env sh\n";
@@ -93,7 +90,7 @@ fn current_lines() -> String {
 }
 
 fn legacy_lines() -> String {
-    format!("{COMMENT}{LEGACY_LINE}")
+    format!("{COMMENT}{LEGACY_PRE_COMMIT_LINE}")
 }
 
 fn strip_our_lines(text: &str) -> String {

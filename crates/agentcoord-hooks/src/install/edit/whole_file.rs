@@ -4,6 +4,7 @@ use agentcoord::core::op::sha256;
 
 use super::Edit;
 use crate::install::error::ConfigError;
+use crate::install::formats::is_generated_command;
 use crate::integrations::{HookCall, Integration, OwnedFile};
 
 /// The [`digest`] of every plugin file that a release has written. Any other file has been edited, so it's never replaced.
@@ -76,7 +77,7 @@ impl WholeFile {
     fn without_our_lines(&self, script: &str) -> String {
         let lines = script.split_inclusive('\n');
         lines
-            .filter(|line| !self.integration.is_generated_command(line.trim_end()))
+            .filter(|line| !is_generated_command(self.integration, line.trim_end()))
             .collect()
     }
 }

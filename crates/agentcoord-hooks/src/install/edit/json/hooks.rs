@@ -1,21 +1,20 @@
 //! Our hooks, in a coding agent's JSON configuration.
 //!
-//! Under `hooks`, each event has a list of entries. An entry is either a command, or a group with its own list of
-//! commands, which is also called `hooks`.
+//! Under `hooks`, each event has a list of entries. If a list isn't up to date, the unedited entries that any release
+//! wrote make way for today's. An entry that the user has edited stays, and takes the place of ours.
 
 use std::time::Duration;
 
 use agentcoord::settings::keys::MAX_PROMPT_WAIT;
-use jsonc_parser::ast::{Array, Object, Value};
+use jsonc_parser::ast::{Array, Object};
 
 use super::document::{Document, KeyPath, remove_all};
-use super::legacy;
-use super::syntax::{Child, Container, Splice, parse_root};
+use super::hook_list::{HOOKS_KEY, Hook, list_hooks};
+use super::syntax::{Child, Container, parse_root};
 use crate::install::edit::Edit;
 use crate::install::error::ConfigError;
+use crate::install::formats;
 use crate::integrations::{EventKind, HookCall, Integration, JsonHookConfig};
-
-const HOOKS_KEY: &str = "hooks";
 
 const EVERY_TOOL: &str = ".*";
 
@@ -34,22 +33,13 @@ pub(in crate::install) struct JsonHooks {
     config: &'static JsonHookConfig,
 }
 
-/// What has to happen to an event's existing list of entries.
-enum ListUpdate {
-    UpToDate,
-    /// Add our entries, possibly in place of a legacy one.
-    Add(Splice),
-    /// Take a legacy command out of a group that also has the user's commands. Our entries still have to be added.
-    RemoveLegacy(Splice),
-}
-
-/// An event's last entry, which earlier versions didn't write. Files are protected without it.
-struct ExtraEntry {
-    text: String,
-    /// The part by which it's recognized, even if the user has edited the rest.
-    marker: String,
-    /// The call in the entry before it.
-    follows: HookCall,
+/// Tells our entries for one event apart, even if the user has edited them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Standard,
+    Shell,
+    Mcp,
+    Wake,
 }
 
 impl JsonHooks {
@@ -60,7 +50,7 @@ impl JsonHooks {
     /// Returns the text of our entries for an event.
     fn render_entries(&self, event: &str, kind: EventKind) -> Vec<String> {
         let config = self.config;
-        let changing_tools = self.match_changing_tools();
+        let changing_tools = config.match_changing_tools();
         let render = |matcher, timeout| self.render_entry(config.entry, matcher, timeout, HookCall::Standard);
 
         let mut entries = match (kind, config.shell_entry) {
@@ -79,28 +69,14 @@ impl JsonHooks {
             _ if config.brief_events.contains(&event) => vec![render("", BRIEF_HOOK_TIMEOUT)],
             _ => vec![render("", HOOK_TIMEOUT)],
         };
-        entries.extend(self.render_extra_entry(kind).map(|extra| extra.text));
-        entries
-    }
-
-    fn match_changing_tools(&self) -> String {
-        format!("{}|{}", self.config.edit_matcher, self.config.shell_matcher)
-    }
-
-    fn render_extra_entry(&self, kind: EventKind) -> Option<ExtraEntry> {
-        match kind {
-            EventKind::PreToolUse => self.config.mcp_matcher.map(|matcher| ExtraEntry {
-                text: self.render_entry(self.config.entry, matcher, HOOK_TIMEOUT, HookCall::Standard),
-                marker: matcher.to_owned(),
-                follows: HookCall::BeforeShell,
-            }),
-            EventKind::SessionStart | EventKind::Stop => self.config.wake_entry.map(|template| ExtraEntry {
-                text: self.render_entry(template, "", WAITING_HOOK_TIMEOUT, HookCall::Wake),
-                marker: self.integration.bare_command(HookCall::Wake),
-                follows: HookCall::Standard,
-            }),
+        entries.extend(match kind {
+            EventKind::PreToolUse => config.mcp_matcher.map(|matcher| render(matcher, HOOK_TIMEOUT)),
+            EventKind::SessionStart | EventKind::Stop => config
+                .wake_entry
+                .map(|template| self.render_entry(template, "", WAITING_HOOK_TIMEOUT, HookCall::Wake)),
             _ => None,
-        }
+        });
+        entries
     }
 
     /// Fills in a template. An empty `matcher` leaves that field out.
@@ -121,187 +97,91 @@ impl JsonHooks {
             .replace("$BARE", &self.integration.bare_command(call))
     }
 
-    /// Brings the entries that earlier versions wrote up to date.
-    fn upgrade(&self, text: &str) -> Result<String, ConfigError> {
-        self.add_extras(self.shorten_brief_timeouts(self.replace_earlier_commands(text))?)
-    }
+    /// Returns `None` for a hook that doesn't call us.
+    fn find_purpose(&self, hook: &Hook) -> Option<Purpose> {
+        let makes = |call| hook.get("command").contains(&self.integration.bare_command(call));
+        let matches = |tools| hook.get("matcher").contains(tools);
 
-    /// Adds the extra entries next to our others, and makes the hook follow every tool.
-    pub(in crate::install) fn add_extras(&self, mut text: String) -> Result<String, ConfigError> {
-        if !self.is_present_in(&text) {
-            return Ok(text);
-        }
-
-        for &(event, kind) in self.integration.events {
-            let splice = find_entry_list(&parse_root(&text)?, event).and_then(|list| match kind {
-                EventKind::PostToolUse => self.plan_wider_matcher(&text, list),
-                _ => self.plan_extra_entry(&text, list, kind),
-            });
-            if let Some(splice) = splice {
-                splice.apply_to(&mut text);
-            }
-        }
-        Ok(text)
-    }
-
-    fn plan_wider_matcher(&self, text: &str, list: &Array<'_>) -> Option<Splice> {
-        let ours = self.find_unedited(list, HookCall::Standard)?;
-        // A shared group's matcher applies to the user's commands too.
-        if !self.config.follows_every_tool || ours.in_shared_group.is_some() {
-            return None;
-        }
-
-        let quote = |matcher: &str| format!("\"{matcher}\"");
-        Some(Splice {
-            range: ours.entry.range(),
-            text: text[ours.own_range()].replace(&quote(&self.match_changing_tools()), &quote(EVERY_TOOL)),
-        })
-    }
-
-    fn plan_extra_entry(&self, text: &str, list: &Array<'_>, kind: EventKind) -> Option<Splice> {
-        let extra = self.render_extra_entry(kind)?;
-        if text[list.range.start..list.range.end].contains(&extra.marker) {
-            return None;
-        }
-
-        let addition = if Container::from_array(list).starts_with_line_break(text) {
-            let document = Document::new(Some(text));
-            format!(",{}{}", document.line_break(3), document.lay_out(&extra.text, 3))
+        if !makes(HookCall::Standard) {
+            None
+        } else if makes(HookCall::Wake) {
+            Some(Purpose::Wake)
+        } else if makes(HookCall::BeforeShell) {
+            Some(Purpose::Shell)
+        } else if self.config.mcp_matcher.is_some_and(matches) {
+            Some(Purpose::Mcp)
         } else {
-            format!(", {}", extra.text)
-        };
-        let mut range = self.find_unedited(list, extra.follows)?.entry.range();
-        range.start = range.end;
-        Some(Splice { range, text: addition })
-    }
-
-    fn find_unedited(&self, list: &Array<'_>, call: HookCall) -> Option<FoundCommand> {
-        let line = self.integration.installed_command(call);
-        find_command(list, |command| command == line)
-    }
-
-    fn replace_earlier_commands(&self, text: &str) -> String {
-        let mut text = text.to_owned();
-        let quote = |command: &str| format!("\"{}\"", escape(command));
-
-        for call in [HookCall::Standard, HookCall::BeforeShell] {
-            for earlier in self.integration.earlier_commands(call) {
-                text = text.replace(&quote(&earlier), &quote(&self.integration.installed_command(call)));
-            }
+            Some(Purpose::Standard)
         }
-        text
     }
 
-    /// Lowers the timeout of our hooks for brief events, to which earlier versions gave the usual one.
-    fn shorten_brief_timeouts(&self, mut text: String) -> Result<String, ConfigError> {
-        for event in self.config.brief_events {
-            if !text.contains(*event) {
-                continue;
-            }
+    /// Returns whether a hook is `current`, or its counterpart from an earlier release.
+    fn is_version_of(&self, hook: &Hook, current: &Hook) -> bool {
+        hook.is_plain
+            && self.find_purpose(hook) == self.find_purpose(current)
+            && formats::is_unedited(self.integration, self.config, &hook.settings, &current.settings)
+    }
 
-            let root = parse_root(&text)?;
-            let ours = find_entry_list(&root, event).and_then(|list| self.find_unedited(list, HookCall::Standard));
-            let Some(range) = ours.map(|found| found.own_range()) else {
-                continue;
-            };
-
-            // Include the character after the number, so that a timeout of 100 isn't mistaken for 10.
-            let mut entry = text[range.clone()].to_owned();
-            for end in [' ', '\r', '\n'] {
-                let timeout = |limit: Duration| format!(r#""timeout": {}{end}"#, limit.as_secs());
-                entry = entry.replace(&timeout(HOOK_TIMEOUT), &timeout(BRIEF_HOOK_TIMEOUT));
-            }
-            text.replace_range(range, &entry);
+    /// Returns whether one of today's hooks belongs in a list, given those that are there.
+    fn is_wanted(&self, current: &Hook, all_current: &[Hook], stored: &[Hook]) -> bool {
+        let purpose = self.find_purpose(current);
+        if stored.iter().any(|hook| self.find_purpose(hook) == purpose) {
+            return stored.iter().any(|hook| self.is_version_of(hook, current));
         }
-        Ok(text)
+        // An edited entry for tools may cover shell commands too, which mustn't call the hook twice.
+        purpose != Some(Purpose::Shell) || self.is_wanted(&all_current[0], all_current, stored)
     }
 
-    fn add_entries(&self, text: Option<&str>) -> Result<String, ConfigError> {
-        let mut document = Document::new(text);
+    /// Brings the list that an event already has up to date.
+    fn update_list(&self, document: &mut Document, event: &'static str, entries: &[String]) -> Result<(), ConfigError> {
+        let new_file = format!(r#"{{"{HOOKS_KEY}": {{"{event}": [{}]}}}}"#, entries.join(", "));
+        let current = list_event_hooks(&new_file, &parse_root(&new_file)?, event);
+        let is_unedited = |hook: &Hook| current.iter().any(|current| self.is_version_of(hook, current));
 
-        // Each event is inserted at the start, so going backwards leaves them in order.
-        for &(event, kind) in self.integration.events.iter().rev() {
-            let entries = self.render_entries(event, kind);
-            let new_list = format!("[{}]", entries.join(", "));
-            if document.insert_if_absent(event_path(event), &new_list)? {
-                continue;
-            }
-
-            match self.plan_list_update(&document, event, &entries)? {
-                ListUpdate::UpToDate => {}
-                ListUpdate::Add(splice) => splice.apply_to(&mut document.text),
-                ListUpdate::RemoveLegacy(splice) => {
-                    // Start over, to add our entries to the list as it is now. Finished events don't change.
-                    splice.apply_to(&mut document.text);
-                    return self.add_entries(Some(&document.text));
-                }
-            }
-        }
-        Ok(document.text)
-    }
-
-    /// Works out how to get our `entries` into the list that an event already has.
-    fn plan_list_update(
-        &self,
-        document: &Document,
-        event: &'static str,
-        entries: &[String],
-    ) -> Result<ListUpdate, ConfigError> {
-        let text = &document.text;
-        let root = parse_root(text)?;
+        let root = parse_root(&document.text)?;
         let list = find_entry_list(&root, event).ok_or(ConfigError::NotAHookList { event })?;
-        let container = Container::from_array(list);
+        let stored = list_hooks(&document.text, list);
+        let unedited: Vec<&Hook> = stored.iter().filter(|hook| is_unedited(hook)).collect();
+        let (wanted, entries): (Vec<&Hook>, Vec<&str>) = current
+            .iter()
+            .zip(entries.iter().map(String::as_str))
+            .filter(|(hook, _)| self.is_wanted(hook, &current, &stored))
+            .unzip();
 
-        let entry_break = document.line_break(3);
-        let on_separate_lines = {
-            let entries: Vec<String> = entries.iter().map(|entry| document.lay_out(entry, 3)).collect();
-            entries.join(&format!(",{entry_break}"))
-        };
-        // Don't add a line break to a list that has none. Removal would take it as a sign that we created the list, and
-        // delete it along with its last entry.
-        let in_list_layout = if container.starts_with_line_break(text) {
-            on_separate_lines.clone()
-        } else {
-            entries.join(", ")
-        };
-
-        let legacy_command = self.integration.legacy_command();
-        if let Some(legacy) = find_command(list, |command| command == legacy_command)
-            && legacy::is_unedited(&text[legacy.own_range()])
-        {
-            if let Some(command) = &legacy.in_shared_group
-                && let Some(splice) = command.plan_removal(text)
-            {
-                return Ok(ListUpdate::RemoveLegacy(splice));
-            }
-            return Ok(ListUpdate::Add(Splice {
-                range: legacy.entry.range(),
-                text: in_list_layout,
-            }));
+        let is_among = |hook: &Hook, hooks: &[&Hook]| hooks.iter().any(|other| other.settings == hook.settings);
+        if wanted.iter().all(|hook| is_among(hook, &unedited)) && unedited.iter().all(|hook| is_among(hook, &wanted)) {
+            return Ok(());
         }
 
-        Ok(if self.find_our_command(list).is_some() {
-            ListUpdate::UpToDate
-        } else if list.elements.is_empty() {
-            ListUpdate::Add(container.prepend_text(in_list_layout))
-        } else {
-            ListUpdate::Add(container.prepend_child(&on_separate_lines, &entry_break))
-        })
-    }
+        // The new entries go in first, because removing a list's last entry would remove the list too.
+        let container = Container::from_array(list);
+        let entry_break = document.line_break(3);
+        let laid_out: Vec<String> = entries.iter().map(|entry| document.lay_out(entry, 3)).collect();
+        let laid_out = laid_out.join(&format!(",{entry_break}"));
 
-    fn find_our_command(&self, list: &Array<'_>) -> Option<FoundCommand> {
-        let our_command = self.command();
-        find_command(list, |command| command.contains(&our_command))
+        // If a list has no line break, removal knows that it isn't ours to delete. So it mustn't get one while it has no
+        // entries of the user's.
+        let splice = match (container.starts_with_line_break(&document.text), list.elements.len()) {
+            (false, 0) => container.prepend_text(entries.join(", ")),
+            (false, _) if !unedited.is_empty() => container.prepend_text(entries.join(", ") + ","),
+            _ => container.prepend_child(&laid_out, &entry_break),
+        };
+        splice.apply_to(&mut document.text);
+
+        let rest = remove_all(&document.text, |text, root| {
+            let mut earlier = list_event_hooks(text, root, event).into_iter().skip(entries.len());
+            earlier.find(is_unedited).map(|hook| hook.ancestry)
+        })?;
+        document.text = rest.unwrap_or_default();
+        Ok(())
     }
 
     /// Locates our first command for an event, followed by its ancestors from the inside out. A command that the user has
     /// edited is no longer ours to remove.
-    fn locate_hook(&self, root: &Object<'_>, event: &'static str) -> Option<Vec<Child>> {
-        let list = find_entry_list(root, event)?;
-        let found = find_command(list, |command| self.integration.is_generated_command(command))?;
+    fn locate_hook(&self, text: &str, root: &Object<'_>, event: &'static str) -> Option<Vec<Child>> {
+        let is_ours = |hook: &Hook| formats::is_generated_command(self.integration, hook.get("command"));
 
-        let mut ancestry = Vec::from_iter(found.in_shared_group);
-        ancestry.push(found.entry);
+        let mut ancestry = list_event_hooks(text, root, event).into_iter().find(is_ours)?.ancestry;
         ancestry.extend(event_path(event).locate(root)?);
         Some(ancestry)
     }
@@ -317,16 +197,22 @@ impl Edit for JsonHooks {
     }
 
     fn add_to(&self, text: Option<&str>) -> Result<String, ConfigError> {
-        match text {
-            Some(text) => self.add_entries(Some(&self.upgrade(text)?)),
-            None => self.add_entries(self.config.skeleton),
+        let mut document = Document::new(text.or(self.config.skeleton));
+
+        // Each event is inserted at the start, so going backwards leaves them in order.
+        for &(event, kind) in self.integration.events.iter().rev() {
+            let entries = self.render_entries(event, kind);
+            if !document.insert_if_absent(event_path(event), &format!("[{}]", entries.join(", ")))? {
+                self.update_list(&mut document, event, &entries)?;
+            }
         }
+        Ok(document.text)
     }
 
     fn remove_from(&self, text: &str) -> Result<Option<String>, ConfigError> {
         let events = self.integration.events;
-        let rest = remove_all(text, |_, root| {
-            events.iter().find_map(|(event, _)| self.locate_hook(root, event))
+        let rest = remove_all(text, |text, root| {
+            events.iter().find_map(|(event, _)| self.locate_hook(text, root, event))
         })?;
 
         // If only the skeleton is left, we created the file, so it goes too.
@@ -338,42 +224,8 @@ impl Edit for JsonHooks {
     }
 }
 
-/// The position of a command in an event's list of entries.
-struct FoundCommand {
-    entry: Child,
-    /// The command within the entry, if that's a group with other commands in it.
-    in_shared_group: Option<Child>,
-}
-
-impl FoundCommand {
-    /// Returns the part of the file that exists only for this command.
-    fn own_range(&self) -> std::ops::Range<usize> {
-        let range = self.in_shared_group.as_ref().unwrap_or(&self.entry).range();
-        range.start..range.end
-    }
-}
-
-/// Finds the first command whose command line matches.
-fn find_command(list: &Array<'_>, matches: impl Fn(&str) -> bool) -> Option<FoundCommand> {
-    let is_match = |value: &Value<'_>| {
-        let command = value.as_object().and_then(|object| object.get_string("command"));
-        command.is_some_and(|command| matches(&command.value))
-    };
-
-    list.elements.iter().enumerate().find_map(|(index, entry)| {
-        let in_shared_group = if is_match(entry) {
-            None
-        } else {
-            let group = entry.as_object()?.get_array(HOOKS_KEY)?;
-            let position = group.elements.iter().position(is_match)?;
-            (group.elements.len() > 1).then(|| Child::element(group, position))
-        };
-
-        Some(FoundCommand {
-            entry: Child::element(list, index),
-            in_shared_group,
-        })
-    })
+fn list_event_hooks(text: &str, root: &Object<'_>, event: &str) -> Vec<Hook> {
+    find_entry_list(root, event).map_or_else(Vec::new, |list| list_hooks(text, list))
 }
 
 fn find_entry_list<'a>(root: &'a Object<'a>, event: &str) -> Option<&'a Array<'a>> {
@@ -397,6 +249,7 @@ mod tests {
     use super::*;
     use crate::install::edit::assert_round_trip;
     use crate::install::edit::json::SAMPLE_FILES;
+    use crate::install::edit::json::syntax::parse_value;
     use crate::integrations::{HookConfig, INTEGRATIONS};
 
     fn json_hooks(integration: &'static Integration) -> Option<JsonHooks> {
@@ -443,32 +296,45 @@ mod tests {
         }
     }
 
+    const LEGACY_COMMAND: &str =
+        "command -v agentcoord >/dev/null 2>&1 || exit 0; agentcoord hook claude-code || exit 0";
+
+    fn list_entries(text: &str, event: &str) -> Vec<serde_json::Value> {
+        let file = parse_value(text).expect("JSON");
+        file["hooks"][event].as_array().expect("a list").clone()
+    }
+
     #[test]
-    fn legacy_commands_are_replaced() {
+    fn unedited_entries_make_way_and_the_users_bytes_stay() -> Result<(), ConfigError> {
         let claude = hooks_for("claude-code");
-        let legacy_command = claude.integration.legacy_command();
-        let legacy = format!(r#"{{"command":"{legacy_command}"}}"#);
-        let install_over = |entries: &str| -> serde_json::Value {
-            let text = claude.add_to(Some(&with_stop_entries(entries))).expect("a valid file");
-            serde_json::from_str(&text).expect("JSON")
-        };
+        let current = list_entries(&claude.add_to(None)?, "Stop");
+        let old = format!(r#"{{"type":"command","command":"{LEGACY_COMMAND}","timeout":10}}"#);
 
         for (entries, rest) in [
-            (format!(r#"{{"hooks":[{legacy}]}}"#), ""),
-            (format!(r#"{{"hooks":[1,{legacy}]}}"#), r#"{"hooks":[1]}"#),
+            (r#"{"hooks":[$OLD]}"#, ""),
+            (r#"{"hooks":[1,$OLD]}"#, r#"{"hooks":[1]}"#),
+            (r#"1 /* mine */,{"hooks":[$OLD]},2"#, "1 /* mine */,2"),
         ] {
-            assert_eq!(install_over(&entries), install_over(rest));
+            let upgraded = claude.add_to(Some(&with_stop_entries(&entries.replace("$OLD", &old))))?;
+
+            assert!(list_entries(&upgraded, "Stop").starts_with(&current), "{upgraded}");
+            assert_eq!(claude.add_to(Some(&upgraded))?, upgraded);
+            assert_eq!(claude.remove_from(&upgraded)?, Some(with_stop_entries(rest)));
         }
+        Ok(())
     }
 
     #[test]
     fn files_of_earlier_releases_are_brought_up_to_date() -> Result<(), ConfigError> {
         for hooks in INTEGRATIONS.iter().filter_map(json_hooks) {
             let current = hooks.add_to(None)?;
-            let mut earlier = current.replace("\"timeout\": 3\n", "\"timeout\": 10\n");
+            let mut earlier = current
+                .replace("\"timeout\": 3\n", "\"timeout\": 10\n")
+                .replace("waiting for a build slot", "waiting for its turn")
+                .replace("\".*\"", &format!("\"{}\"", hooks.config.match_changing_tools()));
             if hooks.integration.name == "claude-code" {
                 for call in [HookCall::Standard, HookCall::BeforeShell] {
-                    let [_, polyglot] = hooks.integration.earlier_commands(call);
+                    let polyglot = hooks.integration.polyglot_command(call);
                     earlier = earlier.replace(&escape(&hooks.integration.installed_command(call)), &escape(&polyglot));
                 }
                 assert!(earlier.contains("Out-Null") && !current.contains("Out-Null"));
@@ -481,21 +347,50 @@ mod tests {
     }
 
     #[test]
-    fn legacy_entry_with_the_users_own_settings_is_kept() -> Result<(), ConfigError> {
+    fn edited_entry_stays_in_place_of_ours_and_only_the_others_are_added() -> Result<(), ConfigError> {
         let claude = hooks_for("claude-code");
 
         for entry in [
-            r#"{"hooks":[{"command":"$LEGACY","timeout":60}]}"#,
-            r#"{"matcher":"Edit","hooks":[{"command":"$LEGACY"}]}"#,
-            r#"{"hooks":[1,{"command":"$LEGACY","async":true}]}"#,
+            r#"{"hooks":[{$OLD,"timeout":60}]}"#,
+            r#"{"matcher":"Edit|Bash","hooks":[{$OLD,"timeout":10}]}"#,
+            r#"{"hooks":[1,{$OLD,"timeout":10,"async":true}]}"#,
+            r#"{"hooks":[{$OLD,"timeout":10 /* mine */}]}"#,
         ] {
-            let entry = entry.replace("$LEGACY", &claude.integration.legacy_command());
+            let entry = entry.replace("$OLD", &format!(r#""type":"command","command":"{LEGACY_COMMAND}""#));
 
-            assert!(
-                claude
-                    .add_to(Some(&with_stop_entries(&entry)))?
-                    .contains(&format!("[{entry}]"))
-            );
+            for (event, added) in [("Stop", "asyncRewake"), ("PreToolUse", "mcp__")] {
+                let upgraded = claude.add_to(Some(&with_stop_entries(&entry).replace("Stop", event)))?;
+                let entries = list_entries(&upgraded, event);
+
+                assert!(upgraded.contains(&format!(",{entry}]")), "{upgraded}");
+                assert!(
+                    entries.len() == 2 && entries[0].to_string().contains(added),
+                    "{upgraded}"
+                );
+                assert_eq!(claude.add_to(Some(&upgraded))?, upgraded);
+            }
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn file_that_is_up_to_date_is_untouched_whatever_the_user_has_done_to_it() -> Result<(), ConfigError> {
+        for hooks in INTEGRATIONS.iter().filter_map(json_hooks) {
+            let current = hooks.add_to(None)?;
+            let command = hooks.command();
+            let installed = escape(&hooks.integration.installed_command(HookCall::Standard));
+
+            for edited in [
+                parse_value(&current).expect("JSON").to_string(),
+                current.replace("\"timeout\": 10", "\"timeout\": 3"),
+                current.replace("\".*\"", "\"Edit\""),
+                current.replace("\"hooks\": [", "\"hooks\": [{\"command\": \"beep\"}, "),
+                current.replace("\"command\":", "/* ours */ \"command\":"),
+                current.replace(&command, &format!("make lint; {command}")),
+                current.replace(&installed, &command),
+            ] {
+                assert_eq!(hooks.add_to(Some(&edited))?, edited);
+            }
         }
         Ok(())
     }

@@ -6,9 +6,9 @@
 
 mod allow_rules;
 mod document;
+mod hook_list;
 mod hooks;
 mod layout;
-mod legacy;
 mod server;
 mod syntax;
 
