@@ -5,6 +5,7 @@ use std::io;
 use tokio::task::JoinError;
 
 use crate::invalid_entries::InvalidEntries;
+use crate::source::text::EncodingError;
 use crate::warning::Guess;
 
 /// Why an import failed. In each variant, `file` is the name of the source.
@@ -16,6 +17,9 @@ pub enum PlanError {
 
     #[error("{file} is larger than {max_megabytes} MB; for larger imports, write one JSON object per line")]
     TooLarge { file: String, max_megabytes: u64 },
+
+    #[error("{file} is {EncodingError}; nothing was written")]
+    NotText { file: String },
 
     #[error("{file} is {format}; nothing was written")]
     UnsupportedFormat { file: String, format: &'static str },

@@ -52,7 +52,7 @@ pub use self::order::Phases;
 pub use self::report::{Action, PlannedChange, Preview, Report};
 pub use self::reporter::{ProgressBar, Reporter, Stage};
 pub use self::source::Source;
-pub use self::source::text::decode_text;
+pub use self::source::text::{EncodingError, decode_text};
 pub use self::split::{
     AgentSplit, Boxes, EarlierRun, EarlierTask, LeftOut, MAX_SPLIT_BYTES, Part, PartKey, PlanFile, Ruling, Standing,
     TrackedPart,

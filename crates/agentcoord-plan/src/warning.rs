@@ -20,8 +20,6 @@ pub enum Warning {
     NoOpenItems { file: String },
     /// The plan has no checkboxes, so something else was taken for its tasks.
     GuessedItems { file: String, guess: Guess },
-    /// The file has bytes that aren't UTF-8, starting on this line.
-    GuessedEncoding { file: String, line: usize },
     /// This percentage of the plan's text belongs to no task.
     UnusedText { file: String, percent: usize },
     /// These parts of the plan weren't imported.
@@ -132,11 +130,6 @@ impl fmt::Display for Warning {
             Self::NoItems { file } => write!(f, "no tasks found in {file}; Markdown tasks look like `- [ ] title`"),
             Self::NoOpenItems { file } => write!(f, "{file} has no open items"),
             Self::GuessedItems { file, guess } => write!(f, "{file} has no checkboxes, so its tasks are {guess}"),
-            Self::GuessedEncoding { file, line } => write!(
-                f,
-                "{file} has text that isn't UTF-8, starting on line {line}, which was read as Windows-1252; if it \
-                 looks wrong, save the file as UTF-8"
-            ),
             Self::UnusedText { file, percent } => write!(
                 f,
                 "{percent}% of the text in {file} belongs to no task; `agentcoord team --split agent` has a coding agent \

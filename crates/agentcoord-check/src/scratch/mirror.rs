@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use agentcoord_git::{Interrupt, RepoPath};
-use agentcoord_system::files;
+use agentcoord_system::files::{self, normalize};
 
 use super::ignored::{IgnoredEntry, Treatment};
-use super::relocate::{Relocator, normalize};
+use super::relocate::Relocator;
 
 /// How much older a copy looks than its original, unless it's a dependency. It may have been generated from other
 /// sources than the ones being checked, and `make` must not think it's up to date.

@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::ops::Range;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use agentcoord_git::{Checkout, checkout_roots};
-use agentcoord_system::files::real;
+use agentcoord_system::files::{normalize, real};
 
 /// The variables through which tools find code.
 const SEARCH_PATHS: [&str; 4] = ["PATH", "PYTHONPATH", "NODE_PATH", "VIRTUAL_ENV"];
@@ -180,19 +180,6 @@ pub(super) fn search_path(variables: &BTreeMap<OsString, OsString>, name: &str) 
         Some(value) => std::env::split_paths(value).collect(),
         None => Vec::new(),
     }
-}
-
-/// Resolves `.` and `..` without looking at the disk.
-pub(super) fn normalize(path: &Path) -> PathBuf {
-    let mut normal = PathBuf::new();
-    for component in path.components() {
-        if component == Component::ParentDir {
-            normal.pop();
-        } else {
-            normal.push(component);
-        }
-    }
-    normal
 }
 
 #[cfg(test)]

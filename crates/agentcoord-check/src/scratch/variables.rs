@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use super::relocate::{Relocator, normalize, search_path};
+use agentcoord_system::files::normalize;
+
+use super::relocate::{Relocator, search_path};
 
 /// The variables that say where a tool writes what it builds or installs, each with the tool's usual place.
 const DESTINATIONS: [(&str, &str); 3] = [

@@ -86,7 +86,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
         }
         Err(error) => return Err(error),
     };
-    let text = input::prose("message", message)?;
+    let text = input::text("message", message)?;
     Ok(View(tell(context, &target, &text, args.allow_secrets).await?).into_answer())
 }
 

@@ -18,21 +18,13 @@ use crate::output;
 /// Returns the argument itself, or the contents of stdin for `-`.
 ///
 /// # Errors
-/// `INVALID` if the text is too long or isn't UTF-8.
+/// `INVALID` if the text is too long or in an unknown encoding.
 pub(crate) fn text(field: &str, typed: String) -> Result<String, CliError> {
     if typed == "-" {
         read(field, "stdin", std::io::stdin().lock())
     } else {
         Ok(typed)
     }
-}
-
-/// Like [`text`], for what a person may have written in any editor.
-pub(crate) fn prose(field: &str, typed: String) -> Result<String, CliError> {
-    if typed != "-" {
-        return Ok(typed);
-    }
-    Ok(decode_text(&read_bytes(field, "stdin", std::io::stdin().lock())?))
 }
 
 /// Returns the argument itself, the file's contents for `@FILE`, or the contents of stdin for `-`.
@@ -71,10 +63,8 @@ pub(crate) fn json(
         .is_some_and(|extension| extension.eq_ignore_ascii_case("json"));
     let text = text_or_file(context, field, typed)?;
 
-    // Some editors start a file with a byte order mark.
-    let json = text.trim_start_matches('\u{feff}');
-    match serde_json::from_str::<IgnoredAny>(json) {
-        Ok(_) if !is_text => Ok(Some(json.to_owned())),
+    match serde_json::from_str::<IgnoredAny>(&text) {
+        Ok(_) if !is_text => Ok(Some(text)),
         Err(cause) if !is_text && text.trim_start().starts_with(['{', '[', '"']) => {
             Err(invalid_json(field, &file, &cause))
         }
@@ -138,11 +128,6 @@ pub(crate) fn ask_for_text(context: &Context, question: &str) -> Result<Option<S
 }
 
 fn read(field: &str, name: &str, source: impl Read) -> Result<String, CliError> {
-    String::from_utf8(read_bytes(field, name, source)?)
-        .map_err(|_| CliError::invalid(format!("{field}: {name} is not valid UTF-8")))
-}
-
-fn read_bytes(field: &str, name: &str, source: impl Read) -> Result<Vec<u8>, CliError> {
     let mut bytes = Vec::new();
     // Reading one byte past the limit is enough to tell that the text is too long.
     let max_bytes = limits::BLOB_BYTES as u64 + 1;
@@ -153,9 +138,9 @@ fn read_bytes(field: &str, name: &str, source: impl Read) -> Result<Vec<u8>, Cli
 
     if bytes.len() > limits::BLOB_BYTES {
         return Err(CliError::invalid(format!(
-            "{field}: {name} is larger than {} bytes of UTF-8",
+            "{field}: {name} is larger than {} bytes",
             limits::BLOB_BYTES
         )));
     }
-    Ok(bytes)
+    decode_text(&bytes).map_err(|error| CliError::invalid(format!("{field}: {name} is {error}")))
 }

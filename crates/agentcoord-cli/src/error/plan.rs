@@ -22,7 +22,7 @@ impl From<PlanError> for CliError {
             | PlanError::InvalidTrackerEntry { .. }
             | PlanError::DependencyCycle { .. }
             | PlanError::ChangedDuringPreview { .. } => Self::invalid(message),
-            PlanError::UnsupportedFormat { .. } => Self::invalid(message)
+            PlanError::NotText { .. } | PlanError::UnsupportedFormat { .. } => Self::invalid(message)
                 .notes(vec![SUPPORTED_FORMATS.to_owned()])
                 .next("see the formats", "agentcoord tasks import --help"),
             PlanError::TooManyGuessedItems { .. } => {

@@ -22,6 +22,7 @@ mod demo_serve;
 mod doctor;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 mod durability;
+mod encodings;
 mod escapes;
 mod formats;
 mod hooks;

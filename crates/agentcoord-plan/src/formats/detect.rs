@@ -30,26 +30,25 @@ pub(crate) enum Content {
 pub(crate) fn detect_content(source: &mut Source, reporter: &dyn Reporter) -> Result<Content, PlanError> {
     let head = source.read_head()?;
 
-    // UTF-16 contains zero bytes, so it has to be converted before the check for binary files.
-    if text::is_utf16(&head) {
-        let decoded = text::decode_utf16(&source.read_all()?);
-        source.replace_content(&decoded)?;
-        return detect_content(source, reporter);
-    }
-    if head.contains(&0) || head.starts_with(b"%PDF") {
+    if head.starts_with(b"%PDF") {
         return Err(unsupported_format(source, "a binary file"));
     }
+    // JSON lines are only ever read as UTF-8.
+    if text::is_utf16(&head) || head.contains(&0) {
+        let text = source.read_text()?;
+        source.replace_content(&text)?;
+        return detect_content(source, reporter);
+    }
 
-    let head = text::decode_leniently(&head);
+    // The head may end inside a character. Anything invalid is refused when it's really read.
+    let head = String::from_utf8_lossy(&head);
     let head = head.trim_start_matches(text::is_blank);
 
-    if head.starts_with("```") {
-        let bytes = source.read_all()?;
-        if let Some(json) = unwrap_fenced_json(&text::decode_leniently(&bytes)) {
-            warn_unless_utf8(source, &bytes, reporter);
-            source.replace_content(json)?;
-            return detect_content(source, reporter);
-        }
+    if head.starts_with("```")
+        && let Some(json) = unwrap_fenced_json(&source.read_text()?)
+    {
+        source.replace_content(json)?;
+        return detect_content(source, reporter);
     }
 
     if looks_like_json_lines(head) {
@@ -115,9 +114,9 @@ fn parse_first_line(source: &mut Source) -> Result<Option<Value>, PlanError> {
 
     while let Some(line) = lines.next_line()? {
         if !line.bytes.trim_ascii().is_empty() {
-            let json = text::normalize_json_whitespace(&text::decode_leniently(line.bytes));
+            let json = String::from_utf8_lossy(line.bytes);
             // If the line is invalid, validation will report it along with any others.
-            return Ok(serde_json::from_str(&json).ok());
+            return Ok(serde_json::from_str(json.trim_matches(text::is_blank)).ok());
         }
     }
     Ok(None)
@@ -125,11 +124,7 @@ fn parse_first_line(source: &mut Source) -> Result<Option<Value>, PlanError> {
 
 /// Handles JSON that's read into memory: a sequence of objects, an array of them, or an object with lists of them.
 fn detect_json_document(source: &mut Source, reporter: &dyn Reporter) -> Result<Content, PlanError> {
-    let bytes = source.read_all()?;
-    warn_unless_utf8(source, &bytes, reporter);
-    let json = text::normalize_json_whitespace(&text::decode_leniently(&bytes));
-    drop(bytes);
-
+    let json = source.read_text()?;
     let file = source.name().to_owned();
     let invalid = |cause| PlanError::InvalidJson {
         file: file.clone(),
@@ -164,21 +159,8 @@ fn detect_json_document(source: &mut Source, reporter: &dyn Reporter) -> Result<
     }
 }
 
-/// Windows-1252 is only the likeliest of many encodings, so the user has to know about the guess.
-fn warn_unless_utf8(source: &Source, bytes: &[u8], reporter: &dyn Reporter) {
-    if let Err(error) = str::from_utf8(bytes) {
-        reporter.warn(&Warning::GuessedEncoding {
-            file: source.name().to_owned(),
-            line: bytes[..error.valid_up_to()].split(|&byte| byte == b'\n').count(),
-        });
-    }
-}
-
 fn detect_text(source: &mut Source) -> Result<Content, PlanError> {
-    let Ok(text) = String::from_utf8(source.read_all()?) else {
-        return Err(unsupported_format(source, "text in an encoding other than UTF-8"));
-    };
-    let text = text::normalize_text(&text);
+    let text = text::normalize_text(&source.read_text()?);
 
     let todos = cursor::parse_todos(&text).map_err(|error| PlanError::InvalidTrackerEntry {
         file: source.name().to_owned(),
@@ -210,6 +192,7 @@ mod tests {
             Ok(Content::Tracker(_)) => "tracker",
             Ok(Content::Text(_)) => "text",
             Err(PlanError::UnsupportedFormat { format, .. }) => format,
+            Err(PlanError::NotText { .. }) => "not text",
             Err(error) => panic!("{error}"),
         }
     }
@@ -234,8 +217,8 @@ mod tests {
             (b"---\nname: x\ntodos:\n  - id: a\n    content: b\n---\n", "tracker"),
             (b"{\n\"name\": \"x\"\n}", "a JSON object without a list of tasks"),
             (b"%PDF-1.7", "a binary file"),
-            (b"a\0b", "a binary file"),
-            (b"gr\xf6\xdfe", "text in an encoding other than UTF-8"),
+            (b"a\0b", "not text"),
+            (b"gr\xf6\xdfe", "not text"),
         ];
 
         for (bytes, format) in cases {

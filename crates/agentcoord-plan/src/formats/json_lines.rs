@@ -14,7 +14,7 @@ use serde::Deserialize;
 use serde_json::value::{Number, Value};
 
 use crate::source::Line;
-use crate::source::text::{is_blank, normalize_json_whitespace};
+use crate::source::text::{EncodingError, is_blank};
 
 /// The task on one line.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub(crate) struct ParsedLine {
 /// Why a line isn't a valid task.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LineError {
-    #[error("not UTF-8")]
+    #[error("{EncodingError}")]
     NotUtf8,
 
     #[error("not a JSON object")]
@@ -107,12 +107,7 @@ pub(crate) fn parse_line(root: &Path, line: Line<'_>) -> Result<Option<ParsedLin
         return Err(LineError::NotAnObject);
     }
 
-    let fields = if text.is_ascii() {
-        deserialize_fields(text)?
-    } else {
-        deserialize_fields(&normalize_json_whitespace(text))?
-    };
-
+    let fields = deserialize_fields(text)?;
     let options = build_options(&fields)?;
     let mut task = build_task(root, fields)?;
     let has_own_key = task.key.is_some();

@@ -92,6 +92,13 @@ impl Source {
         self.read_up_to(MAX_TEXT_BYTES)
     }
 
+    /// Like [`Source::read_all`], for text.
+    pub(crate) fn read_text(&mut self) -> Result<String, PlanError> {
+        text::decode_text(&self.read_all()?).map_err(|_| PlanError::NotText {
+            file: self.name.clone(),
+        })
+    }
+
     /// Starts reading lines from the beginning.
     pub(crate) fn lines(&mut self) -> Result<LineReader<'_>, PlanError> {
         self.rewind()?;

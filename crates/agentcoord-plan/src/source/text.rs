@@ -2,68 +2,47 @@
 
 use std::ops::Range;
 
+use anstream::adapter::strip_str;
+use encoding_rs::{Encoding, UTF_8, UTF_16BE};
+
 const LINE_BREAKS: [char; 4] = ['\n', '\r', '\u{2028}', '\u{2029}'];
 const BYTE_ORDER_MARK: char = '\u{feff}';
-const UTF16_LE_MARK: &[u8] = &[0xff, 0xfe];
-const UTF16_BE_MARK: &[u8] = &[0xfe, 0xff];
-/// What the bytes from 0x80 to 0x9f mean in Windows-1252. Every other byte is its own code point.
-const WINDOWS_1252_EXTRAS: [char; 32] = [
-    '€', '\u{fffd}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{fffd}', 'Ž', '\u{fffd}', '\u{fffd}',
-    '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{fffd}', 'ž', 'Ÿ',
-];
+
+/// The input is neither UTF-8 nor text with a byte order mark.
+#[derive(Debug, thiserror::Error)]
+#[error("not UTF-8 text (save it as UTF-8, or convert it with `iconv -f ENCODING -t UTF-8`)")]
+pub struct EncodingError;
+
+/// Decodes a user's file or stdin, and removes its byte order mark.
+pub fn decode_text(bytes: &[u8]) -> Result<String, EncodingError> {
+    let (text, _, is_malformed) = UTF_8.decode(bytes);
+
+    // UTF-16 without a byte order mark can be valid UTF-8, but it has NULs.
+    if is_malformed || text.contains('\0') {
+        return Err(EncodingError);
+    }
+    Ok(text.into_owned())
+}
 
 /// Whether the bytes start with a UTF-16 byte order mark, as some Windows editors write it.
 pub(crate) fn is_utf16(bytes: &[u8]) -> bool {
-    bytes.starts_with(UTF16_LE_MARK) || bytes.starts_with(UTF16_BE_MARK)
+    Encoding::for_bom(bytes).is_some_and(|(encoding, _)| encoding != UTF_8)
 }
 
-/// Decodes a text file, whichever editor has saved it.
-#[must_use]
-pub fn decode_text(bytes: &[u8]) -> String {
-    if is_utf16(bytes) {
-        return decode_utf16(bytes);
-    }
-    decode_leniently(bytes).trim_start_matches(BYTE_ORDER_MARK).to_owned()
-}
+/// The opposite of [`decode_text`], with the encoding and the byte order mark of `original`.
+pub(crate) fn encode_like(text: &str, original: &[u8]) -> Vec<u8> {
+    let (encoding, mark_length) = Encoding::for_bom(original).unwrap_or((UTF_8, 0));
+    let mut bytes = original[..mark_length].to_vec();
 
-/// Decodes UTF-16 that starts with a byte order mark.
-pub(crate) fn decode_utf16(bytes: &[u8]) -> String {
-    let decode_unit = if bytes.starts_with(UTF16_LE_MARK) {
-        u16::from_le_bytes
+    // encoding_rs can't write UTF-16.
+    if encoding == UTF_8 {
+        bytes.extend(text.as_bytes());
+    } else if encoding == UTF_16BE {
+        bytes.extend(text.encode_utf16().flat_map(u16::to_be_bytes));
     } else {
-        u16::from_be_bytes
-    };
-
-    let units = bytes
-        .chunks_exact(2)
-        .skip(1)
-        .map(|pair| decode_unit([pair[0], pair[1]]));
-    char::decode_utf16(units)
-        .map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER))
-        .collect()
-}
-
-/// Decodes UTF-8, and takes any invalid bytes for Windows-1252, so that one stray byte doesn't garble the rest.
-pub(crate) fn decode_leniently(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len());
-    for chunk in bytes.utf8_chunks() {
-        text.push_str(chunk.valid());
-        text.extend(chunk.invalid().iter().map(|&byte| match byte {
-            0x80..=0x9f => WINDOWS_1252_EXTRAS[usize::from(byte - 0x80)],
-            _ => char::from(byte),
-        }));
+        bytes.extend(text.encode_utf16().flat_map(u16::to_le_bytes));
     }
-    text
-}
-
-/// Encodes text as UTF-16, in the order that a byte order mark stands for. The mark itself isn't included.
-pub(crate) fn encode_utf16(text: &str, byte_order_mark: &[u8]) -> Vec<u8> {
-    let encode_unit = if byte_order_mark == UTF16_LE_MARK {
-        u16::to_le_bytes
-    } else {
-        u16::to_be_bytes
-    };
-    text.encode_utf16().flat_map(encode_unit).collect()
+    bytes
 }
 
 /// Finds the lines of a text that hasn't been normalized. They're the same lines that [`normalize_text`] ends up with.
@@ -91,49 +70,14 @@ pub(crate) fn is_blank(c: char) -> bool {
 /// Converts line endings to LF and no-break spaces to plain ones, and removes zero-width characters and terminal
 /// colours.
 pub(crate) fn normalize_text(text: &str) -> String {
-    strip_colours(text)
-        .replace("\r\n", "\n")
-        .chars()
-        .filter_map(|c| match c {
-            c if LINE_BREAKS.contains(&c) => Some('\n'),
-            '\u{a0}' | '\u{2007}' | '\u{202f}' => Some(' '),
-            BYTE_ORDER_MARK | '\u{200b}' | '\u{2060}' | '\u{ad}' => None,
-            c => Some(c),
-        })
-        .collect()
-}
+    // Each line is stripped by itself, so that an unfinished escape sequence can't swallow the following ones.
+    let strip = |line: Range<usize>| strip_str(&text[line]).to_string();
+    let lines: Vec<String> = line_ranges(text).into_iter().map(strip).collect();
 
-fn strip_colours(text: &str) -> String {
-    let mut parts = text.split("\u{1b}[");
-    let mut stripped = parts.next().unwrap_or_default().to_owned();
-
-    for part in parts {
-        let after_parameters = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
-        stripped.push_str(after_parameters.strip_prefix('m').unwrap_or(part));
-    }
-    stripped
-}
-
-/// Converts the blanks between JSON tokens to plain spaces, since word processors insert kinds that JSON doesn't
-/// allow. Strings and line feeds are left alone.
-pub(crate) fn normalize_json_whitespace(json: &str) -> String {
-    let mut normalized = String::with_capacity(json.len());
-    let mut in_string = false;
-    let mut is_escaped = false;
-
-    for c in json.chars() {
-        if !in_string && c != '\n' && is_blank(c) {
-            normalized.push(' ');
-            continue;
-        }
-
-        if c == '"' && !is_escaped {
-            in_string = !in_string;
-        }
-        is_escaped = c == '\\' && !is_escaped;
-        normalized.push(c);
-    }
-    normalized
+    lines
+        .join("\n")
+        .replace(['\u{a0}', '\u{2007}', '\u{202f}'], " ")
+        .replace([BYTE_ORDER_MARK, '\u{200b}', '\u{2060}', '\u{ad}'], "")
 }
 
 #[cfg(test)]
@@ -141,14 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn utf16_is_decoded_in_either_byte_order() {
-        assert_eq!(decode_utf16(b"\xff\xfea\0\xe4\0"), "a\u{e4}");
-        assert_eq!(decode_utf16(b"\xfe\xff\0a\0\xe4"), "a\u{e4}");
-    }
-
-    #[test]
-    fn blanks_in_json_strings_are_kept() {
-        let json = "\u{feff}{\"a\":\u{a0}\"\\\"\u{a0}\"}";
-        assert_eq!(normalize_json_whitespace(json), " {\"a\": \"\\\"\u{a0}\"}");
+    fn an_escape_sequence_ends_with_its_line() {
+        assert_eq!(normalize_text("\u{1b}[1mß\u{1b}[0m \u{1b}]0;a\r\n\tb\n"), "ß \n\tb\n");
     }
 }

@@ -16,7 +16,7 @@ use crate::formats::markdown::{Line, read_lines, tick_lines, untick_lines};
 use crate::import::Import;
 use crate::order::Phases;
 use crate::source::Source;
-use crate::source::text::{decode_utf16, is_utf16, normalize_text};
+use crate::source::text::{decode_text, normalize_text};
 
 /// The content of a plan.
 #[derive(Debug)]
@@ -44,17 +44,7 @@ impl PlanFile {
 
     /// Takes any text, in any encoding that an import accepts.
     pub fn parse(bytes: Vec<u8>, path: &str, phases: Phases) -> Result<Self, PlanError> {
-        let text = if is_utf16(&bytes) {
-            Some(decode_utf16(&bytes))
-        } else {
-            String::from_utf8(bytes.clone()).ok()
-        };
-        let Some(text) = text.filter(|text| !text.contains('\0')) else {
-            let file = path.to_owned();
-            let format = "a binary file, or text in an encoding other than UTF-8";
-            return Err(PlanError::UnsupportedFormat { file, format });
-        };
-
+        let text = decode_text(&bytes).map_err(|_| PlanError::NotText { file: path.to_owned() })?;
         let text = normalize_text(&text);
         let lines = read_lines(&text);
         let mut words = String::new();

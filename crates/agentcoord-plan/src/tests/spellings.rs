@@ -19,6 +19,12 @@ pub(super) const SAMPLES: &[&str] = &[
 
 fn spellings(text: &str) -> Vec<(&'static str, Vec<u8>)> {
     let utf16 = || format!("\u{feff}{text}").encode_utf16().collect::<Vec<_>>().into_iter();
+    // JSON doesn't allow them between its tokens.
+    let with_no_break_spaces = if text.contains("\"title\"") {
+        text.to_owned()
+    } else {
+        text.replace(": ", ":\u{a0}").replace(" on", "\u{a0}on")
+    };
 
     vec![
         ("as it is", text.into()),
@@ -30,10 +36,7 @@ fn spellings(text: &str) -> Vec<(&'static str, Vec<u8>)> {
         ("no final newline", text.trim_end().into()),
         ("blank lines around", format!("\n\n{text}\n\n").into()),
         ("trailing spaces", text.replace('\n', " \n").into()),
-        (
-            "no-break spaces",
-            text.replace(": ", ":\u{a0}").replace(" on", "\u{a0}on").into(),
-        ),
+        ("no-break spaces", with_no_break_spaces.into()),
     ]
 }
 
@@ -94,24 +97,26 @@ async fn a_priority_means_the_same_with_or_without_quotes() {
 }
 
 #[tokio::test]
-async fn json_in_windows_1252_is_read_with_a_note() {
+async fn every_format_is_refused_in_any_other_encoding() {
     let workspace = Workspace::new().await;
-    let cases: [(&[u8], usize); 5] = [
-        (b"[\n{\"number\": 1, \"title\": \"Gr\xf6\xdfe \x80\"}]", 2),
-        (b"{\"id\": \"bd-1\", \"title\": \"Gr\xf6\xdfe \x80\"}\n", 1),
-        (b"[{\"title\": \"Gr\xf6\xdfe \x80\"}]", 1),
-        (b"```json\n[\n{\"title\": \"Gr\xf6\xdfe \x80\"}]\n```\n", 3),
-        // The rest of this one is UTF-8.
-        (b"[{\"number\": 1, \"title\": \"Gr\xc3\xb6\xc3\x9fe \x80\"}]", 1),
-    ];
 
-    for (content, line) in cases {
-        assert_eq!(workspace.preview(content).await.expect("a preview"), "Größe €");
-        let notes = workspace.notes.take();
-        assert_eq!(notes.lines().count(), 1, "{notes}");
-        assert!(
-            notes.contains(&format!("line {line}, which was read as Windows-1252")),
-            "{notes}"
-        );
+    for sample in SAMPLES.iter().chain(&["```json\n[{\"title\": \"Größe\"}]\n```\n"]) {
+        let ascii = sample.replace("öß", "oess");
+        let utf16 = || ascii.encode_utf16();
+        let utf32 = "\u{feff}".chars().chain(ascii.chars()).map(u32::from);
+        let encodings: [(&str, Vec<u8>); 4] = [
+            ("Windows-1252", sample.chars().map(|c| c as u8).collect()),
+            ("UTF-16LE without a mark", utf16().flat_map(u16::to_le_bytes).collect()),
+            ("UTF-16BE without a mark", utf16().flat_map(u16::to_be_bytes).collect()),
+            ("UTF-32", utf32.flat_map(u32::to_le_bytes).collect()),
+        ];
+
+        for (name, content) in encodings {
+            let error = workspace.preview(content).await.expect_err(name);
+            assert!(
+                format!("{error} {error:?}").contains("save it as UTF-8"),
+                "{name}: {error}"
+            );
+        }
     }
 }

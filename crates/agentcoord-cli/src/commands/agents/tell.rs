@@ -27,7 +27,7 @@ pub(crate) struct Args {
 /// # Errors
 /// `NOT_FOUND` for an unknown agent.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
-    let text = input::prose("message", args.message)?;
+    let text = input::text("message", args.message)?;
     match tell_agent(context, &args.agent, text).await {
         Err(error) if error.exit == Exit::NotFound => Err(error.next(
             "or to a team's task or run",

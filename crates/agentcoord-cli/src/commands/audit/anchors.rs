@@ -51,8 +51,9 @@ pub(super) fn append_to_note(root: &Path, line: &str) -> Result<String, CliError
 /// `INVALID` if the file can't be read, or has no anchor for this namespace.
 pub(super) fn read_from_file(file: &Path, namespace: &str) -> Result<Vec<Witness>, CliError> {
     let name = file.display();
-    let text = std::fs::read_to_string(file)
+    let bytes = std::fs::read(file)
         .map_err(|error| CliError::invalid(format!("could not read the anchors in {name}: {error}")))?;
+    let text = agentcoord_plan::decode_text(&bytes).map_err(|error| CliError::invalid(format!("{name} is {error}")))?;
 
     let witnesses = parse_anchors(&text, namespace, &name.to_string())?;
     if witnesses.is_empty() {

@@ -3,14 +3,14 @@
 mod held;
 mod view;
 
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use agentcoord_caller::{is_agent, require_person};
 use agentcoord_commit::Journal;
 use agentcoord_git::{RepoPath, common_dir_of};
 use agentcoord_hooks::{are_snapshots_on, open_snapshots};
 use agentcoord_snapshots::{RestoreRequest, Snapshots};
-use agentcoord_system::files::real;
+use agentcoord_system::files::{normalize, real};
 use agentcoord_system::quote::shell_quote;
 
 use self::held::refuse_if_held;
@@ -146,14 +146,7 @@ fn list(context: &Context, snapshots: &Snapshots, history: Option<&Path>) -> Res
 /// Finds the name that a file has in its checkout. It needn't exist any more.
 fn resolve_path(context: &Context, path: &Path) -> Result<RepoPath, CliError> {
     let settings = context.settings();
-    let mut absolute = PathBuf::new();
-    for component in settings.cwd.join(path).components() {
-        if component == Component::ParentDir {
-            absolute.pop();
-        } else {
-            absolute.push(component);
-        }
-    }
+    let absolute = normalize(&settings.cwd.join(path));
 
     // A link may have taken the place of one of its directories, so the path is taken literally if possible.
     let find_repository = |root: &Path| real(&common_dir_of(root)).ok();

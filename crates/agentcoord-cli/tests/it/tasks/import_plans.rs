@@ -374,6 +374,7 @@ fn cursor_plan_is_read_from_its_front_matter() {
 fn unsupported_formats_get_a_single_error() {
     let repository = Repository::new();
     let terminal = repository.terminal();
+    let not_text = "not UTF-8 text (save it as UTF-8, or convert it with `iconv -f ENCODING -t UTF-8`)";
     let unsupported = "in an unsupported format";
     let files: [(&[u8], &str); 10] = [
         (b"title,priority\nFix the login,1\nTest it,2\n", unsupported),
@@ -387,8 +388,8 @@ fn unsupported_formats_get_a_single_error() {
             unsupported,
         ),
         (b"#+TITLE: Plan\n* DONE Fix the login\n** DONE Test it\n", "an Org file"),
-        (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", "a binary file"),
-        (b"- [ ] Gr\xf6\xdfe\n", "text in an encoding other than UTF-8"),
+        (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", not_text),
+        (b"- [ ] Gr\xf6\xdfe\n", not_text),
         (
             b"{\n  \"name\": \"shop\",\n  \"version\": \"1\"\n}\n",
             "a JSON object without a list of tasks",
@@ -397,7 +398,7 @@ fn unsupported_formats_get_a_single_error() {
             b"My tasks:\n{\"title\": \"Fix the login\"}\n",
             "JSON with other text around it",
         ),
-        (b"PK\x03\x04\x14\0", "a binary file"),
+        (b"PK\x03\x04\x14\0", not_text),
     ];
     for (content, format) in files {
         write_file(&repository, "file", content);

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::checkbox::{tick_checkbox, untick_checkbox};
-use crate::source::text::{decode_utf16, encode_utf16, is_utf16, line_ranges};
+use crate::source::text::{decode_text, encode_like, line_ranges};
 
 /// Finds the mark on a line, and says what replaces it.
 type ChangeMark = fn(&str) -> Option<(Range<usize>, &'static str)>;
@@ -20,42 +20,20 @@ pub(crate) fn untick_lines(bytes: &[u8], numbers: &[usize]) -> Option<Vec<u8>> {
 }
 
 fn change_lines(bytes: &[u8], numbers: &[usize], change: ChangeMark) -> Option<Vec<u8>> {
-    if !is_utf16(bytes) {
-        return replace_marks(bytes, str::from_utf8(bytes).ok()?, numbers, change, |text| text.into());
-    }
-
-    let (byte_order_mark, body) = bytes.split_at(2);
-    let encode = |text: &str| encode_utf16(text, byte_order_mark);
-    let body = replace_marks(body, &decode_utf16(bytes), numbers, change, encode)?;
-    Some([byte_order_mark, &body].concat())
-}
-
-/// Everything between the marks is copied from `bytes` rather than encoded again, so even invalid UTF-16 survives.
-fn replace_marks(
-    bytes: &[u8],
-    text: &str,
-    numbers: &[usize],
-    change: ChangeMark,
-    encode: impl Fn(&str) -> Vec<u8>,
-) -> Option<Vec<u8>> {
-    let lines: Vec<Range<usize>> = line_ranges(text);
-    let mut ticked = Vec::with_capacity(bytes.len());
-    let mut rest = bytes;
+    let text = decode_text(bytes).ok()?;
+    let lines = line_ranges(&text);
+    let mut changed = String::with_capacity(text.len());
     let mut position = 0;
 
     for number in numbers {
         let line = lines.get(number - 1)?;
         let (mark, replacement) = change(&text[line.clone()])?;
-        let mark = line.start + mark.start..line.start + mark.end;
 
-        let (unchanged, from_mark) = rest.split_at_checked(encode(text.get(position..mark.start)?).len())?;
-        ticked.extend(unchanged);
-        ticked.extend(encode(replacement));
-
-        position = mark.end;
-        rest = from_mark.get(encode(&text[mark]).len()..)?;
+        changed.push_str(text.get(position..line.start + mark.start)?);
+        changed.push_str(replacement);
+        position = line.start + mark.end;
     }
 
-    ticked.extend(rest);
-    Some(ticked)
+    changed.push_str(&text[position..]);
+    Some(encode_like(&changed, bytes))
 }

@@ -132,3 +132,24 @@ fn format_statement(namespace: &str, approval: &Id, digest: &str, verdict: Verdi
          expires {expires}\n"
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Stored votes only count for as long as their statement can be reproduced.
+    #[test]
+    fn the_signed_statement_keeps_its_bytes() {
+        let id: Id = "0123456789abcdef0123456789abcdef".parse().expect("an ID");
+
+        for (millis, expires) in [(0, "00Z"), (120, "00.12Z"), (1_005, "01.005Z")] {
+            assert_eq!(
+                format_statement("shop", &id, "d1", Verdict::Approve, 1_893_456_000_000 + millis),
+                format!(
+                    "agentcoord-approval 1\nnamespace shop\napproval 0123456789abcdef0123456789abcdef\ndigest d1\n\
+                     verdict approve\nexpires 2030-01-01T00:00:{expires}\n"
+                )
+            );
+        }
+    }
+}

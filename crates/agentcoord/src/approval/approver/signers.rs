@@ -7,23 +7,18 @@ use std::path::Path;
 
 use agentcoord_core::Error;
 use agentcoord_core::time::WallMs;
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::Offset;
 use ssh_key::PublicKey;
 use ssh_key::public::KeyData;
-use time::{Date, Month, PrimitiveDateTime, Time, UtcOffset};
 
 use super::SIGNATURE_NAMESPACE;
 use super::signature::{self, Doubt, fingerprint};
 
 /// The time zones in which a day begins first and last.
-const EASTERNMOST_ZONE: UtcOffset = utc_offset(14);
-const WESTERNMOST_ZONE: UtcOffset = utc_offset(-12);
-
-const fn utc_offset(hours: i8) -> UtcOffset {
-    match UtcOffset::from_hms(hours, 0, 0) {
-        Ok(offset) => offset,
-        Err(_) => panic!("not a valid UTC offset"),
-    }
-}
+const EASTERNMOST_ZONE: Offset = Offset::constant(14);
+const WESTERNMOST_ZONE: Offset = Offset::constant(-12);
 
 /// The people who can approve requests, and their keys.
 #[derive(Clone, Default)]
@@ -281,37 +276,22 @@ fn split_options(mut text: &str) -> Vec<&str> {
 /// OpenSSH treats a time without the `Z` as local. But agents in different time zones count the same votes and have to
 /// agree, so a key is only valid while it's valid in every zone. The caller passes the westernmost zone for the start
 /// of a validity period, and the easternmost for the end.
-fn parse_time(text: &str, local: UtcOffset) -> Result<WallMs, String> {
+fn parse_time(text: &str, local: Offset) -> Result<WallMs, String> {
     let expected = || "a UTC time in the form YYYYMMDDZ, YYYYMMDDHHMMZ or YYYYMMDDHHMMSSZ".to_owned();
 
     let (digits, zone) = match text.strip_suffix(['Z', 'z']) {
-        Some(digits) => (digits, UtcOffset::UTC),
+        Some(digits) => (digits, Offset::UTC),
         None => (text, local),
     };
-    let time = parse_time_digits(digits).ok_or_else(expected)?;
-
-    let seconds = u64::try_from(time.assume_offset(zone).unix_timestamp()).map_err(|_| expected())?;
-    Ok(seconds * 1_000)
-}
-
-/// Parses `YYYYMMDD`, `YYYYMMDDHHMM` or `YYYYMMDDHHMMSS`. The parts that are left out are zero.
-fn parse_time_digits(digits: &str) -> Option<PrimitiveDateTime> {
     if !matches!(digits.len(), 8 | 12 | 14) || !digits.bytes().all(|b| b.is_ascii_digit()) {
-        return None;
+        return Err(expected());
     }
-    let padded = format!("{digits:0<14}");
 
-    let year: i32 = padded[0..4].parse().ok()?;
-    let month: u8 = padded[4..6].parse().ok()?;
-    let day: u8 = padded[6..8].parse().ok()?;
-    let date = Date::from_calendar_date(year, Month::try_from(month).ok()?, day).ok()?;
-
-    let hour: u8 = padded[8..10].parse().ok()?;
-    let minute: u8 = padded[10..12].parse().ok()?;
-    let second: u8 = padded[12..14].parse().ok()?;
-    let time = Time::from_hms(hour, minute, second).ok()?;
-
-    Some(PrimitiveDateTime::new(date, time))
+    let time = DateTime::strptime("%Y%m%d%H%M%S", format!("{digits:0<14}")).map_err(|_| expected())?;
+    // Unlike a `Timestamp`, this reaches the end of the year 9999.
+    let since_epoch = time.duration_since(Offset::UTC.to_datetime(Timestamp::UNIX_EPOCH));
+    let seconds = u64::try_from(since_epoch.as_secs() - i64::from(zone.seconds())).map_err(|_| expected())?;
+    Ok(seconds * 1_000)
 }
 
 /// A comma-separated list of names, which may use the wildcards `*` and `?`. A leading `!` excludes a name.
@@ -387,7 +367,7 @@ mod tests {
 
     #[test]
     fn times_are_utc_with_a_z_and_use_the_given_zone_otherwise() {
-        let utc = |text: &str| parse_time(text, UtcOffset::UTC);
+        let utc = |text: &str| parse_time(text, Offset::UTC);
 
         assert_eq!(utc("19700102Z"), Ok(86_400_000));
         assert_eq!(utc("202601020304Z"), Ok(1_767_323_040_000));
@@ -442,5 +422,23 @@ mod tests {
 
         assert!(Roll::default().revoke_keys(b"SSHKRL\n\0").is_err());
         assert!(Roll::default().revoke_keys(KEY.as_bytes()).is_ok());
+    }
+
+    #[test]
+    fn times_have_three_lengths_and_must_exist() {
+        for (text, seconds) in [
+            ("20300101Z", Some(1_893_456_000)),
+            ("203001010203z", Some(1_893_463_380)),
+            ("20300101020304Z", Some(1_893_463_384)),
+            ("20300101", Some(1_893_456_000 - 14 * 3_600)),
+            ("99991231235959Z", Some(253_402_300_799)),
+            ("20300230Z", None),
+            ("2030010102Z", None),
+            ("2030 1 1Z", None),
+            ("19691231Z", None),
+        ] {
+            let parsed = parse_time(text, EASTERNMOST_ZONE).ok();
+            assert_eq!(parsed, seconds.map(|seconds: u64| seconds * 1_000), "{text}");
+        }
     }
 }

@@ -1,22 +1,19 @@
 //! Parses the URLs of servers and webhooks.
 
+use url::Url;
+
 /// Parses a command-line argument that must be an HTTP or HTTPS URL.
 pub(in crate::ui::notifications) fn parse_url(text: &str) -> Result<String, String> {
-    match text.split_once("://") {
-        Some(("https" | "http", rest)) if !rest.is_empty() => Ok(text.trim_end_matches('/').to_owned()),
+    match Url::parse(text) {
+        Ok(url) if matches!(url.scheme(), "https" | "http") => Ok(text.trim_end_matches('/').to_owned()),
         _ => Err("expected https://HOST or http://HOST".to_owned()),
     }
 }
 
-/// Removes any user name and password from a URL, which leaves a link that a phone can subscribe to.
+/// Removes any user name and password from a valid URL, which leaves a link that a phone can subscribe to.
 pub(super) fn strip_credentials(url: &str) -> String {
-    let Some((scheme, rest)) = url.split_once("://") else {
-        return url.to_owned();
-    };
-
-    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let host = authority.rsplit('@').next().unwrap_or_default();
-    format!("{scheme}://{host}{path}")
+    let stripped = Url::parse(url).map(|url| url.origin().ascii_serialization() + url.path().trim_end_matches('/'));
+    stripped.unwrap_or_default()
 }
 
 #[cfg(test)]
