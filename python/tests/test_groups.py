@@ -6,7 +6,7 @@ import threading
 from pathlib import Path
 
 import pytest
-from agentcoord import CoordinationClient, Fatal, InvalidInput, LockHeld, NewTask, Snooze, aio, define
+from agentcoord import CoordinationClient, Fatal, InvalidInput, LockHeld, NewTask, Snooze, Snooze, aio, define
 from clients import PATIENCE, async_test
 from conftest import start_redis
 
@@ -16,7 +16,9 @@ GUIDE = (Path(__file__).parents[2] / "docs/guides/flow-control.md").read_text()
 def run_guide(coord, text, **names):
     """Runs the first of the guide's Python blocks that contains `text`."""
     blocks = re.findall(r"```python\n(.*?)```", GUIDE, re.DOTALL)
-    exec(next(block for block in blocks if text in block), {"coord": coord, **names})
+    names["coord"] = coord
+    exec(next(block for block in blocks if text in block), names)
+    return names
 
 
 def test_a_conversation_stays_in_order_through_retries_and_waits(coord):
@@ -59,6 +61,28 @@ async def test_a_pause_holds_tasks_until_they_are_resumed(workspace):
 
         assert await coord.resume_tasks(tag="llm")
         assert [task.id for task in await coord.tasks.list(status="pending")] == ids
+
+
+def test_the_guides_snooze_outlasts_any_number_of_attempts(coord):
+    class Overloaded(Exception):
+        pass
+
+    answers = iter([Overloaded()] * 12 + ["A summary"])
+
+    def ask_model(text):
+        if isinstance(answer := next(answers), Exception):
+            raise answer
+        return answer
+
+    def snooze_briefly(delay, reason):
+        return Snooze(0.001, reason)
+
+    names = {"define": define, "ask_model": ask_model, "ProviderDown": Overloaded, "Snooze": snooze_briefly}
+    summarize = run_guide(coord, "Snooze", **names)["summarize"]
+    task = coord.create_task(summarize.new("A report"))
+
+    assert coord.work([summarize], until_empty=True).released == 12
+    assert coord.wait_task(task).result() == "A summary"
 
 
 def test_a_chat_is_retried_in_order_after_an_outage(coord):

@@ -2,7 +2,6 @@
 
 import random
 import re
-import shlex
 import signal
 import sys
 from pathlib import Path
@@ -23,7 +22,7 @@ FAULTS = {
     "capability": "lacks the capability gpu",
     "cleanup": "handler for these cleanups",
     "hang": "no progress",
-    "outage": "backing off",
+    "outage": "no run succeeds: ConnectionError",
     "limiter": "waiting for limiter api-",
     "worker ends": "without claiming",
     "schedule": "running this schedule",
@@ -104,7 +103,6 @@ class Queue:
         elif self.fault == "cleanup":
             self.web.cancel_task(*self.add(1, delay=3600, cleanup=f"{self.tag}.cleanup"))
         elif self.fault == "retries":
-            # One task's failures don't make a worker back off.
             self.add(1)
         elif self.fault not in ("schedule", "skipping", "recurring"):
             self.add(8)
@@ -221,7 +219,7 @@ def test_advice_names_a_task_that_is_in_the_way(service, web, agentcoord):
     Path("broken").touch()
     Queue(service, web, "search", "outage").add(30)
     [parent] = Queue(service, web, "export", "none").add(1, "parent")
-    eventually(lambda: len([text for text in list_incidents() if text.startswith("stalled")]) == 2)
+    eventually(lambda: {"stalled", "failing"} <= {text.split(":")[0] for text in list_incidents()})
 
     inbox = agentcoord("inbox")
     assert f"`agentcoord tasks show {parent}` is one of them. If they're waiting for these tasks" in inbox
@@ -282,11 +280,6 @@ def test_waits_say_what_they_are_for(service, web, agentcoord):
     assert "resumed the limiter" in agentcoord("tasks", "resume", "--limiter", "api-export")
     assert web.wait_task(limited, timeout=PATIENCE).is_completed
 
-    Path("broken").touch()
-    last = Queue(service, web, "search", "outage").add(30)[-1]
-    eventually(lambda: "backing off after failures: search" in agentcoord("tasks", "show", last))
-    assert "a backoff after failures" in agentcoord("agents", "show", "search")
-
     chat, behind = web.create_tasks([NewTask("Chat", tags="chat", group="chat/42")] * 2)
     web.work(lambda task: task.receive("reply"), "chat", limit=1)
     assert "a message (reply); the rest of chat/42 is behind it" in agentcoord("status")
@@ -300,7 +293,7 @@ def test_waits_say_what_they_are_for(service, web, agentcoord):
     web.work(put_off, "ledger", limit=1)
     assert re.search(r"Book. for its next run .*; the rest of books is behind it", agentcoord("status"))
 
-    agentcoord("tasks", "pause", "--tag", "search")
+    agentcoord("tasks", "pause", "--tag", "chat")
     assert "blocked or paused" in agentcoord("status")
 
 
@@ -332,20 +325,3 @@ def test_notify_says_once_that_redis_is_down_and_again_when_it_is_back(service, 
 
     data("--as", "web", "approvals", "request", "test", "after")
     assert "after" in notifications.get(timeout=PATIENCE)
-
-
-def test_a_failing_tenant_is_named_although_its_tasks_take_turns(service, web, agentcoord):
-    Path("broken").touch()
-    queue = Queue(service, web, "search", "outage")
-    tasks = queue.add(30, group="acme", group_limit=2)
-
-    def is_reported():
-        # An edit resets how long a task has been ready, as getting a place in its group does.
-        for task in web.tasks.list(group="acme", status="pending"):
-            web.edit_task(task.id, title="work")
-        return "tasks pause --group acme" in agentcoord("inbox")
-
-    eventually(is_reported)
-    [command] = re.findall(r"`agentcoord (tasks --group [^`]*)`", " ".join(agentcoord("inbox").split()))
-    assert tasks[0] in agentcoord(*shlex.split(command))
-    assert "acme" in on_terminal("status").splitlines()[1]

@@ -74,17 +74,6 @@ def test_a_result_that_is_too_long_is_truncated(coord, client, caplog):
     caplog.clear()
 
 
-def test_a_worker_logs_that_it_backs_off_while_it_waits(coord, client, caplog):
-    coord.create_tasks([*[NewTask("fails", max_attempts=1)] * 5, "reads the log"])
-
-    def handle(task):
-        assert task.title != "fails"
-        assert "backing off" in caplog.text
-
-    assert work_until_empty(client, handle) == worked(failed=5, completed=1)
-    caplog.clear()
-
-
 def test_until_done_also_waits_for_a_delayed_task(coord, client):
     coord.create_task("later", delay=0.2)
 

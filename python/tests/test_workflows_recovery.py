@@ -48,17 +48,6 @@ def test_long_workflows_get_through_passing_errors(coord):
     assert set(successes.values()) == {1}
 
 
-def test_occasional_errors_do_not_slow_a_service_with_reviews(coord, caplog):
-    def handle(task):
-        Service(draft=int(task.title) % 2).step(task, "draft")
-        task.approval("review", "Publish it")
-
-    coord.create_tasks(NewTask(str(number), max_attempts=1) for number in range(14))
-    assert coord.work(handle, limit=14).failed == 7
-    assert "backing off" not in caplog.text
-
-
-@pytest.mark.parametrize("is_read_in_step", [False, True])
 def test_a_retry_reopens_the_subtasks_that_ended_the_task(coord, is_read_in_step):
     service = Service(b=1)
 

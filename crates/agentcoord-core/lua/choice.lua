@@ -67,47 +67,17 @@ function task.scan_combination(tag, entry, limit)
     return ranks
 end
 
--- Returns the set of ready tasks in the groups that a claim skips for a tag, and its size.
-function task.list_excluded(tag, skipped_groups)
-    local keys, count = {}, 0
-    for _, skipped in ipairs(skipped_groups) do
-        if skipped.tag == tag then
-            for _, entry in ipairs(scan_under(limits.GROUP_LIMIT, 'ready', groups.TAG_PREFIX .. skipped.group)) do
-                keys[entry[5]] = true
-                count = count + 1
-            end
-        end
-    end
-    return keys, count
-end
-
--- Returns the first `limit` ranks whose tasks aren't excluded.
-function task.drop_excluded(ranks, excluded, limit)
-    local kept = {}
-    for _, rank in ipairs(ranks) do
-        if #kept < limit and not excluded[rank:sub(task.KEY_POSITION_IN_RANK)] then
-            kept[#kept + 1] = rank
-        end
-    end
-    return kept
-end
-
 -- Returns the keys of the first `limit` ready tasks that have any of the tags and need only these capabilities, in
--- order, apart from those in `skipped_groups`, which may be nil. Returns nil if the search would be too complex.
+-- order. Returns nil if the search would be too complex.
 --
 -- This costs one seek per tag if no pending task has requirements. Otherwise it costs one more for each combination of
 -- these capabilities that a task requires, or that's a prefix of one. Other capabilities cost nothing. When more than
 -- one task is wanted, the rest of each combination is read in one scan, and each entry counts as a seek.
-function task.find_best_tasks(tags, capabilities, limit, skipped_groups)
+function task.find_best_tasks(tags, capabilities, limit)
     local ranks = {}
     local seek_budget = limits.SEEKS_PER_STEP
 
     for _, tag in ipairs(#tags > 0 and tags or {''}) do
-        local excluded, excluded_count = nil, 0
-        if skipped_groups then
-            excluded, excluded_count = task.list_excluded(tag, skipped_groups)
-        end
-
         local from, to = under('ready', tag)
         local entry = scan(from, to, 1)[1]
         while entry do
@@ -117,11 +87,8 @@ function task.find_best_tasks(tags, capabilities, limit, skipped_groups)
             if position then
                 seek_to = task.next_combination(required, position, capabilities)
             else
-                local matching = task.scan_combination(tag, entry, limit + excluded_count)
-                if excluded then
-                    matching = task.drop_excluded(matching, excluded, limit)
-                end
-                seek_budget = seek_budget - math.max(0, #matching - 1)
+                local matching = task.scan_combination(tag, entry, limit)
+                seek_budget = seek_budget - (#matching - 1)
                 if seek_budget < 0 then
                     return nil
                 end
@@ -246,8 +213,8 @@ end
 
 -- Returns the keys of up to `limit` ready tasks for a claim to take. Each has one of the tags and needs only these
 -- capabilities. Also returns whether any others were in the way. Returns nil if the search would be too complex.
-function task.choose_tasks(actor, tags, capabilities, limit, skipped_groups)
-    local keys = task.find_best_tasks(tags, capabilities, limit, skipped_groups)
+function task.choose_tasks(actor, tags, capabilities, limit)
+    local keys = task.find_best_tasks(tags, capabilities, limit)
     if not keys then
         return nil
     end
@@ -273,7 +240,7 @@ function task.choose_tasks(actor, tags, capabilities, limit, skipped_groups)
         else
             if #skipped == 0 then
                 local longer_limit = math.max(limit, limits.TASKS_COMPARED)
-                keys = task.find_best_tasks(tags, capabilities, longer_limit, skipped_groups) or keys
+                keys = task.find_best_tasks(tags, capabilities, longer_limit) or keys
             end
             skipped[#skipped + 1] = keys[position]
         end

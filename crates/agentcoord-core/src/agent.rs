@@ -7,8 +7,7 @@ mod workers;
 
 use async_trait::async_trait;
 pub use handlers::{
-    BackoffReport, HandlerPulse, HandlerReport, Heartbeat, HungTask, PulseRecord, WorkerActivity, WorkerPulse,
-    WorkerReport,
+    HandlerPulse, HandlerReport, Heartbeat, HungTask, PulseRecord, WorkerActivity, WorkerPulse, WorkerReport,
 };
 pub use record::{AgentRecord, SessionRecord};
 pub use runs::{EndedRun, RunEnding, TagRuns};

@@ -74,8 +74,6 @@ pub const CREATE_CHUNK: usize = 100;
 pub const TURN: usize = 64;
 /// Maximum dependencies across all the tasks in a request.
 pub const DEPENDENCIES: usize = 256;
-/// Maximum groups that a worker can back off from at once.
-pub const SKIPPED_GROUPS: usize = 64;
 /// Tasks scanned per page of a filtered listing.
 pub const TASKS_PER_LOOK: usize = 10_000;
 

@@ -63,8 +63,6 @@ use serde::{Deserialize, Serialize};
 pub use settle::SettleTask;
 pub use status::TaskStatus;
 pub use turn::{EndTask, NextTasks, TurnTasks, Turned};
-#[doc(hidden)]
-pub use turn::{FilteredTurn, SkippedGroup};
 pub use wait::{Wait, WaitCause};
 pub use wake::WakeTask;
 

@@ -34,7 +34,7 @@ macro_rules! with_all_verbs {
             task/prolong: ProlongTask,
             task/complete: CompleteTask,
             task/fail: FailTask,
-            task/turn: FilteredTurn,
+            task/turn: TurnTasks,
             task/release: ReleaseTask,
             task/snooze: SnoozeTask,
             task/wake: WakeTask,

@@ -18,6 +18,7 @@ impl<F: FrontEnd> Job<F> {
     /// Runs the worker, and returns once all its commands are gone.
     pub async fn run(self: &Arc<Self>, worker: Worker) -> agentcoord::Result<WorkerSummary> {
         let worker = worker
+            .pause_after_failures()
             .until(self.shutdown.reach(Stage::Finish))
             .release_when(self.shutdown.reach(Stage::Release));
 

@@ -1,6 +1,6 @@
 -- task/turn: finishes tasks and claims the next ones. Claims nothing if every outcome was refused. A turn is never
 -- withdrawn. Instead, its client repeats it and then releases the claimed tasks.
--- request {ends, claim, skipped, checks_history}
+-- request {ends, claim, checks_history}
 -- returns {ends = {{Ok = {key, status}} | {Err = refusal} ..}, claims = {{key, attempt, token} ..}}
 
 -- Finishes the tasks. Returns the replies, and whether any of them succeeded.
@@ -30,9 +30,9 @@ end
 
 -- Claims the best tasks that match a filter {tags, lease, most}. A search that's too complex just claims nothing,
 -- because a refusal would undo the outcomes that this turn has recorded.
-local function claim_best(actor, filter, skipped_groups)
+local function claim_best(actor, filter)
     local capabilities = cleanups.capabilities_for(actor, filter.tags)
-    local keys = task.choose_tasks(actor, filter.tags, capabilities, filter.most, skipped_groups)
+    local keys = task.choose_tasks(actor, filter.tags, capabilities, filter.most)
 
     local claims = {}
     for i, key in ipairs(keys or {}) do
@@ -49,5 +49,5 @@ return run_transaction(function(request)
 
     local answers, any_ended = end_tasks(actor, request.ends)
     local may_claim = request.claim and (any_ended or #request.ends == 0)
-    return {ends = answers, claims = may_claim and claim_best(actor, request.claim, request.skipped) or {}}
+    return {ends = answers, claims = may_claim and claim_best(actor, request.claim) or {}}
 end)

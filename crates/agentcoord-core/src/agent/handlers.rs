@@ -98,8 +98,6 @@ impl Verb for Heartbeat {
         }
         check::range("tags", self.tags.len() as u64, 0, limits::CLAIM_TAGS as u64)?;
         check::range("runs", self.runs.len() as u64, 0, limits::CLAIM_TAGS as u64)?;
-        let backoffs = self.worker.as_ref().map_or(0, |worker| worker.backoffs.len());
-        check::range("backoffs", backoffs as u64, 0, limits::CLAIM_TAGS as u64)?;
         check::range("handlers", self.handlers.len() as u64, 0, limits::WORK_PER_STEP as u64)
     }
 }
@@ -152,34 +150,12 @@ impl HandlerReport {
 pub struct WorkerReport {
     /// Milliseconds since any handler started, ended or made progress.
     pub quiet_for: u64,
-    pub backoffs: Vec<BackoffReport>,
+    /// Always empty. The previous release can't read a report without it.
+    #[serde(skip_deserializing)]
+    backoffs: [(); 0],
     /// Whether the session marks a task that has lost a worker as started before it runs that task again.
     #[serde(default)]
     pub marks_restarts: bool,
-}
-
-/// A worker is backing off, because its tasks keep failing.
-#[doc(hidden)]
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct BackoffReport {
-    /// The tag of the tasks that it holds back, which may be a group's. [`ANY_TAG`] stands for all of them.
-    pub tag: String,
-    /// Milliseconds since its first pause began.
-    pub lasted: u64,
-}
-
-impl BackoffReport {
-    #[must_use]
-    pub fn new(tag: String, lasted: u64) -> Self {
-        Self { tag, lasted }
-    }
-
-    /// Returns whether it holds back a task with these tags.
-    #[must_use]
-    pub fn applies_to(&self, tags: &[String]) -> bool {
-        self.tag == ANY_TAG || tags.contains(&self.tag)
-    }
 }
 
 /// The latest [`WorkerReport`], and when it arrived.
@@ -199,7 +175,6 @@ pub struct WorkerActivity {
     /// When any of its handlers last made progress, or when the last long job that one has announced ends.
     pub active_until: WallMs,
     pub has_handlers: bool,
-    pub backoffs: Vec<BackoffReport>,
 }
 
 /// What's stored about one handler.
@@ -250,4 +225,21 @@ pub struct HungTask {
     pub last_progress: WallMs,
     /// The step that its handler is in.
     pub step: Option<String>,
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::op::{decode, encode};
+
+    #[test]
+    fn reports_are_readable_by_and_from_a_release_whose_workers_back_off() {
+        let theirs = json!({"quiet_for": 7, "backoffs": [{"tag": "mail", "lasted": 9}], "marks_restarts": true});
+        let report: WorkerReport = decode(&encode(&theirs).expect("encodable"), "a report").expect("readable");
+
+        let ours: Value = decode(&encode(&report).expect("encodable"), "a report").expect("readable");
+        assert_eq!(ours, json!({"quiet_for": 7, "backoffs": [], "marks_restarts": true}));
+    }
 }

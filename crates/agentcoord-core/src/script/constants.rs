@@ -36,7 +36,6 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     limits::DEPENDENCIES,
     limits::DURATION,
     limits::EVENT_WINDOW,
-    limits::GROUP_LIMIT,
     limits::KEY_TTL,
     limits::LAST_WORKER_TTL,
     limits::LOCKS_COMPARED,

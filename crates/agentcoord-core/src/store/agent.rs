@@ -354,11 +354,11 @@ pub(super) fn describe_agent(
 
     let clock = &state.clock;
     let now = clock.now;
-    let (beat, progress, worker) = match heartbeat {
-        Some(pulse) => (pulse.beat, pulse.progress, pulse.worker),
+    let (beat, progress) = match heartbeat {
+        Some(pulse) => (pulse.beat, pulse.progress),
         None => {
             let beat = latest_possible_beat(&session, clock);
-            (beat, beat, None)
+            (beat, beat)
         }
     };
     // The lease clock stops while the backend is down, which makes older times seem more recent.
@@ -383,7 +383,7 @@ pub(super) fn describe_agent(
 
     // A process sends a heartbeat every third of its TTL, so this means that it has missed one.
     let is_silent = session.kind == SessionKind::Process && heartbeat_age > session.ttl / 3 * 2;
-    let waits = held.describe_waits(worker.as_ref(), now);
+    let waits = held.describe_waits(now);
     let is_waiting = !waits.is_empty() || held.handlers.iter().any(|handler| handler.pulse.is_waiting);
     let state = if !is_live {
         AgentState::Gone

@@ -5,13 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::{try_join, try_join_all, try_join5};
 
 use super::{Store, record_keys};
-use crate::agent::{HandlerPulse, PulseRecord, WorkerPulse};
+use crate::agent::{HandlerPulse, PulseRecord};
 use crate::boxed;
 use crate::error::Result;
 use crate::lock::LockPath;
 use crate::record::{ApprovalRecord, LockRecord, LockTicketRecord, TaskRecord};
 use crate::table::{Entry, Keyed, Range, Table};
-use crate::task::TaskScope;
 use crate::time::{LeaseMs, WallMs};
 
 /// A running handler and its task.
@@ -65,7 +64,7 @@ impl Holdings {
 
     /// Lists what the agent is waiting for. An approval doesn't count if the agent has taken a lock or a task since
     /// requesting it.
-    pub(super) fn describe_waits(&self, worker: Option<&WorkerPulse>, now: LeaseMs) -> Vec<String> {
+    pub(super) fn describe_waits(&self, now: LeaseMs) -> Vec<String> {
         let locked_at = self.locks.iter().map(|lock| lock.since);
         let claimed_at = self.tasks.iter().filter_map(|task| task.claimed_at);
         let last_acquired_at = locked_at.chain(claimed_at).max();
@@ -78,14 +77,6 @@ impl Holdings {
         }
         for (name, since) in self.list_limiters() {
             waits.push(with_duration(format!("limiter {name}"), now.saturating_sub(since)));
-        }
-        for backoff in worker.iter().flat_map(|worker| &worker.report.backoffs) {
-            let wait = match TaskScope::from_tag(&backoff.tag) {
-                TaskScope::All => "a backoff after failures".to_owned(),
-                TaskScope::Tag(tag) => format!("a backoff after failures in {tag}"),
-                TaskScope::Group(name) => format!("a backoff after failures in group {name}"),
-            };
-            waits.push(with_duration(wait, backoff.lasted));
         }
         for (key, requested_at) in &self.approvals {
             if last_acquired_at.is_none_or(|at| at <= *requested_at) {

@@ -167,9 +167,9 @@ impl Store {
 
 fn describe_activity(pulse: PulseRecord, clock: &LeaseClock) -> WorkerActivity {
     // A session's own progress includes whatever else its program does. But it's all there is for a plain claim.
-    let (reported_at, progress, backoffs) = match pulse.worker {
-        Some(WorkerPulse { at, report }) => (at, at.saturating_sub(report.quiet_for), report.backoffs),
-        None => (pulse.beat, pulse.progress, Vec::new()),
+    let (reported_at, progress) = match pulse.worker {
+        Some(WorkerPulse { at, report }) => (at, at.saturating_sub(report.quiet_for)),
+        None => (pulse.beat, pulse.progress),
     };
 
     // A handler's commands report their progress themselves.
@@ -181,7 +181,6 @@ fn describe_activity(pulse: PulseRecord, clock: &LeaseClock) -> WorkerActivity {
         reported_at: clock.wall_at(reported_at),
         active_until: clock.wall_at(times.fold(progress, u64::max)),
         has_handlers: !handlers.is_empty(),
-        backoffs,
     }
 }
 

@@ -26,6 +26,22 @@ pub struct TurnTasks {
     pub ends: Vec<EndTask>,
     /// What to claim afterward.
     pub claim: Option<NextTasks>,
+    /// Whether to find out which of the claimed tasks have no history, as a single claim always does.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub checks_history: bool,
+}
+
+impl TurnTasks {
+    /// Creates a request that finishes `ends`, and then makes `claim`.
+    #[must_use]
+    pub fn new(ends: Vec<EndTask>, claim: Option<NextTasks>) -> Self {
+        Self {
+            ends,
+            claim,
+            checks_history: false,
+        }
+    }
 }
 
 /// How an attempt turned out.
@@ -95,7 +111,12 @@ impl Verb for TurnTasks {
     type Reply = Turned;
 
     fn validate(&self) -> Result<()> {
-        check_turn(&self.ends, self.claim.as_ref())
+        check::range("ends", self.ends.len() as u64, 0, limits::TURN as u64)?;
+        self.ends.iter().try_for_each(EndTask::validate)?;
+
+        let Some(claim) = &self.claim else { return Ok(()) };
+        check::range("most", claim.most as u64, 1, limits::TURN as u64)?;
+        check_claim_options(&claim.tags, claim.lease, None)
     }
 
     fn blobs(&self) -> Vec<Blob> {
@@ -104,81 +125,6 @@ impl Verb for TurnTasks {
 
     fn attach(reply: &mut Turned, more: &[u8]) -> Result<()> {
         ClaimedTask::attach(&mut reply.claims, more)
-    }
-}
-
-fn check_turn(ends: &[EndTask], claim: Option<&NextTasks>) -> Result<()> {
-    check::range("ends", ends.len() as u64, 0, limits::TURN as u64)?;
-    ends.iter().try_for_each(EndTask::validate)?;
-
-    let Some(claim) = claim else { return Ok(()) };
-    check::range("most", claim.most as u64, 1, limits::TURN as u64)?;
-    check_claim_options(&claim.tags, claim.lease, None)
-}
-
-/// Finishes a batch of tasks and claims the next ones, as [`TurnTasks`] does, but can leave out some groups.
-///
-/// # Behavior
-/// - `a_turn_skips_a_group_only_for_the_given_tag`, and leaves its tasks for other claims.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct FilteredTurn {
-    /// As in [`TurnTasks`].
-    pub ends: Vec<EndTask>,
-    /// As in [`TurnTasks`].
-    pub claim: Option<NextTasks>,
-    /// The groups whose tasks aren't claimed.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub skipped: Vec<SkippedGroup>,
-    /// Whether to find out which of the claimed tasks have no history, as a single claim always does.
-    #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub checks_history: bool,
-}
-
-/// A group that a claim leaves out when it looks for tasks with one of its tags.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SkippedGroup {
-    pub(crate) tag: String,
-    pub(crate) group: String,
-}
-
-impl SkippedGroup {
-    /// `tag` is [`ANY_TAG`](crate::agent::ANY_TAG) for a claim without tags.
-    #[must_use]
-    pub fn new(tag: &str, group: &str) -> Self {
-        Self {
-            tag: tag.to_owned(),
-            group: group.to_owned(),
-        }
-    }
-}
-
-impl From<TurnTasks> for FilteredTurn {
-    fn from(TurnTasks { ends, claim }: TurnTasks) -> Self {
-        Self {
-            ends,
-            claim,
-            ..Self::default()
-        }
-    }
-}
-
-impl Verb for FilteredTurn {
-    const NAME: &'static str = TurnTasks::NAME;
-    type Reply = Turned;
-
-    fn validate(&self) -> Result<()> {
-        check::range("skipped", self.skipped.len() as u64, 0, limits::SKIPPED_GROUPS as u64)?;
-        check_turn(&self.ends, self.claim.as_ref())
-    }
-
-    fn blobs(&self) -> Vec<Blob> {
-        self.ends.iter().flat_map(EndTask::blobs).collect()
-    }
-
-    fn attach(reply: &mut Turned, more: &[u8]) -> Result<()> {
-        TurnTasks::attach(reply, more)
     }
 }
 

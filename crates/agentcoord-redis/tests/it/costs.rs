@@ -74,7 +74,7 @@ async fn measure_turn(server: &Server, client: &Client, actor: &Actor, claims: &
     let claim = Some(NextTasks::new(vec!["backend".to_owned()], ends.len()));
 
     let before = server.command_count().await;
-    let reply = client.send(actor, TurnTasks { ends, claim }).await.unwrap();
+    let reply = client.send(actor, TurnTasks::new(ends, claim)).await.unwrap();
     let calls = server.command_count().await - before;
 
     assert!(reply.ends.iter().all(Result::is_ok));

@@ -81,7 +81,7 @@ pub async fn the_last_subtask_wakes_its_parent(scene: Scene) {
             _ => {
                 let end = CompleteTask::new(last.claim.key, last.id, last.claim.token, None);
                 let ends = vec![EndTask::Complete(end)];
-                ada.run(TurnTasks { ends, claim: None }).await.expect("claimed");
+                ada.run(TurnTasks::new(ends, None)).await.expect("claimed");
             }
         }
         assert_eq!(scene.status(run.key()).await, TaskStatus::Pending, "{ending}");

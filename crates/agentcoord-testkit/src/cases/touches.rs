@@ -114,10 +114,7 @@ pub async fn tasks_of_one_turn_touch_different_files(scene: Scene) {
 
     let mut titles = Vec::new();
     for limit in [3, 4] {
-        let body = TurnTasks {
-            ends: Vec::new(),
-            claim: Some(NextTasks::new(Vec::new(), limit)),
-        };
+        let body = TurnTasks::new(Vec::new(), Some(NextTasks::new(Vec::new(), limit)));
         for claim in ada.run(body).await.expect("a live session").claims {
             titles.push(scene.task(&claim.key).await.record.title);
         }

@@ -2,8 +2,7 @@
 
 use agentcoord_core::error::{Noun, Refusal};
 use agentcoord_core::task::{
-    Backoff, ClaimRef, CompleteTask, EndTask, FailTask, FilteredTurn, NewTask, NextTasks, SkippedGroup, TaskStatus,
-    TurnTasks, Turned,
+    Backoff, ClaimRef, CompleteTask, EndTask, FailTask, NewTask, NextTasks, TaskStatus, TurnTasks, Turned,
 };
 use agentcoord_core::{Error, limits};
 
@@ -40,7 +39,7 @@ fn claimed_keys(turned: &Turned) -> Vec<&str> {
 }
 
 async fn run_turn(client: &TestClient, ends: Vec<EndTask>, claim: Option<NextTasks>) -> Turned {
-    client.run(TurnTasks { ends, claim }).await.expect("a live session")
+    client.run(TurnTasks::new(ends, claim)).await.expect("a live session")
 }
 
 /// Checks that a turn finishes and claims all its tasks in one transaction, and that repeating it returns the original
@@ -55,10 +54,7 @@ pub async fn a_turn_ends_and_claims_tasks_in_one_transaction(scene: Scene) {
 
     let ends = vec![completion(&scene, &first, "7").await, failure(&second, false)];
     let before = scene.csn().await;
-    let request = TurnTasks {
-        ends,
-        claim: next_tasks(&[], 2),
-    };
+    let request = TurnTasks::new(ends, next_tasks(&[], 2));
     let op = ada.op(request);
     let turned = ada.send(&op).await.expect("a live session");
     assert_eq!(scene.events(before).await.len(), 1);
@@ -151,10 +147,7 @@ pub async fn turn_with_only_stale_outcomes_claims_nothing(scene: Scene) {
     assert_eq!(scene.task(&other).await.status, TaskStatus::Pending);
 
     scene.expire_sessions().await;
-    let request = TurnTasks {
-        ends: Vec::new(),
-        claim: next_tasks(&[], 1),
-    };
+    let request = TurnTasks::new(Vec::new(), next_tasks(&[], 1));
     assert_err!(
         ada.run(request).await,
         Error::Stale {
@@ -199,10 +192,7 @@ pub async fn a_turn_claims_the_best_tasks_in_order(scene: Scene) {
         "a turn never waits"
     );
 
-    let too_many = TurnTasks {
-        ends: Vec::new(),
-        claim: next_tasks(&[], limits::TURN + 1),
-    };
+    let too_many = TurnTasks::new(Vec::new(), next_tasks(&[], limits::TURN + 1));
     assert_invalid(plain.run(too_many).await, "most");
 }
 
@@ -277,25 +267,4 @@ pub async fn failed_task_goes_to_a_waiting_agent_first(scene: Scene) {
         []
     );
     assert_eq!(expect_claimed(bob.confirm_task(&ticket).await).attempt, 3);
-}
-
-/// Checks that a turn gets past a skipped group's tasks, however many of them are ahead, and that it still takes those
-/// that have another of its tags.
-pub async fn a_turn_skips_a_group_only_for_the_given_tag(scene: Scene) {
-    let ada = scene.agent("ada").await;
-    let task = |tag: &str, group: &str| NewTask::titled("Work").tag(tag).group(group).group_limit(100);
-    let skipped_tasks = ada.create_copies(task("embed", "acme"), 70).await;
-    let chat = ada.create(task("chat", "acme")).await;
-    let other = ada.create(task("embed", "acme/2")).await;
-
-    let claim = async |tags: &[&str], skipped_tag: &str| {
-        let mut turn = FilteredTurn::default();
-        turn.claim = next_tasks(tags, 3);
-        turn.skipped.push(SkippedGroup::new(skipped_tag, "acme"));
-        ada.run(turn).await.expect("a live session")
-    };
-    assert_eq!(claimed_keys(&claim(&["chat", "embed"], "embed").await), [&chat, &other]);
-    assert!(claim(&[], "").await.claims.is_empty());
-
-    assert_eq!(ada.claim().await.key, skipped_tasks[0]);
 }

@@ -1,8 +1,7 @@
 //! Workers' tags, and what holds them back, and the tasks that they leave behind.
 
 use agentcoord_core::agent::{
-    ANY_TAG, BackoffReport, Deregister, EndedRun, EvictAgent, HandlerReport, Heartbeat, RunEnding, TagRuns,
-    WorkerReport,
+    ANY_TAG, Deregister, EndedRun, EvictAgent, HandlerReport, Heartbeat, RunEnding, TagRuns, WorkerReport,
 };
 use agentcoord_core::limits;
 use agentcoord_core::task::{NewTask, StartTask};
@@ -173,7 +172,7 @@ pub async fn workers_sample_the_backlog_when_it_changes(scene: Scene) {
     assert_eq!(baselines, expected);
 }
 
-/// Checks that a limiter and a backoff are named as waits, until a heartbeat no longer has them.
+/// Checks that a limiter is named as a wait, until a heartbeat no longer has it.
 pub async fn worker_says_what_holds_it_back(scene: Scene) {
     let worker = start_worker(&scene, "worker", "mail", &[]).await;
     let task = worker.create_titled("send").await;
@@ -183,22 +182,15 @@ pub async fn worker_says_what_holds_it_back(scene: Scene) {
     let mut handler = HandlerReport::new(claim.token, 0);
     handler.is_waiting = true;
     handler.limiter = Some("sonnet".to_owned());
-    let mut report = WorkerReport::default();
-    report.backoffs.push(BackoffReport::new("mail".to_owned(), 120_000));
-    let mut request = Heartbeat::for_all(vec![handler]);
-    request.worker = Some(report);
-    worker.run(request).await.expect("live");
+    worker.run(Heartbeat::for_all(vec![handler])).await.expect("live");
 
     // Other calls leave the report alone.
     worker.create_titled("another").await;
-    let waits = "limiter sonnet; a backoff after failures in mail (2m so far)";
-    assert_eq!(read_waits().await.as_deref(), Some(waits));
+    assert_eq!(read_waits().await.as_deref(), Some("limiter sonnet"));
     let limiter = scene.store().awaited_limiter(&scene.task(&task).await.record).await;
     assert_eq!(limiter.expect("readable").expect("waiting").0, "sonnet");
 
-    let mut request = Heartbeat::for_all(Vec::new());
-    request.worker = Some(WorkerReport::default());
-    worker.run(request).await.expect("live");
+    worker.run(Heartbeat::for_all(Vec::new())).await.expect("live");
     assert_eq!(read_waits().await, None);
 }
 

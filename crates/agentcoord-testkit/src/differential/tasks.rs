@@ -5,12 +5,11 @@ use agentcoord_core::limits;
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{
     AssignTask, Backoff, CancelTask, CancelTasks, ClaimTask, CompleteTask, ConfirmTask, DelegateTask, EditTask,
-    EndTask, ExtendTask, FailTask, FilteredTurn, Issue, NewTask, NextTasks, ProgressTask, ProlongTask, RedriveTask,
-    ReleaseTask, SettleTask, SkippedGroup, SnoozeTask, StartTask, TaskReason, TurnTasks, WakeTask, WithdrawTask,
+    EndTask, ExtendTask, FailTask, Issue, NewTask, NextTasks, ProgressTask, ProlongTask, RedriveTask, ReleaseTask,
+    SettleTask, SnoozeTask, StartTask, TaskReason, TurnTasks, WakeTask, WithdrawTask,
 };
 
 use super::flow::CLEANUP_TAG;
-use super::flow::GROUPS;
 use super::known::PendingRequest;
 use super::operations::{CAPABILITIES, Generator, PATHS, Request, TAGS};
 
@@ -203,12 +202,8 @@ impl Generator {
         };
         let claim = if self.random.one_in(4) { None } else { Some(claim) };
 
-        let mut turn = FilteredTurn::from(TurnTasks { ends, claim });
+        let mut turn = TurnTasks::new(ends, claim);
         turn.checks_history = self.random.one_in(2);
-        for _ in 0..self.random.below(4) {
-            let tag = self.pick_claim_tags().pop().unwrap_or_default();
-            turn.skipped.push(SkippedGroup::new(&tag, self.pick(&GROUPS)));
-        }
         self.encode(actor, turn)
     }
 

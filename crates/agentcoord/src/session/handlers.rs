@@ -2,12 +2,11 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord_core::agent::{BackoffReport, HandlerReport, Heartbeat, WorkerReport};
+use agentcoord_core::agent::{HandlerReport, Heartbeat, WorkerReport};
 use agentcoord_core::ids::Token;
-use agentcoord_core::limits;
 use agentcoord_core::lock::LockPath;
 use agentcoord_core::time::millis;
 use parking_lot::Mutex;
@@ -31,20 +30,9 @@ pub(crate) struct Handlers {
     // Never held across an await.
     running: Mutex<HashMap<Token, Activity>>,
     changed: Notify,
-    /// `None` unless the session has had a worker.
-    workers: Mutex<Option<Workers>>,
+    /// When a worker last started, or a handler last ended. It's `None` unless the session has had a worker.
+    last_change: Mutex<Option<Instant>>,
     pub(crate) run_log: Mutex<RunLog>,
-}
-
-/// A worker, as far as the heartbeats report on it.
-pub(crate) trait ReportsBackoffs: Send + Sync {
-    fn list_backoffs(&self, now: Instant) -> Vec<BackoffReport>;
-}
-
-struct Workers {
-    all: Vec<Weak<dyn ReportsBackoffs>>,
-    /// When a worker last started, or a handler last ended.
-    last_change: Instant,
 }
 
 struct Activity {
@@ -122,18 +110,12 @@ impl Handlers {
     }
 
     /// Adds a worker to the heartbeats. It stays in them after it has ended, to show that nothing is being claimed.
-    pub(crate) fn add_worker(&self, worker: Weak<dyn ReportsBackoffs>) {
-        let mut workers = self.workers.lock();
-        let mut all = workers.take().map(|workers| workers.all).unwrap_or_default();
-        all.retain(|worker| worker.strong_count() > 0);
-        all.push(worker);
-
-        let last_change = Instant::now();
-        *workers = Some(Workers { all, last_change });
+    pub(crate) fn add_worker(&self) {
+        *self.last_change.lock() = Some(Instant::now());
     }
 
     pub(crate) fn has_had_worker(&self) -> bool {
-        self.workers.lock().is_some()
+        self.last_change.lock().is_some()
     }
 
     /// Finds the calling handler: the one working on `claim`, or else the one that the current Tokio task is running.
@@ -203,20 +185,12 @@ impl Handlers {
     }
 
     pub(super) fn report_workers(&self, handlers: &[HandlerReport], now: Instant) -> Option<WorkerReport> {
-        let (all, last_change) = {
-            let workers = self.workers.lock();
-            let workers = workers.as_ref()?;
-            (workers.all.clone(), workers.last_change)
-        };
+        let last_change = (*self.last_change.lock())?;
 
         let mut report = WorkerReport::default();
         report.marks_restarts = true;
         let quiet_times = handlers.iter().map(|handler| handler.quiet_for);
         report.quiet_for = quiet_times.fold(millis(now - last_change), u64::min);
-
-        let running = all.iter().filter_map(Weak::upgrade);
-        let backoffs = running.flat_map(|worker| worker.list_backoffs(now));
-        report.backoffs = backoffs.take(limits::CLAIM_TAGS).collect();
         Some(report)
     }
 }
@@ -300,8 +274,8 @@ impl RunningHandler {
 
 impl Drop for RunningHandler {
     fn drop(&mut self) {
-        if let Some(workers) = self.0.all.workers.lock().as_mut() {
-            workers.last_change = Instant::now();
+        if let Some(last_change) = self.0.all.last_change.lock().as_mut() {
+            *last_change = Instant::now();
         }
         self.0.all.running.lock().remove(&self.0.token);
     }

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use agentcoord_core::op::Verb;
-use agentcoord_core::task::{ClaimTask, FilteredTurn, NextTasks, SkippedGroup, StartTask};
+use agentcoord_core::task::{ClaimTask, StartTask};
 use agentcoord_core::time::millis;
 use agentcoord_core::{Error, Result, boxed};
 
@@ -15,21 +15,20 @@ use crate::session::CoordinationClient;
 #[boxed]
 pub(crate) async fn claim(client: &CoordinationClient, request: ClaimTask, is_service: bool) -> Result<Option<Task>> {
     let _call = client.begin_call();
-    match send_claim(client, request, Vec::new(), is_service).await? {
+    match send_claim(client, request, is_service).await? {
         Some(claimed) => Task::read(client.clone(), claimed).await.map(Some),
         None => Ok(None),
     }
 }
 
-/// Like [`claim`], for a worker that may put the task back. If it skips any groups, it can't wait.
+/// Like [`claim`], for a worker that may put the task back.
 #[boxed]
 pub(crate) async fn claim_for_worker(
     client: &CoordinationClient,
     request: ClaimTask,
-    skipped: Vec<SkippedGroup>,
     is_service: bool,
 ) -> Result<Option<Task>> {
-    match send_claim(client, request, skipped, is_service).await? {
+    match send_claim(client, request, is_service).await? {
         Some(claimed) => Task::read_unstarted(client.clone(), claimed).await.map(Some),
         None => Ok(None),
     }
@@ -39,7 +38,6 @@ pub(crate) async fn claim_for_worker(
 async fn send_claim(
     client: &CoordinationClient,
     mut request: ClaimTask,
-    skipped: Vec<SkippedGroup>,
     is_service: bool,
 ) -> Result<Option<UnreadClaim>> {
     if request.id.is_none() {
@@ -49,19 +47,7 @@ async fn send_claim(
         request.wait = request.wait.map(|wait| wait.saturating_sub(millis(started.elapsed())));
     }
 
-    let connection = client.connection();
-    if !skipped.is_empty() {
-        let mut turn = FilteredTurn::default();
-        turn.skipped = skipped;
-        turn.claim = Some(NextTasks {
-            lease: request.lease,
-            ..NextTasks::new(request.tags, 1)
-        });
-        let (_, mut claims) = connection.finish_and_claim(client.actor(), turn).await?;
-        return Ok(claims.pop());
-    }
-
-    connection.claim_unread(client.actor(), request).await
+    client.connection().claim_unread(client.actor(), request).await
 }
 
 impl Task {

@@ -7,13 +7,12 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use agentcoord_core::task::{EndTask, FilteredTurn, NextTasks};
+use agentcoord_core::task::{ClaimTask, EndTask, NextTasks, TurnTasks};
 use agentcoord_core::{Error, Result, limits};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::claim_guard::ClaimGuard;
-use super::pace::Pace;
 use crate::backend::connection::{FinishResult, UnreadClaim};
 use crate::session::CoordinationClient;
 
@@ -57,8 +56,8 @@ enum BatchKind {
 
 pub(super) struct Batcher {
     client: CoordinationClient,
-    pace: Arc<Pace>,
-    lease: Option<u64>,
+    /// What the slots claim.
+    claim: ClaimTask,
     slots: usize,
     // Never held across an await.
     queue: Mutex<Queue>,
@@ -74,11 +73,10 @@ struct Queue {
 }
 
 impl Batcher {
-    pub(super) fn new(client: CoordinationClient, pace: Arc<Pace>, lease: Option<u64>, slots: usize) -> Self {
+    pub(super) fn new(client: CoordinationClient, claim: ClaimTask, slots: usize) -> Self {
         Self {
             client,
-            pace,
-            lease,
+            claim,
             slots,
             queue: Mutex::default(),
             collecting: tokio::sync::Mutex::default(),
@@ -213,21 +211,14 @@ impl Batch {
         own_reply.ok_or_else(|| Error::unavailable("the backend did not confirm the task's outcome"))
     }
 
-    fn to_request(&self) -> FilteredTurn {
-        let mut request = FilteredTurn::default();
-        request.ends = self.entries.iter().map(|entry| entry.end.clone()).collect();
-
+    fn to_request(&self) -> TurnTasks {
+        let ends = self.entries.iter().map(|entry| entry.end.clone()).collect();
         let wanted = self.entries.iter().filter(|entry| entry.takes_next).count();
-        if wanted > 0
-            && let Some((tags, skipped)) = self.batcher.pace.healthy_tasks()
-        {
-            request.skipped = skipped;
-            request.claim = Some(NextTasks {
-                lease: self.batcher.lease,
-                ..NextTasks::new(tags, wanted)
-            });
-        }
-        request
+        let claim = (wanted > 0).then(|| NextTasks {
+            lease: self.batcher.claim.lease,
+            ..NextTasks::new(self.batcher.claim.tags.clone(), wanted)
+        });
+        TurnTasks::new(ends, claim)
     }
 
     /// Tells another slot what to do about its entry, after the whole batch has failed with `error`.

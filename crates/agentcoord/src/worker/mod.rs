@@ -3,10 +3,9 @@
 //! Start with [`CoordinationClient::worker`], and give it typed handlers with [`Routes`]. To shut a worker down
 //! gracefully, see [`Worker::until`] and [`Worker::grace`].
 
-mod backoff;
 mod batch;
 mod claim_guard;
-mod group_backoffs;
+mod failure_pause;
 mod handler;
 mod isolation;
 mod pace;
@@ -17,7 +16,6 @@ mod run_endings;
 mod slot;
 mod succession;
 mod summary;
-mod tag_backoffs;
 mod trace;
 mod waiting;
 
@@ -75,6 +73,7 @@ impl CoordinationClient {
                 concurrency: 1,
                 limit: u64::MAX,
                 until: Until::Stopped,
+                pauses_after_failures: false,
                 on_fate: Box::new(|_, _| {}),
             },
             mode: WorkerMode::default(),
@@ -106,8 +105,7 @@ impl ReopeningClient {
 /// - If the task is cancelled or its lease expires, the handler is dropped at its next `await`. If it's blocking its
 ///   thread, the slot logs a warning and moves on without it.
 /// - Tasks that finish together are reported in one request, with at most two such requests in flight.
-/// - If five different tasks fail in a row, the worker suspects an outage. It logs a warning and backs off, trying one
-///   task after each pause until one succeeds. If they share a group or one of its tags, the others carry on.
+/// - A failed task is retried after a delay of its own, so it never holds up the others.
 /// - During a Redis outage, the worker waits for the backend to come back, as do calls such as [`Task::progress`].
 /// - If the session ends, the worker drops all handlers, since other workers may now have their tasks, and returns
 ///   `Stale`. To continue after an expiry, get the worker from a [`ReopeningClient`].
@@ -213,6 +211,13 @@ impl Worker {
     #[doc(hidden)]
     pub fn on_fate(mut self, callback: impl Fn(&Task, &Fate) + Send + Sync + 'static) -> Self {
         self.config.on_fate = Box::new(callback);
+        self
+    }
+
+    /// Pauses before each task once several have failed in a row, as `tasks work` does.
+    #[doc(hidden)]
+    pub fn pause_after_failures(mut self) -> Self {
+        self.config.pauses_after_failures = true;
         self
     }
 

@@ -2,21 +2,17 @@
 //!
 //! A slot needs a [`ClaimPermit`] to claim a task, and keeps it while it runs that task and any that it claims in the
 //! same transaction as recording an outcome. Three things can withhold a permit: the worker's limit on tasks, the
-//! [`TagBackoffs`] after many failures, and the [`Isolation`] of a task that may have killed a worker.
+//! [`FailurePause`] of `tasks work`, and the [`Isolation`] of a task that may have killed a worker.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord_core::agent::BackoffReport;
-use agentcoord_core::task::SkippedGroup;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::backoff::PauseLimits;
+use super::failure_pause::FailurePause;
 use super::isolation::{Admission, DRAIN_TIME, Isolation, LostClaims, OtherSlots};
-use super::tag_backoffs::{Selection, TagBackoffs};
-use crate::session::handlers::ReportsBackoffs;
 use crate::task::{Fate, Task};
 
 /// What all the slots of a worker are doing.
@@ -43,7 +39,7 @@ struct State {
     delegated: u64,
     /// The time by which every task that this worker failed or snoozed will be back in the queue.
     returned_by: Instant,
-    backoffs: TagBackoffs,
+    pause: Option<FailurePause>,
     isolation: Isolation,
     lost_claims: LostClaims,
 }
@@ -65,22 +61,14 @@ impl State {
             return Gate::LimitReached;
         }
 
-        // A worker that's backing off waits out each pause, and then makes one claim at a time.
-        if let Some(resume_at) = self.backoffs.overall.resume_at() {
+        // A worker that's pausing after failures makes one claim at a time.
+        if let Some(resume_at) = self.resume_at() {
             if resume_at > now {
                 return Gate::Closed(Some(resume_at));
             }
             if self.claiming > 0 {
                 return Gate::Closed(None);
             }
-        }
-
-        if !self.backoffs.has_open_tag(now) {
-            return Gate::Closed(self.backoffs.next_resume_at(now));
-        }
-
-        if own_permits == 0 && self.backoffs.is_claim_taken() {
-            return Gate::Closed(None);
         }
 
         // While a task is isolated, only one slot may have a permit.
@@ -102,9 +90,13 @@ impl State {
         }
     }
 
-    /// Whether a backoff or an isolation may be keeping slots waiting at the gate.
+    fn resume_at(&self) -> Option<Instant> {
+        self.pause.as_ref()?.resume_at()
+    }
+
+    /// Whether a pause or an isolation may be keeping slots waiting at the gate.
     fn is_throttled(&self, now: Instant) -> bool {
-        self.backoffs.is_backing_off() || self.isolation.until(now).is_some()
+        self.resume_at().is_some() || self.isolation.until(now).is_some()
     }
 
     fn expect_return(&mut self, delay: Duration) {
@@ -119,7 +111,7 @@ impl State {
 }
 
 impl Pace {
-    pub(super) fn new(tags: Vec<String>, limit: u64, pause_limits: PauseLimits) -> Self {
+    pub(super) fn new(limit: u64, pause: Option<FailurePause>) -> Self {
         let state = State {
             limit,
             started: 0,
@@ -128,7 +120,7 @@ impl Pace {
             running: 0,
             delegated: 0,
             returned_by: Instant::now(),
-            backoffs: TagBackoffs::new(tags, pause_limits),
+            pause,
             isolation: Isolation::default(),
             lost_claims: LostClaims::default(),
         };
@@ -152,28 +144,6 @@ impl Pace {
                 }
             };
             wait_for_change(&mut changes, reopens_at).await;
-        }
-    }
-
-    /// Waits until a claim may ask for a tag that it has skipped, and then selects its tags again.
-    async fn widen(&self, selection: &mut Selection) {
-        if !selection.is_partial() {
-            return std::future::pending().await;
-        }
-
-        let mut changes = self.changes.subscribe();
-        loop {
-            let resume_at = {
-                let now = Instant::now();
-                let backoffs = &mut self.state.lock().backoffs;
-                if backoffs.can_widen(selection, now) {
-                    backoffs.release(selection);
-                    *selection = backoffs.select(now);
-                    return;
-                }
-                backoffs.next_resume_at(now)
-            };
-            wait_for_change(&mut changes, resume_at).await;
         }
     }
 
@@ -206,28 +176,14 @@ impl Pace {
         self.state.lock().expect_return(delay);
     }
 
-    /// Returns the tags that a slot may claim by while it records an outcome, and the groups that it has to skip. Returns
-    /// `None` if all the tags are backing off.
-    pub(super) fn healthy_tasks(&self) -> Option<(Vec<String>, Vec<SkippedGroup>)> {
-        let backoffs = &self.state.lock().backoffs;
-        Some((backoffs.healthy_tags()?, backoffs.unhealthy_groups()))
-    }
-
-    /// Lists the groups that an idle slot has to skip.
-    pub(super) fn paused_groups(&self) -> Vec<SkippedGroup> {
-        self.state.lock().backoffs.paused_groups(Instant::now())
-    }
-
     /// Keeps the worker from being idle while it follows one of its tasks without a slot.
     pub(super) fn delegate(self: &Arc<Self>) -> Delegation {
         self.state.lock().delegated += 1;
         Delegation(Arc::clone(self))
     }
 
-    /// Updates the state for a claim that's over. `claimed_at` is when the slot began to claim the task.
-    fn record_fate(&self, state: &mut State, task: &Task, fate: &Fate, claimed_at: Option<Instant>) {
-        let record = &task.detail().task;
-        let summary = task.run_summary();
+    /// Updates the state for a claim that's over.
+    fn record_fate(&self, state: &mut State, task: &Task, fate: &Fate) {
         let now = Instant::now();
         let was_throttled = state.is_throttled(now);
 
@@ -236,19 +192,10 @@ impl Pace {
         {
             state.expect_return(*delay);
         }
-        match fate {
-            Fate::Retried(..) | Fate::Dead(_) => {
-                let starts_pause = state.backoffs.record_failure(record, &summary, claimed_at, now);
-                if starts_pause {
-                    self.interruptions.send_replace(());
-                }
-            }
-            // In an outage, tasks fail because their subtasks have.
-            Fate::Failed(_) if summary.has_failed_subtask => {}
-            // A fatal failure is the task's own fault, and a snooze doesn't use up an attempt.
-            Fate::Completed | Fate::Failed(_) | Fate::Released(_) => state.backoffs.record_success(record),
-            // These don't say whether the cause of the failures has gone, but the run's steps may.
-            Fate::Lost { .. } | Fate::Waiting(_) | Fate::Delegated => state.backoffs.record_steps(record, &summary),
+        if let Some(pause) = &mut state.pause
+            && pause.record_fate(&task.detail().task, fate, now)
+        {
+            self.interruptions.send_replace(());
         }
         if let Fate::Lost { .. } = fate {
             state.lost_claims.add(task);
@@ -257,12 +204,6 @@ impl Pace {
         if was_throttled {
             self.changes.send_replace(());
         }
-    }
-}
-
-impl ReportsBackoffs for Pace {
-    fn list_backoffs(&self, now: Instant) -> Vec<BackoffReport> {
-        self.state.lock().backoffs.report(now)
     }
 }
 
@@ -278,21 +219,8 @@ async fn wait_for_change(changes: &mut watch::Receiver<()>, deadline: Option<Ins
 pub(super) struct ClaimPermit<'a> {
     pace: &'a Pace,
     interruptions: watch::Receiver<()>,
-    selection: Selection,
-    /// When the slot began its latest claim.
-    claiming_since: Instant,
-    /// When it began the claim for the task that it's running.
-    claimed_at: Option<Instant>,
     is_claiming: bool,
     is_running: bool,
-}
-
-/// Why a slot has to withdraw its claim.
-pub(super) enum Interruption {
-    /// It has to give up its permit.
-    Revoked,
-    /// Its permit now covers more tags.
-    Widened,
 }
 
 impl<'a> ClaimPermit<'a> {
@@ -300,38 +228,18 @@ impl<'a> ClaimPermit<'a> {
         state.permits += 1;
         state.claiming += 1;
 
-        let now = Instant::now();
         Self {
             pace,
             interruptions: pace.interruptions.subscribe(),
-            selection: state.backoffs.select(now),
-            claiming_since: now,
-            claimed_at: None,
             is_claiming: true,
             is_running: false,
         }
     }
 
-    /// Returns the tags to claim by.
-    pub(super) fn tags(&self) -> Vec<String> {
-        self.pace.state.lock().backoffs.selected_tags(&self.selection)
-    }
-
-    /// Returns whether those leave out some of the worker's.
-    pub(super) fn is_partial(&self) -> bool {
-        self.selection.is_partial()
-    }
-
-    /// Resolves when the slot should withdraw its claim.
-    pub(super) async fn interrupted(&mut self) -> Interruption {
-        tokio::select! {
-            biased;
-            // This can only fail if the sender is dropped, and `self.pace` owns the sender.
-            _ = self.interruptions.changed() => return Interruption::Revoked,
-            () = self.pace.widen(&mut self.selection) => {}
-        }
-        self.claiming_since = Instant::now();
-        Interruption::Widened
+    /// Resolves when the slot should withdraw its claim and give up this permit.
+    pub(super) async fn interrupted(&mut self) {
+        // This can only fail if the sender is dropped, and `self.pace` owns the sender.
+        drop(self.interruptions.changed().await);
     }
 
     /// Starts a task that the slot has claimed. It may have to go back in the queue instead, to run alone later.
@@ -361,12 +269,12 @@ impl<'a> ClaimPermit<'a> {
             );
         }
 
-        state.backoffs.release(&mut self.selection);
-        state.backoffs.record_start(&task.detail().task, now);
+        if let Some(pause) = &mut state.pause {
+            pause.record_start(now);
+        }
         state.claiming -= 1;
         state.started += 1;
         state.running += 1;
-        self.claimed_at = Some(self.claiming_since);
         self.is_claiming = false;
         self.is_running = true;
 
@@ -379,14 +287,9 @@ impl<'a> ClaimPermit<'a> {
     /// Asks to claim the next task right away, while the slot records the current one's outcome. Returns whether it
     /// may, in which case the claim counts against the worker's limit.
     pub(super) fn claim_next(&mut self) -> bool {
-        let now = Instant::now();
         let mut state = self.pace.state.lock();
-
-        // Such a claim only asks for healthy tags and groups, so a busy worker would never try the others again.
-        let is_allowed = matches!(state.gate(1, now), Gate::Open) && !state.backoffs.needs_probe(now);
-        if !self.is_claiming && is_allowed {
+        if !self.is_claiming && matches!(state.gate(1, Instant::now()), Gate::Open) {
             state.claiming += 1;
-            self.claiming_since = now;
             self.is_claiming = true;
         }
         self.is_claiming
@@ -397,14 +300,13 @@ impl<'a> ClaimPermit<'a> {
         let mut state = self.pace.state.lock();
         state.running -= 1;
         self.is_running = false;
-        self.pace.record_fate(&mut state, task, fate, self.claimed_at);
+        self.pace.record_fate(&mut state, task, fate);
     }
 }
 
 impl Drop for ClaimPermit<'_> {
     fn drop(&mut self) {
         let mut state = self.pace.state.lock();
-        state.backoffs.release(&mut self.selection);
         state.permits -= 1;
         state.claiming -= u64::from(self.is_claiming);
         state.running -= u64::from(self.is_running);
@@ -418,7 +320,7 @@ pub(super) struct Delegation(Arc<Pace>);
 impl Delegation {
     /// Records what became of the task.
     pub(super) fn finish(self, task: &Task, fate: &Fate) {
-        self.0.record_fate(&mut self.0.state.lock(), task, fate, None);
+        self.0.record_fate(&mut self.0.state.lock(), task, fate);
     }
 }
 

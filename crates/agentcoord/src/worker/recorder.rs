@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::error::Refusal;
-use agentcoord_core::task::EndTask;
+use agentcoord_core::task::{ClaimTask, EndTask};
 use agentcoord_core::{Error, Result, boxed};
 
 use super::batch::{Batcher, Entry};
 use super::claim_guard::ClaimGuard;
-use super::pace::{ClaimPermit, Pace};
+use super::pace::ClaimPermit;
 use super::phase::{Phase, Phases};
 use crate::session::CoordinationClient;
 use crate::task::{ClaimStatus, Failure, Fate, Outcome, RetryPolicy, Task};
@@ -32,15 +32,9 @@ pub(super) struct Recorder {
 }
 
 impl Recorder {
-    pub(super) fn new(
-        client: CoordinationClient,
-        pace: Arc<Pace>,
-        lease: Option<u64>,
-        slots: usize,
-        phases: Phases,
-    ) -> Self {
+    pub(super) fn new(client: CoordinationClient, claim: ClaimTask, slots: usize, phases: Phases) -> Self {
         Self {
-            batcher: Arc::new(Batcher::new(client.clone(), pace, lease, slots)),
+            batcher: Arc::new(Batcher::new(client.clone(), claim, slots)),
             client,
             phases,
         }
@@ -102,9 +96,9 @@ impl Recorder {
         // The backend would refuse the whole batch because of one invalid outcome.
         end.validate()?;
 
-        // A retryable failure may start a pause, so its slot has to ask for a new permit before it claims again.
-        let may_back_off = matches!(outcome, Err(failure) if failure.is_retry());
-        let wants_next = !may_back_off && self.phases.is_claiming();
+        // A retryable failure may make `tasks work` pause, so the slot asks for a new permit before it claims again.
+        let may_pause = matches!(outcome, Err(failure) if failure.is_retry());
+        let wants_next = !may_pause && self.phases.is_claiming();
         let takes_next = if wants_next { permit.claim_next() } else { false };
 
         let entry = Entry {

@@ -4,18 +4,18 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord_core::task::{ClaimTask, SkippedGroup};
+use agentcoord_core::task::ClaimTask;
 use agentcoord_core::{Error, Noun, Result, boxed};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::Instrument;
 
-use super::backoff::PauseLimits;
 use super::claim_guard::ClaimGuard;
+use super::failure_pause::{FailurePause, PauseLimits};
 use super::handler::{Handler, HandlerExit};
 use super::isolation::{Admission, POSTPONEMENT};
-use super::pace::{ClaimPermit, Interruption, Pace};
+use super::pace::{ClaimPermit, Pace};
 use super::phase::{Phase, Phases};
 use super::recorder::Recorder;
 use super::run_endings::{end_run, start_run};
@@ -27,9 +27,6 @@ use crate::task::{self, Fate, Task};
 
 /// How long a task waits for its earlier run to end. There has to be a limit, because that run may be waiting for it.
 const EARLIER_RUN_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// How often a slot looks for a task while it has to skip a group.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 const POSTPONED_NOTE: &str = "it has lost two workers, so it's waiting for an idle one";
 
@@ -52,6 +49,7 @@ pub(super) struct SlotConfig {
     pub(super) concurrency: usize,
     pub(super) limit: u64,
     pub(super) until: Until,
+    pub(super) pauses_after_failures: bool,
     pub(super) on_fate: OnFate,
 }
 
@@ -61,32 +59,34 @@ impl SlotConfig {
         self.until == Until::Stopped && self.limit == u64::MAX
     }
 
+    fn new_pause(&self) -> Option<FailurePause> {
+        let limits = if self.is_service() {
+            PauseLimits::SERVICE
+        } else {
+            PauseLimits::BATCH
+        };
+        self.pauses_after_failures.then(|| FailurePause::new(limits))
+    }
+
     /// Puts the worker into a session.
-    fn new_recorder(&self, client: CoordinationClient, pace: &Arc<Pace>, phases: &Phases) -> Recorder {
-        client.handlers().add_worker(Arc::<Pace>::downgrade(pace));
-        Recorder::new(
-            client,
-            Arc::clone(pace),
-            self.claim.lease,
-            self.concurrency,
-            phases.clone(),
-        )
+    fn new_recorder(&self, client: CoordinationClient, phases: &Phases) -> Recorder {
+        client.handlers().add_worker();
+        Recorder::new(client, self.claim.clone(), self.concurrency, phases.clone())
     }
 }
 
 /// How a claim looks for a task.
+#[derive(Clone, Copy)]
 enum Search {
     Waiting,
     Immediate,
-    /// Immediately, and outside these groups.
-    Skipping(Vec<SkippedGroup>),
 }
 
 /// How a slot's attempt to claim a task ended.
 enum ClaimAttempt {
     Claimed(ClaimGuard),
     NothingReady,
-    /// The slot has to give up its permit, because the worker is backing off or isolating a task.
+    /// The slot has to give up its permit, because the worker is pausing or isolating a task.
     Interrupted,
 }
 
@@ -109,15 +109,9 @@ pub(super) struct Slots {
 
 impl Slots {
     pub(super) fn new(client: CoordinationClient, config: SlotConfig, phases: Phases, handler: Handler) -> Self {
-        let pause_limits = if config.is_service() {
-            PauseLimits::SERVICE
-        } else {
-            PauseLimits::BATCH
-        };
-        let pace = Arc::new(Pace::new(config.claim.tags.clone(), config.limit, pause_limits));
-        let recorder = config.new_recorder(client, &pace, &phases);
+        let recorder = config.new_recorder(client, &phases);
         Self {
-            pace,
+            pace: Arc::new(Pace::new(config.limit, config.new_pause())),
             recorder: watch::Sender::new(Arc::new(recorder)),
             config,
             phases,
@@ -139,7 +133,7 @@ impl Slots {
 
     /// Makes the slots claim their next tasks in another session.
     pub(super) fn switch_session(&self, client: CoordinationClient) {
-        let recorder = self.config.new_recorder(client, &self.pace, &self.phases);
+        let recorder = self.config.new_recorder(client, &self.phases);
         self.recorder.send_replace(Arc::new(recorder));
     }
 
@@ -229,60 +223,30 @@ impl Slots {
         Ok(None)
     }
 
-    /// Claims a task with one of the tags that a permit covers, which can become more in the meantime.
+    /// Claims a task, unless the permit is revoked first.
     async fn claim_with(&self, permit: &mut ClaimPermit<'_>, is_idle_waiter: bool) -> Result<ClaimAttempt> {
-        loop {
-            let tags = permit.tags();
-            let is_partial = permit.is_partial();
-            let claim = async {
-                if let Some(guard) = self.poll_while_groups_are_paused(&tags).await? {
-                    return Ok(Some(guard));
-                }
-                match self.config.until {
-                    Until::Stopped => self.claim(tags, Search::Waiting).await,
-                    _ if !is_idle_waiter => self.claim(tags, Search::Immediate).await,
-                    // The tags that are backing off may still have tasks.
-                    _ if is_partial => self.claim(tags, Search::Waiting).await,
-                    _ => self.claim_unless_finished(tags).await,
-                }
-            };
+        let claim = async {
+            match self.config.until {
+                Until::Stopped => self.claim(Search::Waiting).await,
+                _ if is_idle_waiter => self.claim_unless_finished().await,
+                _ => self.claim(Search::Immediate).await,
+            }
+        };
 
-            let interruption = tokio::select! {
-                biased;
-                interruption = permit.interrupted() => interruption,
-                claimed = claim => return Ok(claimed?.map_or(ClaimAttempt::NothingReady, ClaimAttempt::Claimed)),
-            };
-            match interruption {
-                Interruption::Revoked => return Ok(ClaimAttempt::Interrupted),
-                Interruption::Widened => self.wait_for_withdrawals().await,
-            }
-        }
-    }
-
-    /// Looks for a task outside the groups that are paused, until there are no such groups. This has to poll, because a
-    /// claim that waits would be handed their tasks too. Only one slot does so at a time.
-    async fn poll_while_groups_are_paused(&self, tags: &[String]) -> Result<Option<ClaimGuard>> {
-        loop {
-            let groups = self.pace.paused_groups();
-            if groups.is_empty() {
-                return Ok(None);
-            }
-            if let Some(guard) = self.claim(tags.to_vec(), Search::Skipping(groups)).await? {
-                return Ok(Some(guard));
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::select! {
+            biased;
+            () = permit.interrupted() => Ok(ClaimAttempt::Interrupted),
+            claimed = claim => Ok(claimed?.map_or(ClaimAttempt::NothingReady, ClaimAttempt::Claimed)),
         }
     }
 
     #[boxed]
-    async fn claim(&self, tags: Vec<String>, search: Search) -> Result<Option<ClaimGuard>> {
-        let (wait, skipped) = match search {
-            Search::Waiting => (None, Vec::new()),
-            Search::Immediate => (Some(0), Vec::new()),
-            Search::Skipping(groups) => (Some(0), groups),
+    async fn claim(&self, search: Search) -> Result<Option<ClaimGuard>> {
+        let wait = match search {
+            Search::Waiting => None,
+            Search::Immediate => Some(0),
         };
         let request = ClaimTask {
-            tags,
             wait,
             ..self.config.claim.clone()
         };
@@ -294,7 +258,7 @@ impl Slots {
             // this fails, the claim deals with the outage, and the slot still checks on its task periodically.
             drop(client.connection().subscribe_to_tickets().await);
 
-            match task::claim_for_worker(&client, request.clone(), skipped.clone(), self.config.is_service()).await {
+            match task::claim_for_worker(&client, request.clone(), self.config.is_service()).await {
                 // The worker either switches to another session, or stops its slots.
                 Err(error) if client.notice_end(&error) => drop(switches.changed().await),
                 // Redis lost the task before it could be read.
@@ -306,16 +270,16 @@ impl Slots {
 
     /// Waits for a task for as long as one may still come, and then stops the worker.
     #[boxed]
-    async fn claim_unless_finished(&self, tags: Vec<String>) -> Result<Option<ClaimGuard>> {
+    async fn claim_unless_finished(&self) -> Result<Option<ClaimGuard>> {
         let started = tokio::select! {
             biased;
             started = self.wait_until_finished() => started?,
-            claimed = self.claim(tags.clone(), Search::Waiting) => return claimed,
+            claimed = self.claim(Search::Waiting) => return claimed,
         };
 
         // The last task to finish may have unblocked another, which was offered to the claim that we just dropped.
         self.wait_until_withdrawn().await;
-        let claimed = self.claim(tags, Search::Immediate).await?;
+        let claimed = self.claim(Search::Immediate).await?;
         if claimed.is_none() {
             self.pace.stop_if_still_idle(started);
         }

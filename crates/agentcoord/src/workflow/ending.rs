@@ -7,7 +7,7 @@ use agentcoord_core::{Error, Result, boxed, limits};
 use crate::task::Task;
 use crate::task::failure::{Failure, Outcome, RetryPolicy};
 use crate::workflow::WorkflowError;
-use crate::workflow::replay::{RunSummary, Stage};
+use crate::workflow::replay::Stage;
 
 impl Task {
     /// Returns the failure that a wait or a fatal misuse has ended this run with.
@@ -47,13 +47,6 @@ impl Task {
     #[doc(hidden)]
     pub fn interrupt(&self) {
         self.run().advance(Stage::Interrupted);
-    }
-
-    pub(crate) fn run_summary(&self) -> RunSummary {
-        self.run
-            .get()
-            .map(|run| run.replay().summary.clone())
-            .unwrap_or_default()
     }
 
     /// Returns how many attempts count towards the limit and the backoff, once this one has failed.

@@ -2,10 +2,9 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use agentcoord::flow::TaskScope;
 use agentcoord::task::TaskStatus;
 use agentcoord::{Failure, NewTask, Task};
 use agentcoord_testkit::random::Random;
@@ -13,73 +12,42 @@ use agentcoord_testkit::{size, wait};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::log::Log;
-use crate::support::{cloning, find_task};
+use crate::support::find_task;
 use crate::test_env::TestEnv;
 
 const SLOTS: usize = 8;
 
-on_both_backends!(
-    a_failing_tenant_backs_off_alone_and_recovers,
-    a_persons_pause_outlasts_a_groups_backoff,
-);
+on_both_backends!(failing_tasks_never_hold_up_a_healthy_one);
 
 fn tenants_task(tenant: &str, title: &str, limit: usize) -> NewTask {
     NewTask::titled(title).group(tenant).group_limit(limit as u32)
 }
 
-async fn a_failing_tenant_backs_off_alone_and_recovers(env: &TestEnv) {
-    let mut log = Log::open();
+async fn failing_tasks_never_hold_up_a_healthy_one(env: &TestEnv) {
     let agent = env.session("worker").await.unwrap();
-    let tasks = (0..40).map(|_| tenants_task("acme", "Reply", SLOTS));
-    agent.create_tasks(tasks.collect()).await.unwrap();
+    for number in 0..40 {
+        agent.create_task(NewTask::titled("revoked")).await.unwrap();
+        let grouped = tenants_task(&format!("tenant-{}", number % 10), "revoked", SLOTS);
+        agent.create_task(grouped).await.unwrap();
+    }
 
-    let is_revoked = Arc::new(AtomicBool::new(true));
-    let key = Arc::clone(&is_revoked);
-    let worker = agent
-        .worker([])
-        .concurrency(SLOTS)
-        .until_empty()
-        .run(cloning(async move |task| {
-            anyhow::ensure!(task.group() != Some("acme") || !key.load(Ordering::Relaxed), "401");
-            Ok(())
-        }));
-
+    let failures = watch::Sender::new(0);
+    let mut seen = failures.subscribe();
+    let worker = agent.worker([]).concurrency(SLOTS).run(move |task| {
+        let is_healthy = task.title() == "healthy";
+        failures.send_modify(|count| *count += u32::from(!is_healthy));
+        async move { if is_healthy { Ok(()) } else { Err(Failure::retry("401")) } }
+    });
     let neighbor = async {
-        let line = log.wait_for_line("backing off for 1s").await;
-        assert!(line.contains("only for the group `acme`"), "{line}");
-        // These come last in the queue, and their successes say nothing about the other tenant.
-        for _ in 0..3 {
-            let tasks = (0..20).map(|_| tenants_task("zenith", "Reply", SLOTS));
-            let created = agent.create_tasks(tasks.collect()).await.unwrap();
-            agent.wait_tasks(&created).await.unwrap();
-        }
-        is_revoked.store(false, Ordering::Relaxed);
+        seen.wait_for(|failures| *failures >= 80).await.unwrap();
+        let healthy = agent.create_task("healthy").await.unwrap();
+        agent.wait_task(&healthy).await.unwrap().result::<()>().unwrap();
     };
-    let (summary, ()) = wait::for_future("the tasks", async { tokio::join!(worker, neighbor) }).await;
 
-    let summary = summary.unwrap();
-    assert!(summary.retried < 25, "{summary:?}");
-    assert_eq!(summary.completed + summary.failed, 100);
-}
-
-async fn a_persons_pause_outlasts_a_groups_backoff(env: &TestEnv) {
-    let mut log = Log::open();
-    let agent = env.session("worker").await.unwrap();
-    let task = || NewTask::titled("Reply").max_attempts(1).group("acme");
-    let created = agent.create_tasks((0..6).map(|_| task()).collect()).await.unwrap();
-
-    let failures = Arc::new(AtomicUsize::new(0));
-    let worker = agent.worker([]).until_empty().run(cloning(async move |task| {
-        if failures.fetch_add(1, Ordering::Relaxed) == 4 {
-            task.client().pause_tasks(TaskScope::group("acme"), None).await?;
-        }
-        Err::<(), _>(Failure::retry("401"))
-    }));
-    assert_eq!(wait::for_future("the worker", worker).await.unwrap().failed, 5);
-
-    log.wait_for_line("only for the group `acme`").await;
-    assert_eq!(find_task(&agent, created[5].id()).await.note.as_deref(), Some("paused"));
+    tokio::select! {
+        ended = worker => panic!("the worker ended: {ended:?}"),
+        () = wait::for_future("the healthy task", neighbor) => {}
+    }
 }
 
 /// What the handlers of a random run share.
@@ -123,8 +91,7 @@ async fn handle(task: Arc<Task>, service: Arc<Service>) -> Result<(), Failure> {
     Ok(task.subtasks("parts", [part]).await?[0].result()?)
 }
 
-/// Waits are counted in the runs that start meanwhile, since the machine may be slow. A worker that stood still instead
-/// would say so in its log.
+/// Waits are counted in the runs that start meanwhile, since the machine may be slow.
 #[tokio::test]
 async fn random_trouble_of_one_tenant_leaves_the_others_alone() {
     const TROUBLES: [&str; 5] = ["error", "corrupt part", "failing part", "hang", "flood"];
@@ -137,7 +104,6 @@ async fn random_trouble_of_one_tenant_leaves_the_others_alone() {
         } else {
             TestEnv::redis()
         };
-        let mut log = Log::open();
         let agent = env.session("worker").await.unwrap();
 
         let backlog = if trouble == "flood" {
@@ -183,9 +149,5 @@ async fn random_trouble_of_one_tenant_leaves_the_others_alone() {
         };
         let (summary, ()) = wait::for_future(trouble, async { tokio::join!(working, others) }).await;
         summary.unwrap();
-
-        for line in log.take_lines().iter().filter(|line| line.contains("backing off")) {
-            assert!(line.contains("only for the group `troubled`"), "seed {seed}: {line}");
-        }
     }
 }

@@ -1,7 +1,6 @@
-//! Workers: how many tasks they run at once, when they back off, and when they're finished.
+//! Workers: how many tasks they run at once, and when they're finished.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use agentcoord::core::agent::Deregister;
@@ -26,11 +25,8 @@ on_both_backends!(
     until_done_waits_for_another_workers_task_but_not_for_a_dead_one,
     until_done_waits_for_its_own_blocked_task_and_no_other,
     until_empty_finds_its_task_behind_a_backlog_of_deadlines,
-    worker_backs_off_while_every_task_fails_and_says_so,
-    fatal_failure_ends_a_back_off,
     task_that_has_to_run_alone_waits_without_idling_other_slots,
     task_that_kills_its_worker_takes_no_other_task_with_it,
-    one_tags_outage_does_not_hold_up_another,
     crashes_still_count_for_a_plain_claim_beside_a_worker,
     task_that_timed_out_under_another_worker_does_not_run_alone,
 );
@@ -154,24 +150,6 @@ async fn until_empty_finds_its_task_behind_a_backlog_of_deadlines(env: &TestEnv)
     assert_eq!(worker.await.unwrap().completed, 1);
 }
 
-async fn fatal_failure_ends_a_back_off(env: &TestEnv) {
-    let agent = env.session("worker").await.unwrap();
-    let titles = std::iter::repeat_n("flaky", 5).chain(std::iter::repeat_n("invalid", 3));
-    let tasks = titles.map(|title| NewTask::titled(title).max_attempts(1));
-    agent.create_tasks(tasks.collect()).await.unwrap();
-    let mut log = Log::open();
-
-    let worker = agent.worker([]).until_empty().run(|task| async move {
-        match task.title() {
-            "flaky" => Err::<(), _>(Failure::retry("503")),
-            _ => Err(Failure::fatal("invalid")),
-        }
-    });
-
-    assert_eq!(worker.await.unwrap().failed, 8);
-    log.wait_for_line("back to full speed").await;
-}
-
 async fn task_that_has_to_run_alone_waits_without_idling_other_slots(env: &TestEnv) {
     let agent = env.session("worker").await.unwrap();
     let suspect = create_tasks(&agent, &["suspect"]).await.remove(0);
@@ -203,30 +181,6 @@ async fn task_that_has_to_run_alone_waits_without_idling_other_slots(env: &TestE
     });
 
     assert_eq!(worker.await.unwrap().completed, 3);
-}
-
-async fn worker_backs_off_while_every_task_fails_and_says_so(env: &TestEnv) {
-    let mut log = Log::open();
-    let agent = env.session("worker").await.unwrap();
-    let tasks = (0..30).map(|_| NewTask::titled("needs the provider").max_attempts(1));
-    agent.create_tasks(tasks.collect()).await.unwrap();
-    let is_up = Arc::new(AtomicBool::new(false));
-    let provider = Arc::clone(&is_up);
-
-    let worker = agent.worker([]).concurrency(3).until_empty().run(move |_| {
-        let is_up = provider.load(Ordering::Relaxed);
-        async move { if is_up { Ok(()) } else { Err(Failure::retry("503")) } }
-    });
-    let outage = async {
-        log.wait_for_line("backing off for 1s").await;
-        is_up.store(true, Ordering::Relaxed);
-    };
-    let (summary, ()) = tokio::join!(worker, outage);
-
-    let summary = summary.unwrap();
-    // The other slots may each have had a task by the time that the fifth failed.
-    assert!((5..=7).contains(&summary.failed), "{summary:?}");
-    assert_eq!(summary.completed + summary.failed, 30);
 }
 
 async fn task_that_kills_its_worker_takes_no_other_task_with_it(env: &TestEnv) {
@@ -297,39 +251,6 @@ async fn task_that_timed_out_under_another_worker_does_not_run_alone(env: &TestE
             .iter()
             .all(|attempt| attempt.reason.starts_with("timed out"))
     );
-}
-
-async fn one_tags_outage_does_not_hold_up_another(env: &TestEnv) {
-    let mut log = Log::open();
-    let agent = env.session("worker").await.unwrap();
-    let embeddings = (0..40).map(|_| NewTask::titled("embed").tag("embed").max_attempts(1));
-    agent.create_tasks(embeddings.collect()).await.unwrap();
-
-    let is_up = Arc::new(AtomicBool::new(false));
-    let provider = Arc::clone(&is_up);
-    let worker = agent
-        .worker(["chat", "embed"])
-        .concurrency(3)
-        .until_empty()
-        .run(cloning(async move |task| {
-            anyhow::ensure!(task.title() == "chat" || provider.load(Ordering::Relaxed), "503");
-            Ok(())
-        }));
-
-    let outage = async {
-        log.wait_for_line("backing off for 1s").await;
-        // These come last in the queue, and their successes say nothing about the embeddings.
-        for _ in 0..10 {
-            let chat = agent.create_task(NewTask::titled("chat").tag("chat")).await.unwrap();
-            agent.wait_task(&chat).await.unwrap();
-        }
-        is_up.store(true, Ordering::Relaxed);
-    };
-    let (summary, ()) = wait::for_future("the tasks", async { tokio::join!(worker, outage) }).await;
-
-    let summary = summary.unwrap();
-    assert!(summary.failed < 15, "{summary:?}");
-    assert_eq!(summary.completed + summary.failed, 50);
 }
 
 /// Has a session end while it holds a task, which is a crash to the backend.

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use agentcoord::monitoring::attention::{FailureGroup, Incident, NeedKind, TagHealth};
+use agentcoord::monitoring::attention::{FailureGroup, Incident, NeedKind};
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
@@ -67,7 +67,7 @@ fn advise(need: &NeedView) -> String {
     }
 }
 
-pub(super) fn describe(incident: &Incident, tags: &[TagHealth]) -> Option<(IncidentRow, IncidentView)> {
+pub(super) fn describe(incident: &Incident) -> Option<(IncidentRow, IncidentView)> {
     let (kind, agent, row) = match incident {
         Incident::RedisFull => ("redis_full", None, describe_full_redis()),
         Incident::NoWorker(tasks) => (
@@ -75,7 +75,7 @@ pub(super) fn describe(incident: &Incident, tags: &[TagHealth]) -> Option<(Incid
             Some(tasks.vacancy.worker.clone()),
             describe_unserved(tasks),
         ),
-        Incident::OverdueTasks(tasks) => describe_tasks(tasks, tags),
+        Incident::OverdueTasks(tasks) => describe_tasks(tasks),
         Incident::OverdueSchedule(schedule) => ("overdue_schedule", None, describe_schedule(schedule)),
         Incident::RedisRefusesWrites(code) => ("redis_refuses_writes", None, describe_refusal(code)),
         Incident::DataLost { reason, since, .. } => ("data_lost", None, describe_data_loss(reason, *since)),

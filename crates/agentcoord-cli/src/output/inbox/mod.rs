@@ -33,8 +33,7 @@ pub(crate) struct Inbox {
 impl Inbox {
     pub(crate) fn new(needs: Vec<NeedView>, omitted: Omitted, health: &Health, failures: &[FailureGroup]) -> Self {
         let tags = Vec::from_iter(health.tags.iter().map(TagView::from));
-        let describe = |incident| incidents::describe(incident, &health.tags);
-        let (mut rows, incidents): (Vec<_>, Vec<_>) = health.incidents.iter().filter_map(describe).unzip();
+        let (mut rows, incidents): (Vec<_>, Vec<_>) = health.incidents.iter().filter_map(incidents::describe).unzip();
         rows.extend(incidents::list_hung_agents(&needs));
         rows.extend(incidents::list_failures(&needs, failures));
         Self {

@@ -3,11 +3,10 @@
 use agentcoord::core::agent::{ANY_TAG, UnservedTasks};
 use agentcoord::core::ids::SHORT_ID;
 use agentcoord::flow::Schedule;
-use agentcoord::monitoring::attention::{Holdup, OverdueTasks, Stall, TagHealth};
+use agentcoord::monitoring::attention::{Holdup, OverdueTasks, Stall};
 use agentcoord_system::quote::shell_quote;
 
 use super::row::{IncidentRow, Topic};
-use super::runs::advise_on_failure;
 use crate::clock::Stamp;
 use crate::output::text::{brief_list, count};
 
@@ -27,24 +26,19 @@ pub(super) fn describe_unserved(tasks: &UnservedTasks) -> IncidentRow {
 }
 
 /// Returns the incident's kind, the worker that it's about, and its row.
-pub(super) fn describe_tasks(tasks: &OverdueTasks, tags: &[TagHealth]) -> (&'static str, Option<String>, IncidentRow) {
+pub(super) fn describe_tasks(tasks: &OverdueTasks) -> (&'static str, Option<String>, IncidentRow) {
     let (kind, label, worker) = match &tasks.cause {
         Holdup::Stalled { workers, .. } => ("stalled", "stalled", workers.first()),
         Holdup::Exited(last) => ("no_worker", "no worker", Some(&last.name)),
         _ => ("no_worker", "no worker", None),
     };
 
-    let (cause, advice) = explain(tasks, tags);
-    // A narrow screen cuts off the end, and the group's name matters most.
-    let what = match &tasks.failing_group {
-        Some(group) => format!("group {group}: {}, but {cause}", ready_in(&tasks.tag)),
-        None => format!("{}, but {cause}", ready_in(&tasks.tag)),
-    };
+    let (cause, advice) = explain(tasks);
     let row = IncidentRow {
         id: format!("{}:{}:{}", label.replace(' ', "-"), tasks.tag, tasks.requires.join(",")),
         label,
         subject: count_tasks(tasks.count, tasks.is_partial),
-        what,
+        what: format!("{}, but {cause}", ready_in(&tasks.tag)),
         since: Some(Stamp(tasks.since)),
         advice,
         topic: Topic::Workspace,
@@ -53,7 +47,7 @@ pub(super) fn describe_tasks(tasks: &OverdueTasks, tags: &[TagHealth]) -> (&'sta
 }
 
 /// Returns the cause, in words that follow "but", and what to do about it.
-fn explain(tasks: &OverdueTasks, tags: &[TagHealth]) -> (String, String) {
+fn explain(tasks: &OverdueTasks) -> (String, String) {
     let example = &tasks.example[..SHORT_ID];
     let (start, cancel) = match tasks.tag.as_str() {
         ANY_TAG => (
@@ -68,7 +62,7 @@ fn explain(tasks: &OverdueTasks, tags: &[TagHealth]) -> (String, String) {
     let retag = |tag: &str| format!("`agentcoord tasks edit {example} --tag {tag}`");
 
     match &tasks.cause {
-        Holdup::Stalled { workers, stall } => explain_stall(tasks, workers, stall, tags),
+        Holdup::Stalled { workers, stall } => explain_stall(tasks, workers, stall),
         Holdup::Exited(last) => (
             format!("{} has exited, and nothing has replaced it", last.name),
             format!(
@@ -101,7 +95,7 @@ fn explain(tasks: &OverdueTasks, tags: &[TagHealth]) -> (String, String) {
     }
 }
 
-fn explain_stall(tasks: &OverdueTasks, workers: &[String], stall: &Stall, tags: &[TagHealth]) -> (String, String) {
+fn explain_stall(tasks: &OverdueTasks, workers: &[String], stall: &Stall) -> (String, String) {
     let first = &workers[0];
     let all = brief_list(workers, MAX_LISTED_NAMES);
     let show_held = match &tasks.held_task {
@@ -110,7 +104,6 @@ fn explain_stall(tasks: &OverdueTasks, workers: &[String], stall: &Stall, tags: 
     };
 
     let (cause, advice) = match stall {
-        Stall::BackingOff => explain_backoff(tasks, first, tags),
         Stall::Waiting(wait) => (
             format!("is waiting for {wait}"),
             format!(
@@ -139,29 +132,6 @@ fn explain_stall(tasks: &OverdueTasks, workers: &[String], stall: &Stall, tags: 
         1 => (format!("{first} {cause}"), advice),
         number => (format!("all {number} workers have stalled: {first} {cause}"), advice),
     }
-}
-
-fn explain_backoff(tasks: &OverdueTasks, worker: &str, tags: &[TagHealth]) -> (String, String) {
-    let Some(name) = &tasks.failing_group else {
-        let own = tags
-            .iter()
-            .filter(|tag| tag.recent.tag == ANY_TAG || tasks.tags.contains(&tag.recent.tag));
-        let setbacks = own.filter_map(|tag| tag.setback.as_ref());
-        let advice = match setbacks.max_by_key(|setback| setback.run.at) {
-            Some(setback) => advise_on_failure(&setback.run.task),
-            None => format!("fix what they fail on; {worker}'s log has the errors"),
-        };
-        return ("is backing off, because its tasks keep failing".to_owned(), advice);
-    };
-
-    let group = shell_quote(name);
-    (
-        "is backing off from that group after failures".to_owned(),
-        format!(
-            "fix what they fail on, or `agentcoord tasks pause --group {group}`; \
-             `agentcoord tasks --group {group} --error '*'` lists the ones that have failed"
-        ),
-    )
 }
 
 pub(super) fn describe_schedule(schedule: &Schedule) -> IncidentRow {

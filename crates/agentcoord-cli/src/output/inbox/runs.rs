@@ -34,16 +34,12 @@ pub(super) fn describe_failing(tag: &str, since: WallMs, task: &str, reason: &st
         subject: name_tag(tag).to_owned(),
         what: format!("no run succeeds: {reason}"),
         since: Some(Stamp(since)),
-        advice: advise_on_failure(task),
+        advice: format!("fix what they fail on; `agentcoord tasks show {task}` has the latest error"),
         topic: Topic::Tags {
             tags: vec![tag.to_owned()],
             task: Some(task.to_owned()),
         },
     }
-}
-
-pub(super) fn advise_on_failure(task: &str) -> String {
-    format!("fix what they fail on; `agentcoord tasks show {task}` has the latest error")
 }
 
 pub(super) fn describe_skipping(schedule: &Schedule, state: TaskState, since: WallMs) -> IncidentRow {

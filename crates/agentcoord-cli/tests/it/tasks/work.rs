@@ -391,3 +391,33 @@ fn result_that_is_too_long_is_truncated_and_marked() {
         );
     }
 }
+
+#[test]
+fn broken_command_does_not_fail_the_whole_queue() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    for _ in 0..12 {
+        terminal.data(&["tasks", "add", "Build"]);
+    }
+
+    let mut worker = work(&terminal, &["--until-empty"], "test -e fixed");
+    worker.read_error_up_to("will pause before each task");
+    std::fs::write(repository.root().join("fixed"), "").unwrap();
+
+    let output = worker.finish();
+    assert_eq!(output.exit, 0, "{}", output.stderr);
+    assert!(output.stderr.contains("12 done"), "{}", output.stderr);
+}
+
+#[test]
+fn failures_in_a_few_groups_cause_no_pause() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    for group in ["a", "b", "c", "d"].repeat(3) {
+        terminal.data(&["tasks", "add", "Build", "--group", group, "--max-attempts", "1"]);
+    }
+
+    let output = work(&terminal, &["--until-empty"], "false").finish();
+    assert!(output.stderr.contains("12 failed"), "{}", output.stderr);
+    assert!(!output.stderr.contains("pause"), "{}", output.stderr);
+}

@@ -20,25 +20,19 @@ use crate::machine::lock;
 use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
 use crate::record::TaskRecord;
 use crate::table::{Entry, Range, split_words};
+use crate::task::TaskStatus;
 use crate::task::facts::cleanup::{CLEANUP_CAPABILITY, names_a_cleanup};
-use crate::task::facts::flow::group_tag;
-use crate::task::{SkippedGroup, TaskStatus};
 
 /// The tasks that a claim may take. Each has at least one of the tags, and requires only these capabilities.
 #[derive(Clone, Copy)]
 pub(super) struct Wanted<'a> {
     pub(super) tags: &'a [String],
     pub(super) capabilities: &'a [String],
-    pub(super) skipped_groups: &'a [SkippedGroup],
 }
 
 impl<'a> Wanted<'a> {
     pub(super) fn new(tags: &'a [String], capabilities: &'a [String]) -> Self {
-        Self {
-            tags,
-            capabilities,
-            skipped_groups: &[],
-        }
+        Self { tags, capabilities }
     }
 }
 
@@ -258,7 +252,7 @@ pub(super) fn has_capability(sorted: &[String], word: &str) -> bool {
 /// nothing. When more than one task is wanted, the rest of each combination is read in one scan, and each entry counts
 /// as a seek.
 fn find_best_tasks(txn: &mut Transaction<'_>, wanted: Wanted<'_>, limit: usize) -> TransactionResult<Vec<String>> {
-    let Wanted { tags, capabilities, .. } = wanted;
+    let Wanted { tags, capabilities } = wanted;
     // The index lists every ready task under the empty tag.
     let any_tag = [String::new()];
     let tags = if tags.is_empty() { &any_tag } else { tags };
@@ -268,7 +262,6 @@ fn find_best_tasks(txn: &mut Transaction<'_>, wanted: Wanted<'_>, limit: usize) 
     let mut seeks_left = limits::SEEKS_PER_STEP;
 
     for tag in tags {
-        let excluded = list_excluded(txn, tag, wanted.skipped_groups)?;
         let mut range = Range::under(&["ready", tag]);
         while let Some(entry) = txn.scan(&range, 1)?.pop() {
             let [_, _, required, _, _] = entry.parts()[..] else {
@@ -283,12 +276,9 @@ fn find_best_tasks(txn: &mut Transaction<'_>, wanted: Wanted<'_>, limit: usize) 
                 };
                 next
             } else {
-                let rest = scan_rest_of_combination(txn, tag, required, &entry, limit + excluded.len())?;
-                let entries = std::iter::once(&entry).chain(&rest);
-                let best = Vec::from_iter(entries.filter(|entry| !excluded.contains(entry.key())).take(limit));
-                let extra_seeks = best.len().saturating_sub(1);
-                seeks_left = seeks_left.checked_sub(extra_seeks).ok_or(Policy::TooComplex)?;
-                found.extend(best.into_iter().filter_map(sort_key));
+                let rest = scan_rest_of_combination(txn, tag, required, &entry, limit)?;
+                seeks_left = seeks_left.checked_sub(rest.len()).ok_or(Policy::TooComplex)?;
+                found.extend(std::iter::once(&entry).chain(&rest).filter_map(sort_key));
 
                 // No other combination can match if the agent has no capabilities, or if no task requires any.
                 if capabilities.is_empty() || txn.state.counts.demanding == 0 {
@@ -304,21 +294,6 @@ fn find_best_tasks(txn: &mut Transaction<'_>, wanted: Wanted<'_>, limit: usize) 
     }
 
     Ok(found.into_iter().take(limit).map(|(_, key)| key).collect())
-}
-
-/// Lists the ready tasks of the groups that a claim skips for a tag. There are few, because the rest wait in line.
-fn list_excluded(
-    txn: &mut Transaction<'_>,
-    tag: &str,
-    skipped_groups: &[SkippedGroup],
-) -> TransactionResult<BTreeSet<String>> {
-    let mut keys = BTreeSet::new();
-    for skipped in skipped_groups.iter().filter(|skipped| skipped.tag == tag) {
-        let ready = Range::under(&["ready", &group_tag(&skipped.group)]);
-        let entries = txn.scan(&ready, limits::GROUP_LIMIT as usize)?;
-        keys.extend(entries.iter().map(|entry| entry.key().to_owned()));
-    }
-    Ok(keys)
 }
 
 /// Reads the entries that follow `first` and require the same capabilities, until there are `limit` including `first`.

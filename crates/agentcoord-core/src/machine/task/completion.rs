@@ -10,7 +10,7 @@ use crate::error::{Noun, Refusal};
 use crate::machine::audit;
 use crate::machine::transaction::{SessionActor, Transaction, TransactionError, TransactionResult};
 use crate::record::TaskRecord;
-use crate::task::{CompleteTask, EndTask, FailTask, FilteredTurn, TaskChanged, TaskStatus, Turned};
+use crate::task::{CompleteTask, EndTask, FailTask, TaskChanged, TaskStatus, TurnTasks, Turned};
 use crate::workflow::CallLogRecord;
 
 pub(in crate::machine) fn complete(txn: &mut Transaction<'_>, request: CompleteTask) -> TransactionResult<TaskChanged> {
@@ -28,7 +28,7 @@ pub(in crate::machine) fn fail(txn: &mut Transaction<'_>, request: FailTask) -> 
 }
 
 /// Completes or fails tasks, and claims the next ones. If all of those were refused, it claims nothing.
-pub(in crate::machine) fn turn(txn: &mut Transaction<'_>, request: FilteredTurn) -> TransactionResult<Turned> {
+pub(in crate::machine) fn turn(txn: &mut Transaction<'_>, request: TurnTasks) -> TransactionResult<Turned> {
     let actor = txn.require_actor()?;
     if !request.checks_history {
         txn.new_claims = None;
@@ -38,7 +38,7 @@ pub(in crate::machine) fn turn(txn: &mut Transaction<'_>, request: FilteredTurn)
 
     let may_claim = ends.is_empty() || ends.iter().any(Result::is_ok);
     let claims = match &request.claim {
-        Some(filter) if may_claim => claim_best(txn, &actor, filter, &request.skipped)?,
+        Some(filter) if may_claim => claim_best(txn, &actor, filter)?,
         _ => Vec::new(),
     };
     Ok(Turned { ends, claims })

@@ -23,8 +23,7 @@ use crate::op::{Answer, decode};
 use crate::record::{KeyRecord, TaskRecord, TaskTicketRecord};
 use crate::table::{Range, split_words};
 use crate::task::{
-    Claim, ClaimRef, ClaimTask, ConfirmTask, Hold, NextTasks, SkippedGroup, TaskExtras, TaskStatus, WithdrawTask,
-    Withdrawn,
+    Claim, ClaimRef, ClaimTask, ConfirmTask, Hold, NextTasks, TaskExtras, TaskStatus, WithdrawTask, Withdrawn,
 };
 use crate::time::NEVER;
 use crate::workflow::steps_of;
@@ -137,13 +136,9 @@ pub(super) fn claim_best(
     txn: &mut Transaction<'_>,
     actor: &SessionActor,
     filter: &NextTasks,
-    skipped_groups: &[SkippedGroup],
 ) -> TransactionResult<Vec<ClaimRef>> {
     let capabilities = capabilities_for(actor, &filter.tags);
-    let wanted = Wanted {
-        skipped_groups,
-        ..Wanted::new(&filter.tags, &capabilities)
-    };
+    let wanted = Wanted::new(&filter.tags, &capabilities);
     let tasks = match choose_tasks(txn, actor, wanted, filter.most) {
         Err(error) if error.is_too_complex() => Vec::new(),
         result => result?.tasks,

@@ -1,8 +1,8 @@
 //! Random registrations and evictions.
 
 use agentcoord_core::agent::{
-    BackoffReport, EndedRun, EvictAgent, HandlerReport, Heartbeat, ProcessIdentity, Register, RunEnding, SessionKind,
-    TagRuns, WorkerReport,
+    EndedRun, EvictAgent, HandlerReport, Heartbeat, ProcessIdentity, Register, RunEnding, SessionKind, TagRuns,
+    WorkerReport,
 };
 use agentcoord_core::ids::Token;
 use agentcoord_core::op::Actor;
@@ -37,8 +37,6 @@ impl Generator {
         let mut worker = WorkerReport::default();
         worker.quiet_for = self.random.number() % 60_000;
         worker.marks_restarts = self.random.one_in(2);
-        let backoff = BackoffReport::new("mail".to_owned(), worker.quiet_for);
-        worker.backoffs.extend(self.random.one_in(2).then_some(backoff));
         body.worker = self.random.one_in(2).then_some(worker);
         for tag in ["", "mail", "a/b"] {
             if self.random.one_in(3) {

@@ -6,7 +6,7 @@ use agentcoord_core::error::Refusal;
 use agentcoord_core::ids::Token;
 use agentcoord_core::lock::{Acquire, AcquireLock, WaitLock};
 use agentcoord_core::op::Actor;
-use agentcoord_core::task::{Claim, ClaimRef, ClaimTask, FilteredTurn, ReleaseTask, TaskChanged, TaskDetail};
+use agentcoord_core::task::{Claim, ClaimRef, ClaimTask, ReleaseTask, TaskChanged, TaskDetail, TurnTasks};
 use agentcoord_core::{Error, Result, boxed};
 
 use super::cancellations::{InFlight, is_definite};
@@ -108,7 +108,7 @@ impl Connection {
     pub(crate) async fn finish_and_claim(
         &self,
         actor: &Actor,
-        mut body: FilteredTurn,
+        mut body: TurnTasks,
     ) -> Result<(Vec<FinishResult>, Vec<UnreadClaim>)> {
         body.checks_history = self.inner.shared.runs_workflows.load(Ordering::Relaxed);
         let request = self.reserve_request_number().await;

@@ -4,7 +4,7 @@ use agentcoord_core::ids::Id;
 use agentcoord_core::lock::{ReleaseLock, WithdrawLock};
 use agentcoord_core::op::Actor;
 use agentcoord_core::table::Table;
-use agentcoord_core::task::{FilteredTurn, WithdrawTask};
+use agentcoord_core::task::{TurnTasks, WithdrawTask};
 use agentcoord_core::{Disposition, Error, Result, boxed};
 
 use super::Connection;
@@ -34,7 +34,7 @@ impl Cancellation {
                     ..connection.clone()
                 };
 
-                match fenced.resend(request.number, actor, FilteredTurn::clone(body)).await {
+                match fenced.resend(request.number, actor, TurnTasks::clone(body)).await {
                     Ok(turned) => {
                         for claim in &turned.claims {
                             connection.unclaim_later(actor, claim);

@@ -11,7 +11,7 @@ use agentcoord_core::{Result, Store, boxed};
 use agentcoord_redis::{find_write_refusal, is_out_of_memory};
 use agentcoord_util::duration;
 
-use super::overdue::{Holdup, OverdueTasks, find_overdue};
+use super::overdue::{OverdueTasks, find_overdue};
 use super::schedules::find_obstacle;
 use super::tags::{SEVERAL, Setback, TagHealth, read_tags};
 use crate::backend::connection::Connection;
@@ -130,13 +130,12 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
 
     overdue.retain(|tasks| !unserved.iter().any(|lost| has_lost_worker(tasks, lost)));
     unserved.retain(|tasks| is_old(tasks.since));
-    let failing = Vec::from_iter(tags.iter().filter_map(|tag| find_failing(tag, &overdue, now)));
 
     let incidents = &mut health.incidents;
     incidents.extend(find_crash_loops(&tags, now, threshold));
     incidents.extend(unserved.into_iter().map(Incident::NoWorker));
     incidents.extend(overdue.into_iter().map(Incident::OverdueTasks));
-    incidents.extend(failing);
+    incidents.extend(tags.iter().filter_map(|tag| find_failing(tag, now)));
     // No schedule can create a task while Redis is full, so that isn't the schedules' fault.
     let is_full = incidents.iter().any(|incident| matches!(incident, Incident::RedisFull));
     let schedules = if is_full { Vec::new() } else { schedules };
@@ -208,8 +207,8 @@ fn find_crash_loops(tags: &[TagHealth], now: WallMs, threshold: u64) -> Vec<Inci
     by_crashes.into_iter().map(describe).collect()
 }
 
-/// Reports a tag that keeps failing, unless that has stalled its queue, which is an incident already.
-fn find_failing(health: &TagHealth, overdue: &[OverdueTasks], now: WallMs) -> Option<Incident> {
+/// Reports a tag that keeps failing.
+fn find_failing(health: &TagHealth, now: WallMs) -> Option<Incident> {
     let since = health.failing_since?;
     let Setback {
         run,
@@ -217,15 +216,11 @@ fn find_failing(health: &TagHealth, overdue: &[OverdueTasks], now: WallMs) -> Op
         is_dealt_with,
     } = health.setback.clone()?;
 
-    let tag = health.recent.tag.clone();
-    let is_stalled = |tasks: &OverdueTasks| {
-        matches!(tasks.cause, Holdup::Stalled { .. }) && (tag == ANY_TAG || tasks.tags.contains(&tag))
-    };
-    if is_dealt_with || run.at + DAY_MS <= now || overdue.iter().any(is_stalled) {
+    if is_dealt_with || run.at + DAY_MS <= now {
         return None;
     }
     Some(Incident::FailingTag {
-        tag,
+        tag: health.recent.tag.clone(),
         since,
         task: run.task,
         reason,

@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use agentcoord_core::agent::{ANY_TAG, AgentState, LastWorker, LiveWorker, WorkerActivity, Workforce};
 use agentcoord_core::record::TaskRecord;
-use agentcoord_core::task::{ReadyQueue, ReadyTask, TaskFilter, TaskScope, TaskStatus};
+use agentcoord_core::task::{ReadyQueue, ReadyTask, TaskFilter, TaskStatus};
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Error, Result, Store, boxed};
 use agentcoord_util::suggest;
@@ -35,8 +35,6 @@ pub struct OverdueTasks {
     pub since: WallMs,
     /// Why.
     pub cause: Holdup,
-    /// The example's group, if a worker is backing off from that group in particular.
-    pub failing_group: Option<String>,
     /// The short ID of a task that's taking up one of the first stalled worker's slots.
     pub held_task: Option<String>,
     /// Whether all that worker's handlers are waiting, as opposed to being hung.
@@ -76,8 +74,6 @@ pub enum Holdup {
 /// What has happened to a live worker that's making no progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stall {
-    /// Its tasks keep failing.
-    BackingOff,
     /// All its handlers are waiting for this.
     Waiting(String),
     /// Its handlers are hung.
@@ -96,7 +92,7 @@ pub(super) async fn find_overdue(
     now: WallMs,
     threshold: u64,
 ) -> Result<Vec<OverdueTasks>> {
-    queues.retain(|queue| queue.first.iter().any(|task| earliest_holdup(task) + threshold <= now));
+    queues.retain(|queue| queue.first.iter().any(|task| task.since + threshold <= now));
     if queues.is_empty() {
         return Ok(Vec::new());
     }
@@ -116,7 +112,7 @@ pub(super) async fn find_overdue(
         for task in queue.first.iter().filter(|task| !is_reported(&task.record)) {
             held_up.extend(staff.explain(task).await?.map(|(since, cause)| (since, cause, task)));
         }
-        let tasks = summarize(queue, held_up, &staff);
+        let tasks = summarize(queue, held_up);
         if let Some(mut tasks) = tasks.filter(|tasks| tasks.since + threshold <= now) {
             add_held_task(store, &mut tasks).await?;
             overdue.push(tasks);
@@ -150,29 +146,8 @@ async fn add_held_task(store: &Store, tasks: &mut OverdueTasks) -> Result<()> {
     Ok(())
 }
 
-/// Returns since when a task may have been held up. A failing group's tasks take turns, so none stays ready for long.
-fn earliest_holdup(task: &ReadyTask) -> WallMs {
-    match task.record.facts().group() {
-        Some(_) => task.record.created_at,
-        None => task.since,
-    }
-}
-
-/// Returns whether a worker is backing off from a task's group in particular.
-fn is_group_failing(task: &TaskRecord, activity: &WorkerActivity) -> bool {
-    let tag = task
-        .facts()
-        .group()
-        .and_then(|name| TaskScope::group(name).to_tag().ok());
-    tag.is_some_and(|tag| activity.backoffs.iter().any(|backoff| backoff.tag == tag))
-}
-
 /// Summarizes the held-up tasks in a queue's sample. If the whole sample is held up, so is the queue.
-fn summarize(
-    queue: &ReadyQueue,
-    held_up: Vec<(WallMs, Holdup, &ReadyTask)>,
-    staff: &Staff<'_>,
-) -> Option<OverdueTasks> {
+fn summarize(queue: &ReadyQueue, held_up: Vec<(WallMs, Holdup, &ReadyTask)>) -> Option<OverdueTasks> {
     let (count, is_partial) = if held_up.len() == queue.first.len() && queue.tag != ANY_TAG {
         (queue.count, queue.is_partial)
     } else {
@@ -183,10 +158,6 @@ fn summarize(
     let facts = task.record.facts();
     // Its own queue may have been among too many to read.
     let own_tag = facts.own_tags().into_iter().next().filter(|_| queue.tag == ANY_TAG);
-    let is_failing = staff
-        .live
-        .iter()
-        .any(|(_, activity)| is_group_failing(&task.record, activity));
     Some(OverdueTasks {
         tag: own_tag.unwrap_or_else(|| queue.tag.clone()),
         tags: task.record.tags.clone(),
@@ -197,11 +168,6 @@ fn summarize(
         cleanup_of: facts.cleanup_of().map(str::to_owned),
         since,
         cause,
-        failing_group: if is_failing {
-            facts.group().map(str::to_owned)
-        } else {
-            None
-        },
         held_task: None,
         are_handlers_waiting: false,
     })
@@ -275,8 +241,7 @@ impl<'a> Staff<'a> {
             since = since.max(stalled_since);
         }
 
-        let (first, activity) = able[0];
-        let stall = self.describe_stall(record, first, activity).await?;
+        let stall = self.describe_stall(able[0].0).await?;
         let workers = able.iter().map(|(worker, _)| worker.name.clone()).collect();
         Ok(stall.map(|stall| (since, Holdup::Stalled { workers, stall })))
     }
@@ -288,36 +253,21 @@ impl<'a> Staff<'a> {
             return None;
         }
 
-        let backoffs = activity.backoffs.iter();
-        let applicable = backoffs.filter(|backoff| backoff.applies_to(&task.record.tags));
-        let failing_since = applicable.map(|backoff| activity.reported_at.saturating_sub(backoff.lasted));
-        let waiting_since = if is_group_failing(&task.record, activity) {
-            earliest_holdup(task)
-        } else {
-            task.since
-        };
-        let since = failing_since.fold(activity.active_until, u64::min).max(waiting_since);
+        let since = activity.active_until.max(task.since);
 
         // Only the worker's own word counts. It may have done a lot since its last heartbeat.
         (since + self.threshold <= activity.reported_at).then_some(since)
     }
 
     /// Returns `None` if the worker has an excuse, such as having been snoozed.
-    async fn describe_stall(
-        &self,
-        task: &TaskRecord,
-        worker: &LiveWorker,
-        activity: &WorkerActivity,
-    ) -> Result<Option<Stall>> {
+    async fn describe_stall(&self, worker: &LiveWorker) -> Result<Option<Stall>> {
         let agent = match self.store.agents().find(&worker.name).await {
             Err(Error::NotFound { .. }) => return Ok(None),
             agent => agent?,
         };
-        let is_backing_off = activity.backoffs.iter().any(|backoff| backoff.applies_to(&task.tags));
 
         Ok(match (agent.state, agent.waiting_for) {
             _ if agent.busy_for.is_some() => None,
-            _ if is_backing_off => Some(Stall::BackingOff),
             _ if agent.tasks == 0 => Some(Stall::NotClaiming),
             (AgentState::Waiting, Some(wait)) => Some(Stall::Waiting(wait)),
             _ => Some(Stall::Hung),

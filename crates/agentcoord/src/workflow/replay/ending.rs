@@ -78,7 +78,7 @@ impl Replay {
 
     /// Decides which steps the next try repeats, after an error or a snooze.
     fn end_try(&mut self, failure: Failure) -> Failure {
-        self.summary.has_failed_subtask = self.is_from_subtask(&failure);
+        let has_failed_subtask = self.is_from_subtask(&failure);
         let steps = self.history.escaped_steps(failure.causes());
         let waits = self.find_escaped_waits(&failure);
         self.history.set_ended_by(steps.iter().chain(&waits).cloned().collect());
@@ -96,7 +96,6 @@ impl Replay {
         let failed_step = steps.into_iter().next().or(unsettled);
         if let Some(step) = failed_step.as_ref().filter(|_| failure.is_retry()) {
             self.history.charge(self.context.attempt, step);
-            self.summary.failed_step = Some(step.clone());
         }
 
         let advice = match waits.first() {
@@ -112,7 +111,7 @@ impl Replay {
         };
 
         // Every replay would get the same outcomes. Only a retry by hand runs the subtasks again.
-        if self.summary.has_failed_subtask && failure.is_retry() {
+        if has_failed_subtask && failure.is_retry() {
             return Failure::fatal(failure);
         }
         failure

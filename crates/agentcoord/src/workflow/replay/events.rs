@@ -5,7 +5,7 @@ use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::workflow::StepKind;
 
 use super::log::{FailedTry, Fault};
-use super::open_calls::{Delivery, Method};
+use super::open_calls::Delivery;
 use super::{Replay, Stage, WorkflowError};
 
 /// Something that has happened to an open call.
@@ -30,10 +30,7 @@ impl Replay {
     /// Records an event. Fails if that has ended the run.
     pub(in crate::workflow) fn record(&mut self, name: &str, event: Event<'_>) -> Result<(), WorkflowError> {
         match event {
-            Event::Saved => {
-                self.history.record_saved(name);
-                self.summary.has_saved_step |= self.open.get(name).method == Method::Step;
-            }
+            Event::Saved => self.history.record_saved(name),
             Event::Failed { fault, causes } => self.record_fault(name, fault, causes),
             Event::Decided { id, status } => {
                 self.history.record_verdict(name, status == ApprovalStatus::Approved);

@@ -40,7 +40,6 @@ use self::open_calls::OpenCalls;
 pub use self::open_calls::{Caller, Method};
 pub(super) use self::open_calls::{Opened, Poller};
 pub(super) use self::order::ORDERED_BY_LOG;
-pub(crate) use self::state::RunSummary;
 pub(super) use self::state::{Context, Stage};
 use self::state::{Names, Turns, Waits};
 pub(super) use self::turns::Turn;
@@ -55,7 +54,6 @@ pub(super) struct Replay {
     pub(super) stage: Stage,
     /// The wait, restart or misuse that has ended the run.
     pub(super) halt: Option<Failure>,
-    pub(super) summary: RunSummary,
     /// A logical clock, which advances whenever the run moves on.
     pub(super) clock: u64,
     pub(super) open: OpenCalls,

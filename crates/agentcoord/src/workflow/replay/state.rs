@@ -28,16 +28,6 @@ pub(in crate::workflow) enum Stage {
     Draining,
 }
 
-/// What a run has achieved, for the worker's backoff.
-#[derive(Clone, Default)]
-pub(crate) struct RunSummary {
-    pub(crate) has_saved_step: bool,
-    /// The step that the attempt was spent on.
-    pub(crate) failed_step: Option<String>,
-    /// Whether the run has failed because one of its subtasks had no result.
-    pub(crate) has_failed_subtask: bool,
-}
-
 /// The names that this run's calls have had.
 #[derive(Default)]
 pub(super) struct Names {

@@ -8,7 +8,6 @@ use serde::Serialize;
 use super::wait::with_duration;
 use crate::output::Stamp;
 use crate::output::pause::PauseView;
-use crate::output::text::brief;
 
 /// How many of the cleanups are named.
 const MAX_CLEANUPS: usize = 10;
@@ -27,9 +26,6 @@ pub(crate) struct HoldView {
     /// The limiter that its handler is waiting in.
     #[serde(skip_serializing_if = "Option::is_none")]
     limiter: Option<String>,
-    /// The workers that would take it, if they weren't backing off.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    backing_off: Vec<String>,
     /// When it began to wait for a worker, in a limiter or at a step. A task in a line has its creation instead.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) waiting_since: Option<Stamp>,
@@ -61,7 +57,6 @@ impl HoldView {
         }
 
         let since = if task.status == TaskStatus::Pending {
-            view.backing_off = list_backing_off(store, task).await?;
             store.ready_times(&[&task.record]).await?.pop()
         } else if let Some((limiter, since)) = store.awaited_limiter(task).await? {
             view.limiter = Some(limiter);
@@ -78,12 +73,6 @@ impl HoldView {
         if let Some(limiter) = &self.limiter {
             return Some(format!("limiter {limiter}"));
         }
-        if !self.backing_off.is_empty() {
-            return Some(format!(
-                "a worker (backing off after failures: {})",
-                brief(&self.backing_off)
-            ));
-        }
         let is_slow = self.waiting_since.and_then(Stamp::so_far).is_some();
         (status == TaskStatus::Pending && is_slow).then(|| "a worker".to_owned())
     }
@@ -96,18 +85,4 @@ async fn describe_wait_ahead(store: &Store, ahead: &[String]) -> agentcoord::Res
     };
     let since = store.wait_start(&task).await?.map(Stamp);
     Ok(task.facts().wait().map(|wait| with_duration(wait.to_string(), since)))
-}
-
-async fn list_backing_off(store: &Store, task: &Task) -> agentcoord::Result<Vec<String>> {
-    let mut workers = store.workers().await?;
-    workers.retain(|worker| worker.takes(&task.tags, &task.requires));
-
-    let mut names = Vec::new();
-    for (activity, worker) in store.worker_activity(&workers).await?.into_iter().zip(workers) {
-        let mut backoffs = activity.iter().flat_map(|activity| &activity.backoffs);
-        if backoffs.any(|backoff| backoff.applies_to(&task.tags)) {
-            names.push(worker.name);
-        }
-    }
-    Ok(names)
 }

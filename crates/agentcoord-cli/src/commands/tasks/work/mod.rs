@@ -49,8 +49,9 @@ locks are released when the task finishes or returns to the queue
 If CMD exits with code 0, the task is completed. The --fatal code fails it without a retry, and a --snooze code \
 returns it to the queue later without using up an attempt. Any other code, or a signal, fails the attempt, and the \
 task is retried while it has attempts left. The last line of CMD's stderr is recorded as the reason, or the last line \
-of its stdout if that came much later. If five different tasks fail in a row, the worker backs off until one succeeds. \
-If CMD can't be started, the task returns to the queue and the worker exits with code 126 or 127.
+of its stdout if that came much later. If five different tasks fail in a row, the worker pauses before each task until \
+one succeeds. The tasks of a group count as one. If CMD can't be started, the task returns to the queue and the \
+worker exits with code 126 or 127.
 
 CMD can also settle the task itself, with `land`, `commit --done`, `tasks done`, `tasks fail` or `tasks release`. In \
 that case, CMD is left to finish, and its exit code is ignored.
