@@ -19,7 +19,7 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) all: bool,
     /// Use this `agentcoord`, such as an older build, as the baseline for `flow-*`, `program-hook`,
-    /// `program-commit`, `snapshots-*`, `tenants-outage` and `count-tasks` (an absolute path)
+    /// `program-commit`, `snapshots-*` and `count-tasks` (an absolute path)
     #[arg(long, value_name = "PROGRAM", value_parser = parse_absolute_path)]
     pub(crate) against: Option<PathBuf>,
     /// Measure this `agentcoord`, such as a published one, in `program-*`, `plan-*` and `flow-land` (an absolute path)

@@ -42,7 +42,7 @@ pub(super) async fn measure(bench: &mut Bench) {
 }
 
 /// A process that's killed on drop.
-pub(super) struct Worker(pub(super) Child);
+struct Worker(Child);
 
 impl Drop for Worker {
     fn drop(&mut self) {
@@ -91,6 +91,6 @@ async fn count_late_starts(place: &Place, backend: EngineKind, workspace: &str) 
     Ok(count_bytes(&starts) - before)
 }
 
-pub(super) fn count_bytes(path: &Path) -> u64 {
+fn count_bytes(path: &Path) -> u64 {
     path.metadata().map_or(0, |metadata| metadata.len())
 }

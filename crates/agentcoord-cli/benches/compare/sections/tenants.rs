@@ -1,19 +1,16 @@
 //! Does one tenant's trouble, or its size, hurt the others?
-//!
-//! The worker is `tasks work` with eight slots and default settings, and each group has a limit of eight.
 
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::task::TaskFilter;
 use agentcoord::flow::TaskScope;
-use agentcoord::{CoordinationClient, NewTask};
+use agentcoord::task::Definition;
+use agentcoord::worker::Routes;
+use agentcoord::{CoordinationClient, Failure, NewTask, Task};
 
-use super::cancelling::{Worker, count_bytes};
 use crate::bench::Bench;
 use crate::place::{Place, read_statistic, start_redis};
-use crate::programs::agentcoord;
 use crate::table::Table;
 use crate::table::Unit::{Seconds, Total};
 use crate::{Outcome, Rounds};
@@ -21,40 +18,47 @@ use crate::{Outcome, Rounds};
 const TABLE: Table = Table::new("tenants", ["Tenants", "AgentCoord", "Baseline"]);
 
 const SLOTS: u32 = 8;
-const BACKLOG: usize = 4_000;
-const OUTAGE_SECONDS: usize = 600;
+const BACKLOG: usize = 600;
+const QUICK_CALL: Duration = Duration::from_millis(20);
+const SLOW_CALL: Duration = Duration::from_millis(500);
 
-/// Succeeds for the healthy tenant. Any other task appends one byte to a file, and fails.
-const HANDLER: &str = r#"case $AGENTCOORD_TASK in *healthy*) exit; esac; echo >> "$0"; sleep 0.1; exit 1"#;
+/// Its payload says whether the tenant's key has been revoked.
+const SYNC: Definition<bool, ()> = Definition::new("sync");
+/// Its payload is the number of subtasks.
+const UPLOAD: Definition<usize, ()> = Definition::new("upload").with_cleanup();
+const PARSE: Definition<(), ()> = Definition::new("parse");
+
+/// What a healthy task has to share its worker with.
+#[derive(Clone, Copy)]
+enum Trouble {
+    FailingTasks,
+    RevokedKeys,
+    Subtasks,
+    Cleanups,
+}
 
 pub(super) async fn measure(bench: &mut Bench) {
-    for (key, label, tenants, tasks, allowed) in [
-        ("40", "another's 40 tasks", 1, 40, 2.0),
-        ("4000", "another's 4,000 tasks", 1, BACKLOG, 2.0),
-        ("three", "three others' tasks", 3, 400, 5.0),
+    for (key, label, trouble, allowed) in [
+        (
+            "failing",
+            "ten failing tasks, without groups",
+            Trouble::FailingTasks,
+            1.0,
+        ),
+        (
+            "revoked",
+            "100 tenants, ten of them with revoked keys",
+            Trouble::RevokedKeys,
+            2.0,
+        ),
+        ("subtasks", "one tenant's 600 subtasks", Trouble::Subtasks, 2.0),
+        ("cleanups", "one tenant's 600 cleanups", Trouble::Cleanups, 2.0),
     ] {
-        let row = TABLE.row(format!("A healthy tenant's longest wait while {label} fail"), Seconds);
-        let measure = async |place: &_| Ok(vec![[longest_wait(place, tenants, tasks).await?, allowed]]);
+        let row = TABLE.row(format!("A healthy task's longest wait, beside {label}"), Seconds);
+        let measure = async |place: &_| Ok(vec![[longest_wait(place, trouble).await?, allowed]]);
         let row = row.baseline("allowed").goal(1.0);
         bench.row(&format!("tenants-wait-{key}"), row, measure).await;
     }
-
-    let against = bench.options.against.clone();
-    let words = against.as_ref().map_or("without groups", |_| "for the other build");
-    let row = |what, groups| {
-        let label = format!("{what} in a ten-minute outage, with {groups}");
-        TABLE.row(label, Total).baseline(words).goal(1.5)
-    };
-    let rows = [
-        ("calls-0", row("Calls", "no groups")),
-        ("dead-0", row("Dead tasks", "no groups")),
-        ("calls-1", row("Calls", "one group")),
-        ("dead-1", row("Dead tasks", "one group")),
-        ("calls-1000", row("Calls", "1,000 groups")),
-        ("dead-1000", row("Dead tasks", "1,000 groups")),
-    ];
-    let measure = async |place: &_| count_outage(place, against.as_deref()).await;
-    bench.rows("tenants-outage", rows, measure).await;
 
     let row = |what| {
         let label = format!("Commands to {what} a group of three, beside 10,000 other tasks");
@@ -89,76 +93,80 @@ fn new_task(title: &str, group: impl Into<String>) -> NewTask {
     NewTask::titled(title).group(group).group_limit(SLOTS)
 }
 
-/// A workspace whose worker has a backlog of failing tasks.
-struct Service {
-    client: CoordinationClient,
-    calls: PathBuf,
-    _worker: Worker,
+async fn sync(_: Arc<Task>, is_revoked: bool) -> Result<(), Failure> {
+    tokio::time::sleep(QUICK_CALL).await;
+    if is_revoked {
+        return Err(Failure::retry("401: this key was revoked"));
+    }
+    Ok(())
 }
 
-impl Service {
-    async fn start(place: &Place, name: &str, program: Option<&Path>, tasks: Vec<NewTask>) -> Outcome<Self> {
-        let client = place.on_sqlite(name, "shop").await?;
-        client.create_tasks(tasks).await?;
+async fn upload(task: Arc<Task>, parts: usize) -> Result<(), Failure> {
+    task.subtasks("parts", vec![PARSE.task(())?; parts]).await?;
+    Ok(())
+}
 
-        let calls = place.workspace(name)?.join("calls");
-        let words = ["tasks", "work", "--concurrency", "8", "--", "sh", "-c", HANDLER];
-        let usual = agentcoord(place, name, &["--backend", "sqlite"], &words)?;
-        let mut work = Command::new(program.unwrap_or(&place.program));
-        work.args(usual.get_args()).arg(&calls);
+async fn call_slowly() -> Result<(), Failure> {
+    tokio::time::sleep(SLOW_CALL).await;
+    Ok(())
+}
 
-        let _worker = Worker(work.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?);
-        Ok(Self { client, calls, _worker })
+async fn cause_trouble(client: &CoordinationClient, trouble: Trouble, backlog: usize) -> Outcome<()> {
+    match trouble {
+        Trouble::FailingTasks => {
+            for _ in 0..10 {
+                client.create_task(SYNC.task(true)?).await?;
+            }
+        }
+        Trouble::RevokedKeys => {
+            for tenant in (0..100).cycle().take(300) {
+                let task = SYNC.task(tenant % 10 == 3)?.group(format!("tenant/{tenant}"));
+                client.create_task(task.group_limit(SLOTS)).await?;
+            }
+        }
+        Trouble::Subtasks => {
+            let task = UPLOAD.task(backlog)?.group("acme").group_limit(SLOTS);
+            client.create_task(task).await?;
+        }
+        Trouble::Cleanups => {
+            for _ in 0..backlog {
+                let task = UPLOAD.task(0)?.group("acme").group_limit(SLOTS);
+                client.create_task(task).await?;
+            }
+            client.cancel_tasks(TaskScope::group("acme"), None).await?;
+        }
     }
+    Ok(())
+}
 
-    async fn count_calls_and_dead_tasks(&self) -> Outcome<[f64; 2]> {
-        let (counts, _) = self.client.store().await?.now().await?;
-        Ok([count_bytes(&self.calls) as f64, counts.dead as f64])
+async fn longest_wait(place: &Place, trouble: Trouble) -> Outcome<f64> {
+    let client = place.on_sqlite("service", "shop").await?;
+    cause_trouble(&client, trouble, place.times(BACKLOG)).await?;
+
+    let routes = Routes::new()
+        .route(SYNC, sync)
+        .route(UPLOAD, upload)
+        .route(PARSE, |_, ()| call_slowly())
+        .cleanup(UPLOAD, |_, _, _| call_slowly());
+    tokio::select! {
+        ended = client.worker([]).concurrency(SLOTS as usize).run_routes(routes) => {
+            Err(format!("the worker stopped: {ended:?}").into())
+        }
+        longest = time_healthy_tasks(&client, place.rounds(30)) => longest,
     }
 }
 
-/// Adds a healthy task every three seconds for half a minute, and times each until it has completed.
-async fn longest_wait(place: &Place, tenants: usize, tasks: usize) -> Outcome<f64> {
-    let failing = (0..tenants * tasks).map(|n| new_task("failing", format!("tenant-{}", n / tasks)));
-    let service = Service::start(place, "service", None, failing.collect()).await?;
-
+/// Adds a healthy task every second, and returns the longest time that one took to complete.
+async fn time_healthy_tasks(client: &CoordinationClient, count: usize) -> Outcome<f64> {
     let mut longest = Duration::ZERO;
-    for _ in 0..place.rounds(10) {
-        tokio::time::sleep(Duration::from_secs(3)).await;
+    for _ in 0..count {
+        tokio::time::sleep(Duration::from_secs(1)).await;
         let begun = Instant::now();
-        let created = service.client.create_task(new_task("healthy", "healthy")).await?;
-        service.client.wait_task(&created).await?.result::<()>()?;
+        let created = client.create_task(SYNC.task(false)?).await?;
+        client.wait_task(&created).await?.result::<()>()?;
         longest = longest.max(begun.elapsed());
     }
     Ok(longest.as_secs_f64())
-}
-
-/// Runs all the services side by side. The baseline has the same groups if it's another build, and otherwise none.
-async fn count_outage(place: &Place, against: Option<&Path>) -> Outcome<[Rounds; 6]> {
-    let backlog = |groups: usize| {
-        let task = |n: usize| match n.checked_rem(groups) {
-            Some(group) => new_task("failing", format!("tenant-{group}")),
-            None => "failing".into(),
-        };
-        Vec::from_iter((0..place.times(BACKLOG)).map(task))
-    };
-
-    let mut pairs = Vec::new();
-    for groups in [0, 1, 1_000] {
-        let own = Service::start(place, &format!("own-{groups}"), None, backlog(groups)).await?;
-        let tasks = backlog(if against.is_some() { groups } else { 0 });
-        let baseline = Service::start(place, &format!("baseline-{groups}"), against, tasks).await?;
-        pairs.push((own, baseline));
-    }
-    tokio::time::sleep(Duration::from_secs(place.times(OUTAGE_SECONDS) as u64)).await;
-
-    let mut rows = Vec::new();
-    for (own, baseline) in &pairs {
-        let own = own.count_calls_and_dead_tasks().await?;
-        let baseline = baseline.count_calls_and_dead_tasks().await?;
-        rows.extend([0, 1].map(|index| vec![[own[index], baseline[index]]]));
-    }
-    Ok(rows.try_into().map_err(|_| "a row is missing")?)
 }
 
 /// Returns how many commands Redis runs to list a small group, and to cancel it. Half of the other tasks have finished.
