@@ -570,7 +570,7 @@ class CoordinationClient:
 
         `limit` is the maximum number of tasks to claim. With `until_empty=True`, the worker stops when none of its
         tasks is running or waiting, and there's nothing left to claim or retry. `until_done=True` also waits for the
-        tasks that other workers are running, for delayed tasks, and for its own blocked tasks if they can still run.
+        tasks that other workers are running, and for any delayed or blocked task that this worker could still run.
 
         To stop the worker yourself, pass a `threading.Event` as `until` (an `asyncio.Event` in `agentcoord.aio`). When
         you set the event, the worker stops claiming tasks. Running handlers then get `grace` seconds to finish before

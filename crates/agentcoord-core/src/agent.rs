@@ -13,7 +13,7 @@ pub use record::{AgentRecord, SessionRecord};
 pub use runs::{EndedRun, RunEnding, TagRuns};
 use serde::{Deserialize, Serialize};
 pub(crate) use workers::WorkerRecord;
-pub use workers::{ANY_TAG, LastWorker, LiveWorker, UnservedTasks, Vacancy, Workforce};
+pub use workers::{ANY_TAG, LastWorker, LiveWorker, UnservedTasks, Vacancy, Workforce, can_claim};
 
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};

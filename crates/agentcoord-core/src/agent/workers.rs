@@ -58,12 +58,21 @@ impl LiveWorker {
     /// Returns whether it would claim a task with these tags and requirements.
     #[must_use]
     pub fn takes(&self, tags: &[String], requires: &[String]) -> bool {
-        if requires == [CLEANUP_CAPABILITY] {
-            return self.tags.iter().any(|tag| tags.contains(tag));
-        }
-        self.tags.iter().any(|tag| tag == ANY_TAG || tags.contains(tag))
-            && requires.iter().all(|name| self.capabilities.contains(name))
+        can_claim(&self.tags, &self.capabilities, tags, requires)
     }
+}
+
+/// Returns whether a claim with these tags and capabilities may take a task that has `tags` and `requires`.
+#[doc(hidden)]
+#[must_use]
+pub fn can_claim(claim_tags: &[String], capabilities: &[String], tags: &[String], requires: &[String]) -> bool {
+    let names_a_tag = claim_tags.iter().any(|tag| tags.contains(tag));
+    if requires == [CLEANUP_CAPABILITY] {
+        return names_a_tag;
+    }
+
+    let takes_any_tag = claim_tags.is_empty() || claim_tags.iter().any(|tag| tag == ANY_TAG);
+    (names_a_tag || takes_any_tag) && requires.iter().all(|name| capabilities.contains(name))
 }
 
 /// What a worker leaves behind for each of its tags if it crashes, expires or is evicted.

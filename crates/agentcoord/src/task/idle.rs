@@ -3,17 +3,20 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use agentcoord_core::Result;
+use agentcoord_core::agent::can_claim;
 use agentcoord_core::ids::Id;
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::table::Counts;
-use agentcoord_core::task::Hold;
+use agentcoord_core::task::{Hold, TaskFilter, TaskStatus};
+use agentcoord_core::{Result, Store};
 use futures_util::FutureExt;
 
 use crate::backend::connection::Connection;
 
 /// How long a worker waits before it says what for. Short waits between a pipeline's stages aren't worth a line.
 const NOTICE_DELAY: Duration = Duration::from_secs(2);
+/// How many scheduled tasks are read at once. The first one is usually a match.
+const PAGE_SIZE: usize = 64;
 
 #[doc(hidden)]
 impl Connection {
@@ -39,7 +42,7 @@ impl Connection {
         }
     }
 
-    /// Waits until the queue is idle, and no blocked task that `session` could claim with `tags` can still become ready.
+    /// Waits until no task is claimed, and no task that `session` could claim with `tags` can still become ready.
     pub(crate) async fn wait_until_done(&self, session: &Id, tags: &[String]) -> Result<()> {
         let mut events = self.events(None);
         events.begin().await?;
@@ -63,20 +66,33 @@ impl Connection {
 
     /// Describes what the worker still has to wait for, or returns `None` if it's done.
     async fn describe_awaited_work(&self, session: &Id, tags: &[String]) -> Result<Option<String>> {
-        let Some(counts) = self.read_counts_if_idle(None).await? else {
-            return Ok(Some("other tasks that are claimed or scheduled".to_owned()));
-        };
-        if counts.blocked == 0 {
+        let store = self.store().await?;
+        let describe_claims = || Some("the tasks that other agents have claimed".to_owned());
+        let mut counts = store.state().await?.counts;
+        if has_claims(&counts) {
+            return Ok(describe_claims());
+        }
+        if counts.scheduled == 0 && counts.blocked == 0 {
             return Ok(None);
         }
 
-        let store = self.store().await?;
         let session = store.session(session).await?;
         let capabilities = session.and_then(|session| session.capabilities).unwrap_or_default();
-        let is_own = |task: &TaskRecord| {
-            let has_tag = tags.is_empty() || tags.iter().any(|tag| task.tags.contains(tag));
-            has_tag && task.requires.iter().all(|name| capabilities.contains(name))
-        };
+        let is_own = |task: &TaskRecord| can_claim(tags, &capabilities, &task.tags, &task.requires);
+
+        if counts.scheduled > 0 {
+            if let Some(key) = find_scheduled(&store, tags, is_own).await? {
+                return Ok(Some(format!("task {key}, which is scheduled for later")));
+            }
+            // One may have come due while they were being read.
+            counts = store.state().await?.counts;
+            if has_claims(&counts) {
+                return Ok(describe_claims());
+            }
+        }
+        if counts.blocked == 0 {
+            return Ok(None);
+        }
 
         let blocked = store.viable_blocked_tasks().await?;
         let own = blocked.iter().find(|task| is_own(task));
@@ -100,5 +116,32 @@ impl Connection {
         let counts = store.state().await?.counts;
         let claimed = usize::try_from(counts.claimed + counts.in_progress).unwrap_or(0);
         Ok((claimed <= ignored && counts.scheduled == 0).then_some(counts))
+    }
+}
+
+fn has_claims(counts: &Counts) -> bool {
+    counts.claimed + counts.in_progress > 0
+}
+
+/// Returns the short ID of a scheduled task that has one of `tags`, if there are any, and is a match.
+async fn find_scheduled(
+    store: &Store,
+    tags: &[String],
+    is_match: impl Fn(&TaskRecord) -> bool,
+) -> Result<Option<String>> {
+    let mut filter = TaskFilter {
+        statuses: vec![TaskStatus::Scheduled],
+        tags: tags.to_vec(),
+        limit: PAGE_SIZE,
+        ..TaskFilter::default()
+    };
+
+    loop {
+        let page = store.tasks().list(&filter).await?;
+        let found = page.items.into_iter().find(|task| is_match(&task.record));
+        if found.is_some() || page.cursor.is_none() {
+            return Ok(found.map(|task| task.key));
+        }
+        filter.cursor = page.cursor;
     }
 }

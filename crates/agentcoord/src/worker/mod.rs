@@ -186,11 +186,11 @@ impl Worker {
         self
     }
 
-    /// Stops the worker once there's nothing left to claim, and no task in the workspace is claimed or scheduled.
+    /// Stops the worker once there's nothing left to claim, and no task in the workspace is claimed.
     ///
-    /// Use this if the worker's tasks depend on tasks that other workers run. It also waits while one of its own tasks
-    /// is blocked, even if nobody has claimed the dependencies yet, and logs what it's waiting for. It doesn't wait for
-    /// tasks that can't start, such as those that depend on a dead task.
+    /// Use this if the worker's tasks depend on tasks that other workers run. It also waits while a task that it could
+    /// run is scheduled for later or blocked, even if nobody has claimed the dependencies yet, and logs what it's waiting
+    /// for. It doesn't wait for tasks that can't start, such as those that depend on a dead task.
     pub fn until_done(mut self) -> Self {
         self.config.until = Until::Done;
         self

@@ -24,6 +24,9 @@ on_both_backends!(
     until_empty_runs_the_subtasks_that_a_running_task_waits_for,
     until_done_waits_for_another_workers_task_but_not_for_a_dead_one,
     until_done_waits_for_its_own_blocked_task_and_no_other,
+    until_done_ignores_delayed_tasks_that_it_could_never_run,
+    until_done_waits_for_its_own_delayed_task_behind_many_others,
+    until_done_waits_for_a_delayed_dependency,
     until_empty_finds_its_task_behind_a_backlog_of_deadlines,
     task_that_has_to_run_alone_waits_without_idling_other_slots,
     task_that_kills_its_worker_takes_no_other_task_with_it,
@@ -129,6 +132,55 @@ async fn until_done_waits_for_its_own_blocked_task_and_no_other(env: &TestEnv) {
     let (summary, ()) = tokio::join!(worker, building);
 
     assert_eq!(summary.unwrap().completed, 1);
+}
+
+const DAY: Duration = Duration::from_secs(86_400);
+
+async fn until_done_ignores_delayed_tasks_that_it_could_never_run(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let reminder = NewTask::titled("remind").tag("mail").delay(DAY);
+    agent.create_task(reminder).await.unwrap();
+    let training = NewTask::titled("train").tag("plan").requires("gpu").delay(DAY);
+    agent.create_task(training).await.unwrap();
+    let snoozed = agent.create_task(NewTask::titled("poll").tag("poll")).await.unwrap();
+    let snoozed = agent.claim_task_by_id(&snoozed.key).await.unwrap();
+    snoozed.snooze(DAY, "not yet").await.unwrap();
+    agent.create_task(NewTask::titled("plan").tag("plan")).await.unwrap();
+
+    let worker = agent.worker("plan").until_done().run(|_| async { Ok(()) });
+
+    assert_eq!(wait::for_future("the worker", worker).await.unwrap().completed, 1);
+}
+
+async fn until_done_waits_for_its_own_delayed_task_behind_many_others(env: &TestEnv) {
+    let mut log = Log::open();
+    let agent = env.session("worker").await.unwrap();
+    let others = (0..100).map(|_| NewTask::titled("train").requires("gpu").delay(DAY));
+    agent.create_tasks(others.collect()).await.unwrap();
+    let own = agent.create_task(NewTask::titled("own").delay(DAY)).await.unwrap().key;
+
+    let worker = agent.worker([]).until_done().run(|_| async { Ok(()) });
+    let cancelling = async {
+        log.wait_for_line(&format!("waiting for task {own}")).await;
+        agent.cancel_task(&own, None).await.unwrap();
+    };
+    let (summary, ()) = tokio::join!(worker, cancelling);
+
+    assert_eq!(summary.unwrap().completed, 0);
+}
+
+async fn until_done_waits_for_a_delayed_dependency(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let build = NewTask::titled("build").tag("build").delay(Duration::from_millis(500));
+    let build = agent.create_task(build).await.unwrap().key;
+    let test = NewTask::titled("test").tag("test").depends_on(&build);
+    agent.create_task(test).await.unwrap();
+
+    let tester = agent.worker("test").until_done().run(|_| async { Ok(()) });
+    let builder = agent.worker("build").until_done().run(|_| async { Ok(()) });
+    let (tested, built) = tokio::join!(tester, builder);
+
+    assert_eq!((tested.unwrap().completed, built.unwrap().completed), (1, 1));
 }
 
 async fn until_empty_finds_its_task_behind_a_backlog_of_deadlines(env: &TestEnv) {

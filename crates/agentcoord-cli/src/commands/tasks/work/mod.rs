@@ -94,7 +94,7 @@ pub(crate) struct Args {
     /// Stop when there's nothing left to claim and none of this worker's tasks is running, snoozed or due for a retry
     #[arg(long)]
     until_empty: bool,
-    /// Like --until-empty, but also wait while any other task is claimed or scheduled, or one of this worker's tasks is blocked by dependencies that can still finish
+    /// Like --until-empty, but also wait while any other task is claimed, or one of this worker's tasks is scheduled for later or blocked by dependencies that can still finish
     #[arg(long)]
     until_done: bool,
     /// Store CMD's stdout as the task's result: as JSON if it parses, otherwise as text; truncated at 1 MiB
