@@ -31,7 +31,10 @@ impl Invocation {
         let parent = self.find_lock_owner(IfUnknown::Register).await?;
         let name = parent.as_ref().map_or(anonymous_name, |parent| &parent.name);
 
-        let mut builder = CoordinationClient::session(name).role(role).dir(&self.settings().cwd);
+        let mut builder = CoordinationClient::session(name)
+            .role(role)
+            .dir(&self.settings().cwd)
+            .waiting_until(self.backend_deadline());
         if let Some(parent) = &parent {
             builder = builder.parent(parent.owner.clone());
         }

@@ -25,7 +25,8 @@ pub struct Invocation {
     /// The conversation named by a hook's event. It takes precedence over the shell's variables.
     hook_conversation: Option<Conversation>,
     connection: OnceCell<Connection>,
-    backend_wait: OnceLock<Duration>,
+    /// Until when the command waits for an unavailable backend, or `None` for no limit.
+    backend_deadline: OnceLock<Option<Instant>>,
     agent_name: OnceLock<String>,
 }
 
@@ -38,7 +39,7 @@ impl Invocation {
             under_lock: None,
             hook_conversation: None,
             connection: OnceCell::new(),
-            backend_wait: OnceLock::new(),
+            backend_deadline: OnceLock::new(),
             agent_name: OnceLock::new(),
         }
     }
@@ -107,10 +108,15 @@ impl Invocation {
         self.reporter.report(notice)
     }
 
-    /// Lets the first connection wait this long for an unavailable backend. A command that's willing to wait for a
-    /// lock may as well wait for Redis to restart. Call this before anything connects.
+    /// Lets the command wait this long for an unavailable backend while it connects and registers. A command that's
+    /// willing to wait for a lock may as well wait for Redis to restart. Call this before anything connects.
     pub fn allow_backend_wait(&self, wait: Duration) {
-        self.backend_wait.get_or_init(|| wait);
+        self.backend_deadline.get_or_init(|| Instant::now().checked_add(wait));
+    }
+
+    /// Returns when the command stops waiting for an unavailable backend, or `None` if it never does.
+    pub fn backend_deadline(&self) -> Option<Instant> {
+        self.backend_deadline.get().copied().unwrap_or(Some(Instant::now()))
     }
 
     /// Connects for a short command, or returns the existing connection.
@@ -153,11 +159,7 @@ impl Invocation {
         // This comes first, because it also explains a failure to connect.
         self.report_adopted_redis();
 
-        let wait = self.backend_wait.get().copied().unwrap_or_default();
-        connection
-            .waiting_until(Instant::now().checked_add(wait))
-            .ready()
-            .await?;
+        connection.waiting_until(self.backend_deadline()).ready().await?;
 
         connection.record_retention(&self.settings);
         self.report_if_copied(&connection);

@@ -87,7 +87,8 @@ impl Invocation {
     /// Registers an agent, or resumes the session that it already has.
     #[boxed]
     pub async fn register(&self, registration: Register) -> Result<Caller, CallerError> {
-        let registered = self.connection().await?.run(&Actor::System, registration).await?;
+        let connection = self.connection().await?.waiting_until(self.backend_deadline());
+        let registered = connection.run(&Actor::System, registration).await?;
         tracing::debug!(name = registered.name, session = %registered.session, "registered an agent");
 
         Ok(Caller::new(registered.session, registered.agent, registered.name))

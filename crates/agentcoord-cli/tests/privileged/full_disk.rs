@@ -1,4 +1,5 @@
-//! A full disk: writes fail immediately with the cause, while reads work, so agents still see which files are held.
+//! A full disk: writes fail immediately with the cause, unless they're willing to wait. Reads work, so agents still see
+//! which files are held.
 
 use std::fs::read_dir;
 use std::path::Path;
@@ -13,7 +14,7 @@ const ON_FULL_DISK: &str = r#"
     mkdir "$full" && mount -t tmpfs -o size=3m tmpfs "$full" && mv repo "$full" && cd "$full/repo" || exit 9
     dd if=/dev/zero of="$full/fill" bs=1k 2> /dev/null
     try locks
-    try --as ben locks acquire a.rs --wait 10h
+    try --as ben locks acquire a.rs --wait 1s
     try tasks add Build
     try store
     rm "$full/fill"
@@ -170,4 +171,41 @@ fn worker_waits_out_a_full_disk() {
     command.args(["--mount", "--map-root-user", "sh", "-c", WORKER, program]);
 
     assert_eq!(String::from_utf8(command.output().unwrap().stdout).unwrap(), "3\n");
+}
+
+/// Starts commands that wait while the disk is full, and makes room once each of them has said that it's still waiting.
+const WAITS: &str = r#"
+    mkdir .git/agentcoord && mount -t tmpfs -o size=8m,mode=700 tmpfs .git/agentcoord || exit 9
+    "$0" tasks add Build > /dev/null
+    for name in ann ben; do "$0" --as $name locks acquire $name.rs > /dev/null; done
+    cat /dev/zero > .git/agentcoord/fill 2> /dev/null
+    start() {
+        log=$1.log; shift
+        "$0" "$@" > $log 2>&1 &
+        pids="$pids $!"
+        until grep -q 'disk is full' $log || ! kill -0 $!; do sleep 0.1; done
+    }
+    start lock --as ann locks acquire a.rs --wait 10m
+    start claim --as ben tasks claim --wait 10m
+    start newcomer --as cy locks acquire c.rs --wait 10m
+    start run locks run d.rs -- true
+    start approval --as ann approvals request deploy Ship --wait 10m
+    rm .git/agentcoord/fill
+    until id=$("$0" -o id approvals) && [ "$id" ] || ! kill -0 $!; do sleep 0.1; done
+    "$0" approve "$id" > /dev/null
+    for pid in $pids; do wait $pid || cat *.log; done
+    echo finished
+"#;
+
+#[test]
+fn commands_that_wait_also_wait_for_space() {
+    let repository = Repository::new();
+    let program = env!("CARGO_BIN_EXE_agentcoord");
+    let mut command = repository.terminal().program("unshare");
+    command.args(["--mount", "--map-root-user", "sh", "-c", WAITS, program]);
+
+    assert_eq!(
+        String::from_utf8(command.output().unwrap().stdout).unwrap(),
+        "finished\n"
+    );
 }

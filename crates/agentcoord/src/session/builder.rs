@@ -18,6 +18,7 @@ use agentcoord_system::files::real;
 use agentcoord_util::environment::Environment;
 use tempfile::TempDir;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::heartbeat::Heartbeats;
 use super::options::ConnectionOptions;
@@ -43,6 +44,8 @@ pub struct SessionBuilder {
     options: ConnectionOptions,
     uses_settings: bool,
     connection: Option<Connection>,
+    /// Until when its registration waits out an outage, or `None` for no limit.
+    deadline: Option<Instant>,
     temporary: Option<Arc<TempDir>>,
 }
 
@@ -69,6 +72,7 @@ impl SessionBuilder {
             },
             uses_settings: false,
             connection: None,
+            deadline: Some(Instant::now()),
             temporary: None,
         }
     }
@@ -210,6 +214,13 @@ impl SessionBuilder {
         self
     }
 
+    /// Waits out an outage while it registers. See [`Connection::waiting_until`].
+    #[doc(hidden)]
+    pub fn waiting_until(mut self, deadline: Option<Instant>) -> Self {
+        self.deadline = deadline;
+        self
+    }
+
     /// Keeps a temporary directory for as long as the session.
     pub(crate) fn with_temp_dir(mut self, dir: Arc<TempDir>) -> Self {
         self.temporary = Some(dir);
@@ -295,8 +306,14 @@ impl SessionBuilder {
             former_name: None,
         };
 
-        let client =
-            CoordinationClient::register(connection.clone(), &connection, register, cwd.into(), self.temporary).await?;
+        let client = CoordinationClient::register(
+            connection.clone(),
+            &connection.waiting_until(self.deadline),
+            register,
+            cwd.into(),
+            self.temporary,
+        )
+        .await?;
 
         // Of two programs that start together, at least one sees the other, because each registers before it looks.
         if self.connection.is_none() {

@@ -115,7 +115,7 @@ impl LeaseClock {
         let request = ProlongTask::new(&self.task, self.token, 0);
         // This can't fail while the session's heartbeats keep the thread running.
         drop(connection.spawn_background(|connection| {
-            let connection = connection.waiting_until(None).waiting_for_disk_space();
+            let connection = connection.waiting_until(None);
             Box::pin(async move {
                 tokio::select! {
                     () = keep_prolonging(connection, actor, request, ledger, resumed) => {}

@@ -370,7 +370,7 @@ impl CoordinationClient {
     /// Returns a client that waits indefinitely for an unreachable backend. See [`Connection::waiting_until`].
     pub(crate) fn retrying_forever(&self) -> Self {
         Self {
-            connection: self.connection.waiting_until(None).waiting_for_disk_space(),
+            connection: self.connection.waiting_until(None),
             session: Arc::clone(&self.session),
             claim: self.claim,
         }

@@ -75,6 +75,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneApproval, Cl
     // Set this before connecting, so that the first connection waits for an unavailable backend for up to `--wait`.
     context.allow_backend_wait(args.wait);
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    let asked = context.connection().await?.request_approval(&actor, body).await?;
+    let deadline = context.invocation().backend_deadline();
+    let connection = context.connection().await?.waiting_until(deadline);
+    let asked = connection.request_approval(&actor, body).await?;
     wait_for_verdict(context, &actor, &asked, Some(args.wait)).await
 }

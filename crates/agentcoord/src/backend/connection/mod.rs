@@ -87,8 +87,6 @@ pub struct Connection {
     retries_until: Option<Instant>,
     /// Whether a shared server that's full counts as an outage, and is waited for.
     waits_for_room: bool,
-    /// Whether a full disk does too. For most callers, waiting would only delay the error.
-    waits_for_disk_space: bool,
 }
 
 impl fmt::Debug for Connection {
@@ -216,7 +214,6 @@ impl Connection {
             // This is in the past by the first call, so only the configured patience applies.
             retries_until: Some(Instant::now()),
             waits_for_room: true,
-            waits_for_disk_space: false,
         }
     }
 
@@ -231,8 +228,8 @@ impl Connection {
         }
     }
 
-    /// Returns a connection for waiting. During a backend outage, its calls are retried until `deadline`, or forever if
-    /// that's `None`, and always for at least as long as other calls.
+    /// Returns a connection for waiting. During an outage, or while the disk is full, its calls are retried until
+    /// `deadline`, or forever if that's `None`, and always for at least as long as other calls.
     #[must_use]
     pub fn waiting_until(&self, deadline: Option<tokio::time::Instant>) -> Self {
         let extend = |current: Instant| deadline.map(|at| current.max(at.into_std()));

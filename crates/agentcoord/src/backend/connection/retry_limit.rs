@@ -17,18 +17,7 @@ const LONG_OUTAGE_RETRY_DELAY: Duration = Duration::from_millis(500);
 impl Connection {
     pub(crate) fn retry_limit(&self) -> RetryLimit {
         let progress = self.inner.link.progress.clone();
-        RetryLimit {
-            waits_for_disk_space: self.waits_for_disk_space,
-            ..RetryLimit::new(progress, self.config().patience, self.retries_until)
-        }
-    }
-
-    /// Returns a connection that treats a full disk as any other outage.
-    pub(crate) fn waiting_for_disk_space(self) -> Self {
-        Self {
-            waits_for_disk_space: true,
-            ..self
-        }
+        RetryLimit::new(progress, self.config().patience, self.retries_until)
     }
 
     /// Returns for how long the backend has kept writes waiting, in all, since this process first used it.
@@ -50,7 +39,6 @@ pub(crate) struct RetryLimit {
     patience: Duration,
     /// Retries continue at least until this time, or forever if it's `None`.
     until: Option<Instant>,
-    waits_for_disk_space: bool,
     started: Instant,
     /// When the outage began, or `None` before the first failure.
     outage_since: Option<Instant>,
@@ -64,7 +52,6 @@ impl RetryLimit {
             progress,
             patience,
             until,
-            waits_for_disk_space: false,
             started: Instant::now(),
             outage_since: None,
             pause: Duration::ZERO,
@@ -89,11 +76,11 @@ impl RetryLimit {
             .outage_since
             .get_or_insert_with(|| self.progress.quiet_since(self.started));
         let is_long_outage = outage_since.elapsed() >= self.patience;
-        let is_time_up = is_long_outage && self.until.is_some_and(|until| until <= Instant::now());
+        let is_past_deadline = self.until.is_some_and(|until| until <= Instant::now());
+        // A disk rarely gets space back within seconds, so only a call that's waiting anyway waits for that.
+        let is_time_up = is_past_deadline && (is_long_outage || is_disk_full(&error));
 
-        let lacks_space = is_disk_full(&error) && !self.waits_for_disk_space;
-        let is_hopeless = error.disposition() == Disposition::Permanent || lacks_space;
-        if is_hopeless || is_time_up {
+        if is_time_up || error.disposition() == Disposition::Permanent {
             return Err(error);
         }
 

@@ -11,7 +11,6 @@ use agentcoord_core::ids::Id;
 use agentcoord_core::limiter::{AdmitCalls, WaitingCall};
 use agentcoord_core::op::Actor;
 use agentcoord_core::{Disposition, Error, Result, boxed};
-use agentcoord_fs::is_disk_full;
 use agentcoord_system::fork::PerProcess;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
@@ -190,9 +189,7 @@ impl Asker {
     /// Fails the callers that can't wait for the backend to recover. Returns when to ask again.
     fn handle_failure(&mut self, batch: &Batch, error: Error) -> Instant {
         let now = Instant::now();
-        // Only a worker waits out a full disk.
-        let lacks_space = is_disk_full(&error) && !self.shared.line.lock().is_first_a_handler(batch);
-        if error.disposition() == Disposition::Permanent || lacks_space {
+        if error.disposition() == Disposition::Permanent {
             self.shared.line.lock().fail_first(batch, error);
             return now;
         }

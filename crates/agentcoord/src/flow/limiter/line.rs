@@ -301,11 +301,6 @@ impl Line {
         }
     }
 
-    pub(super) fn is_first_a_handler(&self, batch: &Batch) -> bool {
-        let first = batch.numbers.first().and_then(|number| self.callers.get(number));
-        first.is_some_and(|caller| caller.stopped_lease.is_some())
-    }
-
     /// Fails the callers whose time has run out during an outage.
     pub(super) fn fail_overdue(&mut self, batch: &Batch, reason: &str, now: Instant) {
         for (_, caller) in self.callers.range_mut(..batch.end) {

@@ -6,7 +6,6 @@ use std::time::Duration;
 use agentcoord_core::ids::Token;
 use agentcoord_core::stream::{NewPage, PageId};
 use agentcoord_core::{Disposition, Result, boxed};
-use agentcoord_fs::is_disk_full;
 use agentcoord_redis::is_out_of_memory;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep_until};
@@ -177,7 +176,7 @@ async fn send_next_pages(connection: &Connection, streams: &[Arc<Outgoing>]) -> 
     let batch_has_values = pages.iter().any(|page| page.has_values);
     let refusal = match connection.append_pages(pages).await {
         Ok(()) => None,
-        Err(error) if is_out_of_memory(&error) || is_disk_full(&error) => Some(error),
+        Err(error) if is_out_of_memory(&error) => Some(error),
         Err(error) if error.disposition() == Disposition::Permanent => Some(error),
         Err(error) => return Err(error),
     };
