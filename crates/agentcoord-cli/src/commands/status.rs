@@ -7,7 +7,7 @@ use agentcoord::backend::outage::name_server;
 use agentcoord::core::agent::Agent;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::internal::Serving;
-use agentcoord::monitoring::attention::{BacklogReader, Omitted};
+use agentcoord::monitoring::attention::{BacklogReader, MissingWorker, Omitted, list_missing_workers};
 use agentcoord::monitoring::backlog::ReadyBacklog;
 use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord::settings::{GENERIC_REDIS_VARIABLE, Settings};
@@ -40,7 +40,7 @@ use crate::output::inbox::{self, Inbox, IncidentView};
 use crate::output::losses::{LossView, add_loss_line};
 use crate::output::needs::NeedView;
 use crate::output::pause::{PauseView, describe_pauses};
-use crate::output::tags::{TagView, name_tag};
+use crate::output::tags::{TagView, describe_missing_workers, name_tag};
 use crate::output::text::{brief_list, count, join_nonempty};
 use crate::output::{Answer, Format, IntoAnswer, Page, Render, Tone, render, stdout_is_terminal, write};
 use crate::process::{Signals, StopConditions};
@@ -78,6 +78,9 @@ pub(crate) struct View {
     incidents: Vec<IncidentView>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unwell_tags: Vec<TagView>,
+    /// The tags of the ready tasks that no live worker takes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    missing_workers: Vec<MissingWorker>,
     #[serde(skip)]
     inbox: Inbox,
     agents: Vec<AgentView>,
@@ -212,6 +215,7 @@ impl View {
         RESERVED_ROWS
             + expired_rows
             + usize::from(self.backlog.is_some())
+            + usize::from(!self.missing_workers.is_empty())
             + self.describe_unwell_tags().len()
             + run_rows
             + describe_pauses(&self.pauses).len()
@@ -268,6 +272,9 @@ impl View {
         if let Some(backlog) = &self.backlog {
             let tone = if backlog.is_growing() { Tone::Warn } else { Tone::Plain };
             page.toned(tone, format!("backlog {}", backlog.describe()));
+        }
+        if let Some(missing) = describe_missing_workers(&self.missing_workers) {
+            page.toned(Tone::Warn, format!("ready   {missing}"));
         }
         for (index, line) in self.describe_unwell_tags().iter().enumerate() {
             page.toned(
@@ -421,13 +428,18 @@ async fn read_status(context: &Context, reader: &BacklogReader) -> Result<View, 
 
     let store = context.store().await?;
     let connection = context.connection().await?;
-    let read_tasks =
-        async || Ok::<_, CliError>(tokio::try_join!(biased; store.state(), GraphProgress::read_briefly(&store))?);
+    let read_tasks = async || {
+        let missing_workers = list_missing_workers(&store);
+        Ok::<_, CliError>(
+            tokio::try_join!(biased; store.state(), GraphProgress::read_briefly(&store), missing_workers)?,
+        )
+    };
     let max_approvals = (context.options().format == Format::Table).then_some(MAX_READ_APPROVALS);
     let read_pauses = async { Ok(store.pauses().await?) };
     let read_backlog = async { Ok(ReadyBacklog::read(&store).await?) };
     let (survey, tasks, pauses, backlog) = tokio::try_join!(biased; survey_up_to(context, reader, max_approvals), read_tasks(), read_pauses, read_backlog)?;
-    let (mut state, (progress, scheduled)) = if survey.has_evicted { read_tasks().await? } else { tasks };
+    let (mut state, (progress, scheduled), missing_workers) =
+        if survey.has_evicted { read_tasks().await? } else { tasks };
     let Survey {
         inbox,
         agents,
@@ -478,6 +490,7 @@ async fn read_status(context: &Context, reader: &BacklogReader) -> Result<View, 
         omitted: inbox.omitted,
         incidents: inbox.incidents.clone(),
         unwell_tags: inbox.tags.iter().filter(|tag| tag.concern.is_some()).cloned().collect(),
+        missing_workers,
         inbox,
         locks,
         expired_summary: view::summarize_expired(&expired),

@@ -1,12 +1,15 @@
 //! How each tag is doing, as `status`, the dashboard and the metrics show it.
 
 use agentcoord::core::agent::{ANY_TAG, RunEnding};
-use agentcoord::monitoring::attention::{Concern, TagHealth};
+use agentcoord::monitoring::attention::{Concern, MissingWorker, TagHealth};
 use agentcoord_util::duration::format_short;
 use indexmap::IndexMap;
 use serde::Serialize;
 
+use super::text::brief_list;
 use super::{Stamp, ago};
+
+const MAX_LISTED_TAGS: usize = 4;
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct TagView {
@@ -101,4 +104,21 @@ impl TagView {
 /// Returns what to call the tag of a worker, which may name none.
 pub(crate) fn name_tag(tag: &str) -> &str {
     if tag == ANY_TAG { "(any tag)" } else { tag }
+}
+
+/// Says which tags no live worker takes, if there are any.
+pub(crate) fn describe_missing_workers(missing: &[MissingWorker]) -> Option<String> {
+    let describe = |worker: &MissingWorker| {
+        let tasks = match worker.tag.as_str() {
+            ANY_TAG => "tasks without a tag".to_owned(),
+            tag => format!("`{tag}`"),
+        };
+        match &worker.requires[..] {
+            [] => tasks,
+            requires => format!("{tasks} with {}", requires.join(" and ")),
+        }
+    };
+
+    let names = Vec::from_iter(missing.iter().map(describe));
+    (!names.is_empty()).then(|| format!("no live worker takes {}", brief_list(&names, MAX_LISTED_TAGS)))
 }

@@ -7,6 +7,7 @@ mod import;
 mod import_issues;
 mod import_plans;
 mod lifecycle;
+mod missing_workers;
 mod own_ids;
 mod payloads;
 mod queue;

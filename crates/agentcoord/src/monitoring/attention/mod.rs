@@ -9,6 +9,7 @@ mod failures;
 mod incident;
 mod landings;
 mod need;
+mod no_worker;
 mod overdue;
 mod schedules;
 mod tags;
@@ -32,6 +33,8 @@ pub use self::incident::Incident;
 pub use self::incident::{Health, read_health};
 pub use self::landings::{FAILED_LANDING_TAG, report_failed_landing};
 pub use self::need::{BlockedTask, HungAgent, Need, NeedKind, Reason, UnfinishedTask};
+#[doc(hidden)]
+pub use self::no_worker::{MissingWorker, find_missing_workers, list_missing_workers};
 pub use self::overdue::{Holdup, OverdueTasks, Stall};
 #[doc(hidden)]
 pub use self::tags::{Concern, Setback, TagHealth};

@@ -299,8 +299,8 @@ impl<'a> Staff<'a> {
             return left_behind(last);
         }
 
-        let similar = self.find_similar_tag(&tags).filter(|_| !is_cleanup);
-        if self.is_for_coding_agents(record) && (similar.is_none() || record.facts().is_from_plan()) {
+        let similar = find_similar_tag(&tags, self.workers()).filter(|_| !is_cleanup);
+        if is_for_coding_agents(record, self.workforce) && (similar.is_none() || record.facts().is_from_plan()) {
             return None;
         }
         if let Some(cause) = similar.or_else(|| self.find_incapable(record, |tag| tag == ANY_TAG)) {
@@ -315,18 +315,6 @@ impl<'a> Staff<'a> {
         Some((task.since, Holdup::UnknownTag(Vec::from_iter(known))))
     }
 
-    /// Judges a task whose tags no worker has ever named. A service's tasks come with data, or from a program.
-    fn is_for_coding_agents(&self, task: &TaskRecord) -> bool {
-        let facts = task.facts();
-        let is_from_program = task.has_payload == Some(true)
-            || facts.cleanup_of().is_some()
-            || facts.origin().is_some()
-            || facts.group().is_some();
-        let is_about_code = facts.is_from_plan() || task.touches.is_some() || task.issue.is_some();
-
-        is_about_code || (self.workforce.has_had_shell_agent && !is_from_program)
-    }
-
     fn find_incapable(&self, task: &TaskRecord, is_match: impl Fn(&String) -> bool) -> Option<Holdup> {
         let worker = self.workers().find(|worker| worker.tags.iter().any(&is_match))?;
         let mut missing = task.requires.clone();
@@ -338,15 +326,30 @@ impl<'a> Staff<'a> {
             .is_none()
             .then_some(Holdup::Incapable { worker, missing })
     }
+}
 
-    fn find_similar_tag(&self, tags: &[String]) -> Option<Holdup> {
-        self.workers().find_map(|worker| {
-            let own = || worker.tags.iter().map(String::as_str).filter(|tag| *tag != ANY_TAG);
-            let tag = tags.iter().find_map(|tag| suggest::closest(tag, own()))?;
-            Some(Holdup::SimilarTag {
-                worker: worker.name.clone(),
-                tag: tag.to_owned(),
-            })
+/// Judges a task whose tags no worker has ever named. A service's tasks come with data, or from a program.
+pub(super) fn is_for_coding_agents(task: &TaskRecord, workforce: Workforce) -> bool {
+    let facts = task.facts();
+    let is_from_program = task.has_payload == Some(true)
+        || facts.cleanup_of().is_some()
+        || facts.origin().is_some()
+        || facts.group().is_some();
+    let is_about_code = facts.is_from_plan() || task.touches.is_some() || task.issue.is_some();
+
+    is_about_code || (workforce.has_had_shell_agent && !is_from_program)
+}
+
+pub(super) fn find_similar_tag<'a>(
+    tags: &[String],
+    mut workers: impl Iterator<Item = &'a LiveWorker>,
+) -> Option<Holdup> {
+    workers.find_map(|worker| {
+        let own = || worker.tags.iter().map(String::as_str).filter(|tag| *tag != ANY_TAG);
+        let tag = tags.iter().find_map(|tag| suggest::closest(tag, own()))?;
+        Some(Holdup::SimilarTag {
+            worker: worker.name.clone(),
+            tag: tag.to_owned(),
         })
-    }
+    })
 }

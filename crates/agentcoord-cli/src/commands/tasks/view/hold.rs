@@ -1,13 +1,14 @@
 //! What a task is waiting behind, such as a group, a pause or a limiter, and since when.
 
 use agentcoord::backend::Store;
-use agentcoord::core::task::Hold;
-use agentcoord::core::task::{Task, TaskStatus};
+use agentcoord::core::task::{Hold, Task, TaskStatus};
+use agentcoord::monitoring::attention::{MissingWorker, find_missing_workers};
 use serde::Serialize;
 
 use super::wait::with_duration;
 use crate::output::Stamp;
 use crate::output::pause::PauseView;
+use crate::output::tags::describe_missing_workers;
 
 /// How many of the cleanups are named.
 const MAX_CLEANUPS: usize = 10;
@@ -26,6 +27,9 @@ pub(crate) struct HoldView {
     /// The limiter that its handler is waiting in.
     #[serde(skip_serializing_if = "Option::is_none")]
     limiter: Option<String>,
+    /// Its tags, if it's ready and no live worker takes it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    missing_workers: Vec<MissingWorker>,
     /// When it began to wait for a worker, in a limiter or at a step. A task in a line has its creation instead.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) waiting_since: Option<Stamp>,
@@ -57,6 +61,7 @@ impl HoldView {
         }
 
         let since = if task.status == TaskStatus::Pending {
+            view.missing_workers = find_missing_workers(store, &task.record).await?;
             store.ready_times(&[&task.record]).await?.pop()
         } else if let Some((limiter, since)) = store.awaited_limiter(task).await? {
             view.limiter = Some(limiter);
@@ -72,6 +77,9 @@ impl HoldView {
     pub(super) fn describe(&self, status: TaskStatus) -> Option<String> {
         if let Some(limiter) = &self.limiter {
             return Some(format!("limiter {limiter}"));
+        }
+        if let Some(missing) = describe_missing_workers(&self.missing_workers) {
+            return Some(format!("a worker, but {missing}"));
         }
         let is_slow = self.waiting_since.and_then(Stamp::so_far).is_some();
         (status == TaskStatus::Pending && is_slow).then(|| "a worker".to_owned())
