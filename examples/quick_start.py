@@ -5,7 +5,7 @@ def ask_model(prompt: str) -> str:
     return f"Plan: {prompt}"  # Call your model here.
 
 
-@define(max_attempts=5)
+@define()
 def plan(task: Task, goal: str) -> None:
     draft = task.step("draft", ask_model, goal)
     task.approval("review", "Carry out this plan", payload=draft)

@@ -18,8 +18,7 @@ REFUND: ToolParam = {"name": "refund", "input_schema": {"type": "object", "prope
 
 
 def new_ticket(question: str) -> NewTask:
-    # The default of three attempts only lasts a few seconds. Ten outlast a restart of the model's server.
-    return NewTask("Support ticket", payload=question, max_attempts=10)
+    return NewTask("Support ticket", payload=question)
 
 
 def think(messages: list[MessageParam]) -> Message:

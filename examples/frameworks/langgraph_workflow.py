@@ -69,8 +69,7 @@ async def write_post(task: Task) -> str:
 
 async def main(topic: str) -> None:
     async with CoordinationClient.session("writer", use_settings=True) as coord:
-        # The default of three attempts only lasts a few seconds. Ten outlast a restart of the model's server.
-        post = await coord.create_task(topic, tags="post", key=topic, max_attempts=10)
+        post = await coord.create_task(topic, tags="post", key=topic)
         await coord.work(write_post, "post", until_done=True, strict=True)
         print((await coord.wait_task(post)).result())
 

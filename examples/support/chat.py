@@ -9,8 +9,7 @@ from agentcoord import CoordinationClient, Refused
 
 
 def create_chat(coord: CoordinationClient) -> str:
-    # The default of three attempts only lasts a few seconds. Ten outlast a restart of the model's server.
-    return coord.create_task("Support chat", tags="support", max_attempts=10)
+    return coord.create_task("Support chat", tags="support")
 
 
 def open_chat(coord: CoordinationClient) -> str:

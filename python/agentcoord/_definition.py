@@ -27,7 +27,7 @@ R = TypeVar("R")
 
 class Defaults(TypedDict, total=False):
     priority: Priority
-    max_attempts: int
+    max_attempts: int | None
     backoff: Duration | None
     requires: Words
     group_limit: int | None
@@ -255,7 +255,7 @@ def define(
     """Turns a function that takes a task, and optionally a payload, into a `Definition`.
 
     ```python
-    @define(max_attempts=5, timeout=60)
+    @define(timeout=60)
     def draft(task: Task, topic: str) -> str:
         return task.step("ask", ask_model, topic)
 
@@ -270,7 +270,7 @@ def define(
 
     A run that takes longer than `timeout` is stopped as if it had lost its task, and counts as a failed attempt.
     `cleanup` runs as a task of its own, each time that one of these fails for good or is cancelled. It takes the same
-    arguments as the handler, followed by that task's `TaskOutcome`. It has three attempts and no timeout, unless you
+    arguments as the handler, followed by that task's `TaskOutcome`. It has ten attempts and no timeout, unless you
     set `cleanup_attempts` and `cleanup_timeout`.
     """
     if misplaced:

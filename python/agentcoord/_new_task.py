@@ -34,8 +34,8 @@ class NewTask:
     """The paths that the work will change. AgentCoord tries not to hand out a task while its paths are in use."""
     requires: Words = ()
     """The task can only be claimed by a session that has all of these capabilities."""
-    max_attempts: int = 3
-    """How many times the task may be attempted."""
+    max_attempts: int | None = None
+    """How many times the task may be attempted. By default, a library allows ten, and `tasks work` three."""
     backoff: Duration | None = None
     """The delay before the first retry, one second by default. It doubles with each failure."""
     lease: Duration | None = None
@@ -85,7 +85,7 @@ def encode(task: object, trace_context: str | None = None, *, is_subtask: bool =
         "key": parse.optional(parse.text, "key", task.key),
         "touches": parse.paths("touches", task.touches),
         "requires": parse.words("requires", task.requires),
-        "max_attempts": parse.integer("max_attempts", task.max_attempts),
+        "max_attempts": parse.optional(parse.integer, "max_attempts", task.max_attempts),
         "backoff": parse.optional(parse.seconds, "backoff", task.backoff),
         "lease": parse.optional(parse.seconds, "lease", task.lease),
         "delay": parse.optional(parse.time_left, "delay", task.delay),

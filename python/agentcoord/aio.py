@@ -328,7 +328,7 @@ class CoordinationClient:
         key: str | None = None,
         touches: Paths = (),
         requires: Words = (),
-        max_attempts: int = 3,
+        max_attempts: int | None = None,
         backoff: Duration | None = None,
         lease: Duration | None = None,
         delay: Duration | None = None,

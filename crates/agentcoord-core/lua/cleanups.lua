@@ -72,6 +72,7 @@ function cleanups.follow_ending(key, record, member, stopping)
         id = id, title = 'Clean up after task ' .. key, status = 'pending', priority = record.priority, seq = seq,
         tags = {kept.cleanup}, requires = {cleanups.CAPABILITY}, attempt = 0, crashes = 0,
         max_attempts = kept.cleanup_attempts or limits.MAX_ATTEMPTS,
+        has_default_attempts = not kept.cleanup_attempts or nil,
         created_by = record.created_by, created_at = wall, key = 'cleanup-of/' .. key, reason = task.PLAIN,
         -- The run's worker wakes it sooner.
         retry_at = stopping and now + limits.CLEANUP_DELAY,

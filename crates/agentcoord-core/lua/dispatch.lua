@@ -26,6 +26,9 @@ end
 function task.store_claim(key, record, request)
     local lease = request.lease or record.lease or request.fallback
     record.deadline = lease and now + lease
+    if record.has_default_attempts then
+        record.max_attempts = request.default_attempts or limits.MAX_ATTEMPTS
+    end
     put('task', key, record)
     claimed_tasks[#claimed_tasks + 1] = key
     if workflow.new_claims and not workflow.has_history(record.id) then

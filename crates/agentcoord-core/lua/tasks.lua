@@ -40,6 +40,8 @@ function task.insert(new, created_by, options, holder)
     local record = copy('task', new)
     record.status = 'pending'
     record.attempt = 0
+    record.max_attempts = new.max_attempts or limits.MAX_ATTEMPTS
+    record.has_default_attempts = not new.max_attempts or nil
     record.crashes = 0
     record.seq = next_seq()
     record.created_by = created_by

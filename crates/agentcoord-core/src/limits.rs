@@ -36,7 +36,9 @@ pub const RECONNECT: u64 = 10_000; // ms
 
 /// Default duration of a claim made with `tasks claim`. To override it, pass `--ttl` for the claim or the task.
 pub const SHELL_TASK_LEASE: u64 = 3_600_000; // ms
-/// Default number of attempts per task.
+/// Default number of attempts for a task that a library runs.
+pub const LIBRARY_ATTEMPTS: u32 = 10;
+/// Default number of attempts under `tasks work` or `team`, or for a claim from the CLI or MCP.
 pub const MAX_ATTEMPTS: u32 = 3;
 /// Number of worker crashes after which a task is marked as dead.
 pub const MAX_CRASHES: u32 = 3;
@@ -115,6 +117,8 @@ pub const FULL_SNOOZE: u64 = 30_000; // ms
 
 /// Default time allowed for a decision.
 pub const APPROVAL_EXPIRY: u64 = 3_600_000; // ms
+/// Default time allowed for a decision that a workflow has asked for.
+pub const WORKFLOW_APPROVAL_EXPIRY: u64 = 604_800_000; // ms
 /// Maximum eligible voters per request. The same limit applies to the quorum.
 pub const VOTERS: usize = 32;
 /// Maximum size of a vote's signature.

@@ -31,7 +31,7 @@ pub(crate) struct TaskOptions {
     pub(crate) touches: Vec<String>,
     #[pyo3(from_py_with = from_list)]
     requires: Vec<String>,
-    max_attempts: i64,
+    max_attempts: Option<i64>,
     backoff: Option<f64>,
     lease: Option<f64>,
     delay: Option<f64>,
@@ -53,9 +53,10 @@ impl TaskOptions {
         let in_millis = |field, value: Option<f64>| value.map(|value| seconds(field, value).map(millis)).transpose();
 
         let not_before = self.start_time()?;
-        let mut task = NewTask::titled(self.title)
-            .priority(priority(&self.priority)?)
-            .max_attempts(in_range("max_attempts", self.max_attempts, 1..=1_000)?);
+        let mut task = NewTask::titled(self.title).priority(priority(&self.priority)?);
+        if let Some(attempts) = self.max_attempts {
+            task.max_attempts = Some(in_range("max_attempts", attempts, 1..=1_000)?);
+        }
         task.not_before = not_before;
         task.backoff = in_millis("backoff", self.backoff)?.map(Backoff::from_pause);
         task.lease = in_millis("lease", self.lease)?;

@@ -263,6 +263,7 @@ impl Step {
                 payload,
                 diff,
                 quorum: in_range("quorum", quorum, 1..=limits::VOTERS as u32).map_err(fatal)?,
+                expires_in: limits::WORKFLOW_APPROVAL_EXPIRY,
                 ..RequestApproval::new(call.name(), description)
             };
             if let Some(expiry) = expires_in {

@@ -17,8 +17,10 @@ const LAST_OUTPUT_WAIT: Duration = Duration::from_secs(2);
 impl<F: FrontEnd> Job<F> {
     /// Runs the worker, and returns once all its commands are gone.
     pub async fn run(self: &Arc<Self>, worker: Worker) -> agentcoord::Result<WorkerSummary> {
+        // Each attempt can be a coding agent's whole session.
         let worker = worker
             .pause_after_failures()
+            .default_attempts(agentcoord::core::limits::MAX_ATTEMPTS)
             .until(self.shutdown.reach(Stage::Finish))
             .release_when(self.shutdown.reach(Stage::Release));
 

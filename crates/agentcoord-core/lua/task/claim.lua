@@ -1,5 +1,5 @@
 -- task/claim: claims a specific task or the best match, or waits for one.
--- request {id, tags, lease, fallback, wait}
+-- request {id, tags, lease, fallback, wait, default_attempts}
 -- returns claimed {key, attempt, token} | queued {ticket, tick_in?} | nothing {pending} | lapsed {ticket}
 
 local function claim_by_id(request, actor)
@@ -46,6 +46,7 @@ local function claim_next(request, actor)
         seq = next_seq(), session = actor.id, agent = actor.session.agent, name = actor.session.name,
         tags = request.tags, capabilities = capabilities, since = wall, lease = request.lease,
         deadline = request.wait and now + request.wait, fallback = request.fallback,
+        default_attempts = request.default_attempts,
     }
 
     put('task_ticket', ticket, waiter)

@@ -28,7 +28,7 @@ local function end_tasks(actor, ends)
     return answers, any_ended
 end
 
--- Claims the best tasks that match a filter {tags, lease, most}. A search that's too complex just claims nothing,
+-- Claims the best tasks that match the request's `claim`. A search that's too complex just claims nothing,
 -- because a refusal would undo the outcomes that this turn has recorded.
 local function claim_best(actor, filter)
     local capabilities = cleanups.capabilities_for(actor, filter.tags)

@@ -31,6 +31,8 @@ pub(super) fn check_claim_options(tags: &[String], lease: Option<u64>, wait: Opt
 /// - `claim_by_id_names_the_owner_when_taken`.
 /// - `claim_recovers_from_a_missed_offer`: it doesn't keep tasks from others, or miss any that arrived in the
 ///   meantime.
+/// - `a_task_without_a_limit_gets_its_claims_attempts`, however it's claimed.
+/// - `a_claims_attempts_decide_when_a_task_is_dead`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClaimTask {
     /// A specific task to claim immediately, regardless of its tags. If `None`, the best match is claimed.
@@ -45,6 +47,8 @@ pub struct ClaimTask {
     pub fallback: Option<u64>,
     /// How long to wait for a task, in milliseconds. 0 returns immediately, and `None` waits indefinitely.
     pub wait: Option<u64>,
+    /// How many attempts the task gets, unless it has set its own limit.
+    pub default_attempts: u32,
 }
 
 impl ClaimTask {
@@ -59,6 +63,7 @@ impl ClaimTask {
             lease: None,
             fallback: None,
             wait: None,
+            default_attempts: limits::MAX_ATTEMPTS,
         }
     }
 }

@@ -37,8 +37,8 @@ pub struct NewTask {
     pub tags: Vec<String>,
     /// The capabilities an agent needs in order to claim it. All of them are required.
     pub requires: Vec<String>,
-    /// The maximum number of attempts.
-    pub max_attempts: u32,
+    /// The maximum number of attempts. If `None`, the default of whatever claims the task applies.
+    pub max_attempts: Option<u32>,
     /// The lease for claims that don't set their own, in milliseconds. If `None`, the claim's `fallback` applies.
     pub lease: Option<u64>,
     /// The delays between retries. If `None`, the default [`Backoff`] applies.
@@ -97,7 +97,7 @@ impl NewTask {
             priority: limits::PRIORITY,
             tags: Vec::new(),
             requires: Vec::new(),
-            max_attempts: limits::MAX_ATTEMPTS,
+            max_attempts: None,
             lease: None,
             backoff: None,
             not_before: None,
@@ -118,7 +118,7 @@ impl NewTask {
     ///
     /// ```
     /// # use agentcoord_core::task::NewTask;
-    /// let template = NewTask::titled("Resize an image").tag("images").max_attempts(5);
+    /// let template = NewTask::titled("Resize an image").tag("images").priority(5);
     ///
     /// let logo = template.with_new_id().payload("logo.png")?;
     /// let banner = template.with_new_id().payload("banner.png")?;
@@ -188,7 +188,8 @@ impl NewTask {
             &u64::from(self.priority),
             &self.tags,
             &self.requires,
-            &u64::from(self.max_attempts),
+            // Releases have to agree on the digest, whatever their defaults.
+            &u64::from(self.max_attempts.unwrap_or(3)),
             &self.lease,
             &self.backoff,
             &self.depends_on,
@@ -214,7 +215,7 @@ impl NewTask {
         check::names("requires", &self.requires, limits::TAGS)?;
         check_sorted("requires", &self.requires)?;
 
-        check::range("max_attempts", self.max_attempts.into(), 1, 1_000)?;
+        check::range("max_attempts", self.max_attempts.unwrap_or(1).into(), 1, 1_000)?;
         check::duration("lease", self.lease)?;
         if let Some(backoff) = &self.backoff {
             backoff.validate()?;
@@ -278,7 +279,8 @@ impl From<NewTask> for TaskRecord {
             priority: new.priority,
             tags: new.tags,
             requires: new.requires,
-            max_attempts: new.max_attempts,
+            max_attempts: new.max_attempts.unwrap_or(limits::MAX_ATTEMPTS),
+            has_default_attempts: new.max_attempts.is_none().then_some(true),
             lease: new.lease,
             key: new.key,
             has_description: new.has_description.then_some(true),
@@ -299,6 +301,7 @@ impl From<NewTask> for TaskRecord {
 /// # Behavior
 /// - `create_hands_off_to_the_longest_waiting_agent`.
 /// - `idempotency_key_returns_the_first_task`, but reusing the key with different content is refused.
+/// - `no_limit_repeats_a_task_with_three_attempts`.
 /// - `an_issue_has_one_task`, even when several agents create it.
 /// - `paths_that_cannot_be_locked_are_refused` in `touches`.
 /// - `an_expired_idempotency_key_is_free`.

@@ -27,7 +27,7 @@ record! {
         requires: Vec<String>,
         /// The number of attempts so far.
         attempt: u32,
-        /// The maximum number of attempts.
+        /// The maximum number of attempts. If its creator set none, it's the last claim's default, or 3 before that.
         max_attempts: u32,
         /// The number of times it has lost its worker.
         crashes: u32,
@@ -100,7 +100,9 @@ record! {
         /// What its note, error or title stands for. Read it through [`TaskRecord::facts`], because it's missing if an
         /// earlier release was the last to write the task.
         #[doc(hidden)]
-        reason: TaskReason
+        reason: TaskReason,
+        /// Whether each claim sets `max_attempts`. A release that drops this keeps the number that's stored.
+        has_default_attempts: bool
     }
 }
 
@@ -221,7 +223,8 @@ record! {
     /// any queue.
     TaskTicketRecord {
         seq: u64, session: Id, agent: String, name: String, tags: Vec<String>, capabilities: Vec<String>, since: WallMs;
-        lease: u64, deadline: LeaseMs, offered: String, away: bool, fallback: u64
+        lease: u64, deadline: LeaseMs, offered: String, away: bool, fallback: u64;
+        default_attempts: u32
     }
 }
 

@@ -75,10 +75,11 @@ impl NewTask {
         self
     }
 
-    /// Sets how many attempts the task gets. The default is 3.
+    /// Sets how many attempts the task gets. By default, a library gives it ten, which last for about eight minutes,
+    /// and `tasks work` or a coding agent gives it three.
     #[must_use]
     pub fn max_attempts(mut self, attempts: u32) -> Self {
-        self.max_attempts = attempts;
+        self.max_attempts = Some(attempts);
         self
     }
 

@@ -90,6 +90,8 @@ pub struct NextTasks {
     pub tags: Vec<String>,
     /// As in [`ClaimTask`].
     pub lease: Option<u64>,
+    /// As in [`ClaimTask`].
+    pub default_attempts: u32,
     /// The maximum number of tasks to claim, up to [`limits::TURN`].
     pub most: usize,
 }
@@ -101,6 +103,7 @@ impl NextTasks {
         Self {
             tags: ClaimTask::new(tags).tags,
             lease: None,
+            default_attempts: limits::MAX_ATTEMPTS,
             most,
         }
     }

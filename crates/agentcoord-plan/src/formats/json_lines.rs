@@ -201,7 +201,7 @@ fn build_task(root: &Path, fields: TaskFields) -> Result<NewTask, LineError> {
     task.touches = touches.iter().map(ToString::to_string).collect();
 
     if let Some(max_attempts) = fields.max_attempts {
-        task.max_attempts = parse_integer("max_attempts", &max_attempts, "1 to 1000")?;
+        task.max_attempts = Some(parse_integer("max_attempts", &max_attempts, "1 to 1000")?);
     }
     if let Some(lease) = fields.lease {
         task.lease = Some(parse_millis("lease", lease)?);
@@ -276,7 +276,7 @@ mod tests {
 
         let ParsedLine { task, references, .. } = parse(text).expect("valid").expect("a task");
         assert_eq!(task.priority, 5);
-        assert_eq!(task.max_attempts, 4);
+        assert_eq!(task.max_attempts, Some(4));
         assert_eq!(task.lease, Some(120_000));
         assert_eq!(task.payload, None);
         assert_eq!(task.not_before, Some(1_000));

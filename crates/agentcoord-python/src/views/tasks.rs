@@ -164,6 +164,10 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
         Some(wait) if wait.cause != WaitCause::Sleep => None,
         _ => task.next_attempt_at.or(stored.not_before),
     };
+    let max_attempts = match (stored.has_default_attempts, stored.attempt) {
+        (Some(true), 0) => agentcoord::core::limits::LIBRARY_ATTEMPTS,
+        _ => stored.max_attempts,
+    };
     let (key, parent_id) = match stored.facts().origin() {
         Some(origin) => (None, Some(origin.task)),
         None if stored.facts().cleanup_of().is_some() => (None, None),
@@ -190,7 +194,7 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
         cleanup_of = stored.facts().cleanup_of(),
         waiting_for = wait.map(|wait| wait_record(py, wait)).transpose()?,
         attempt = stored.attempt,
-        max_attempts = stored.max_attempts,
+        max_attempts = max_attempts,
         created_by = stored.created_by,
         created_at = moment(stored.created_at),
         scheduled_for = start.filter(|_| stored.status == TaskStatus::Scheduled).map(moment),

@@ -94,7 +94,8 @@ impl<'scope, 'run> Seat<'scope, 'run> {
             let room = self.run.pool.reserve().await;
 
             let tag = self.run.tag.borrow().clone();
-            match self.client.claim_task(tag.as_str()).wait(Duration::MAX).await {
+            let claim = self.client.claim_task(tag.as_str()).wait(Duration::MAX);
+            match claim.default_attempts(agentcoord::core::limits::MAX_ATTEMPTS).await {
                 Ok(Some(task)) => {
                     let detail = task.detail().clone();
                     return Claimed { detail, room };

@@ -288,7 +288,7 @@ pub async fn task_is_pruned_after_its_dependents_finish(scene: Scene) {
     let system = scene.system().await;
     let mut first = NewTask::titled("first");
     first.priority = 5;
-    first.max_attempts = 2;
+    first.max_attempts = Some(2);
     first.backoff = Some(Backoff {
         first: 0,
         most: 0,

@@ -10,6 +10,7 @@ pub mod cancelling;
 pub mod claims;
 pub mod cleanups;
 pub mod deadlocks;
+pub mod default_attempts;
 pub mod delegation;
 pub mod dependencies;
 pub mod dispatch;

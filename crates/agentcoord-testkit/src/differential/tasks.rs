@@ -32,7 +32,7 @@ impl Generator {
         } else {
             Vec::new()
         };
-        task.max_attempts = 1 + u32::try_from(self.random.below(4)).unwrap_or(0);
+        task.max_attempts = [Some(1), Some(2), None, Some(4)][self.random.below(4)];
         let lease = 1 + self.random.number() % 5_000;
         task.lease = self.maybe(3, lease);
         let key = format!("key {}", self.random.below(6));
@@ -197,6 +197,7 @@ impl Generator {
         };
         let lease = 1 + self.random.number() % 5_000;
         let claim = NextTasks {
+            default_attempts: 2,
             lease: self.maybe(3, lease),
             ..NextTasks::new(self.pick_claim_tags(), limit)
         };
@@ -257,6 +258,7 @@ impl Generator {
             8..17 => {
                 let actor = self.pick_actor();
                 let mut body = ClaimTask::new(self.pick_claim_tags());
+                body.default_attempts = [3, 2, 5][body.tags.len() % 3];
                 let typed = self.pick_task();
                 body.id = self.maybe(6, typed);
 

@@ -67,7 +67,7 @@ pub(crate) struct Settings {
     cleanup_attempts: Option<u32>,
     group_limit: Option<u32>,
     priority: u8,
-    max_attempts: u32,
+    max_attempts: Option<u32>,
     backoff: Option<Duration>,
     requires: &'static [&'static str],
 }
@@ -99,7 +99,7 @@ impl<P, R> Definition<P, R> {
             cleanup_attempts: None,
             group_limit: None,
             priority: limits::PRIORITY,
-            max_attempts: limits::MAX_ATTEMPTS,
+            max_attempts: None,
             backoff: None,
             requires: &[],
         };
@@ -130,8 +130,8 @@ impl<P, R> Definition<P, R> {
         self
     }
 
-    /// Gives its tasks a cleanup with this many attempts instead of three, so that it can outlast an outage. The delay
-    /// between them doubles from one second, and whatever comes next waits for all of them.
+    /// Gives its tasks a cleanup with this many attempts instead of ten. The delay between them doubles from one
+    /// second, and whatever comes next waits for all of them.
     #[must_use]
     pub const fn cleanup_attempts(mut self, attempts: u32) -> Self {
         self.settings.cleanup_attempts = Some(attempts);
@@ -162,7 +162,7 @@ impl<P, R> Definition<P, R> {
     /// Sets the default for [`NewTask::max_attempts()`].
     #[must_use]
     pub const fn max_attempts(mut self, attempts: u32) -> Self {
-        self.settings.max_attempts = attempts;
+        self.settings.max_attempts = Some(attempts);
         self
     }
 

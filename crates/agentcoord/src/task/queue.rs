@@ -9,7 +9,7 @@ use agentcoord_core::task::{
 };
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::RestartTask;
-use agentcoord_core::{Error, Result};
+use agentcoord_core::{Error, Result, limits};
 
 use super::{Tags, Task, claim};
 use crate::paths::lock_paths::lock_paths;
@@ -50,7 +50,7 @@ impl CoordinationClient {
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let coord = agentcoord::testing::TempWorkspace::new()?.session("amber").await?;
-    /// let template = NewTask::titled("Resize an image").tag("images").max_attempts(5);
+    /// let template = NewTask::titled("Resize an image").tag("images").priority(5);
     /// let mut tasks = Vec::new();
     /// for file in ["logo.png", "banner.png"] {
     ///     tasks.push(template.with_new_id().payload(file)?);
@@ -225,6 +225,7 @@ impl CoordinationClient {
     pub fn claim_task(&self, tags: impl Tags) -> ClaimBuilder<'_> {
         let request = ClaimTask {
             wait: Some(0),
+            default_attempts: limits::LIBRARY_ATTEMPTS,
             ..ClaimTask::new(tags.into_list())
         };
         ClaimBuilder { client: self, request }
@@ -247,6 +248,7 @@ impl CoordinationClient {
         let request = ClaimTask {
             id: Some(id.to_owned()),
             wait: Some(0),
+            default_attempts: limits::LIBRARY_ATTEMPTS,
             ..ClaimTask::new(Vec::new())
         };
 
@@ -271,6 +273,13 @@ pub struct ClaimBuilder<'a> {
 }
 
 impl ClaimBuilder<'_> {
+    /// Sets how many attempts the task gets if it has no limit of its own.
+    #[doc(hidden)]
+    pub fn default_attempts(mut self, attempts: u32) -> Self {
+        self.request.default_attempts = attempts;
+        self
+    }
+
     /// Sets how long to wait for a task. Pass `Duration::MAX` to wait indefinitely. The default is not to wait.
     pub fn wait(mut self, wait: Duration) -> Self {
         self.request.wait = timeout_millis(wait);

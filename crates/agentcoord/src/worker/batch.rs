@@ -216,6 +216,7 @@ impl Batch {
         let wanted = self.entries.iter().filter(|entry| entry.takes_next).count();
         let claim = (wanted > 0).then(|| NextTasks {
             lease: self.batcher.claim.lease,
+            default_attempts: self.batcher.claim.default_attempts,
             ..NextTasks::new(self.batcher.claim.tags.clone(), wanted)
         });
         TurnTasks::new(ends, claim)

@@ -69,7 +69,10 @@ impl CoordinationClient {
         Worker {
             client: self.retrying_forever(),
             config: SlotConfig {
-                claim: ClaimTask::new(tags.into_list()),
+                claim: ClaimTask {
+                    default_attempts: agentcoord_core::limits::LIBRARY_ATTEMPTS,
+                    ..ClaimTask::new(tags.into_list())
+                },
                 concurrency: 1,
                 limit: u64::MAX,
                 until: Until::Stopped,
@@ -162,6 +165,13 @@ impl Worker {
     /// Sets how many tasks can run at once. The default, and the minimum, is 1.
     pub fn concurrency(mut self, slots: usize) -> Self {
         self.config.concurrency = slots.max(1);
+        self
+    }
+
+    /// Sets how many attempts a task gets if it has no limit of its own.
+    #[doc(hidden)]
+    pub fn default_attempts(mut self, attempts: u32) -> Self {
+        self.config.claim.default_attempts = attempts;
         self
     }
 

@@ -49,7 +49,10 @@ impl Task {
     pub fn approval(&self, name: impl Into<String>, description: impl Into<String>) -> TaskApprovalBuilder<'_> {
         TaskApprovalBuilder {
             task: self,
-            request: RequestApproval::new(name, description),
+            request: RequestApproval {
+                expires_in: agentcoord_core::limits::WORKFLOW_APPROVAL_EXPIRY,
+                ..RequestApproval::new(name, description)
+            },
             payload: None,
         }
     }
@@ -320,7 +323,7 @@ impl TaskApprovalBuilder<'_> {
         self
     }
 
-    /// Sets how long the request stays open. Defaults to an hour.
+    /// Sets how long the request stays open. Defaults to seven days.
     pub fn expires_in(mut self, expiry: Duration) -> Self {
         self.request.expires_in = millis(expiry);
         self

@@ -14,7 +14,6 @@ pub(super) const RELEASE: Definition<Option<String>, bool> = Definition::new("re
 
 const NOTES_FILE: &str = "release-notes.txt";
 const NOTES: &str = "Release 1.4 is the team's work.";
-const APPROVAL_EXPIRY: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// Handles a release. With `crash`, the process is killed as soon as its step is saved.
 pub(super) async fn release(
@@ -33,7 +32,7 @@ pub(super) async fn release(
     if let Some(diff) = diff {
         request = request.diff(diff);
     }
-    match request.expires_in(APPROVAL_EXPIRY).await {
+    match request.await {
         Ok(_) => Ok(true),
         Err(WorkflowError::Denied { .. }) => Ok(false),
         Err(error) => Err(error.into()),

@@ -45,7 +45,7 @@ pub(super) struct TaskFields {
     /// work
     #[arg(long, value_name = "PATH")]
     touches: Vec<String>,
-    /// Maximum number of attempts [default: 3]
+    /// Maximum number of attempts [default: 3, or 10 if a library runs the task]
     #[arg(long, value_name = "N")]
     max_attempts: Option<u32>,
     /// Delay before the first retry, doubling after each failure up to 10m; 0 retries immediately [default: 1s]
@@ -84,7 +84,7 @@ impl TaskFields {
             .map(ToString::to_string)
             .collect();
 
-        task.max_attempts = self.max_attempts.unwrap_or(task.max_attempts);
+        task.max_attempts = self.max_attempts;
         task.lease = self.lease.map(duration::millis);
         task.backoff = self.backoff.map(|pause| Backoff::from_pause(duration::millis(pause)));
 

@@ -82,6 +82,7 @@ pub(super) fn follow_ending(
         tags: vec![tag],
         requires: vec![CLEANUP_CAPABILITY.to_owned()],
         max_attempts: kept.cleanup_attempts.unwrap_or(limits::MAX_ATTEMPTS),
+        has_default_attempts: kept.cleanup_attempts.is_none().then_some(true),
         created_by: task.created_by.clone(),
         created_at: txn.wall,
         key: Some(cleanup_key(key)),

@@ -18,6 +18,7 @@ use super::paused::{find_pause, set_aside};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, RequestNo, Ticket};
 use crate::key_table::KeyKind;
+use crate::limits;
 use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
 use crate::op::{Answer, decode};
 use crate::record::{KeyRecord, TaskRecord, TaskTicketRecord};
@@ -31,6 +32,24 @@ use crate::workflow::steps_of;
 /// Waiting claims take turns checking for due items, this many milliseconds apart. The more claims are waiting, the
 /// less often each one checks.
 const CHECK_INTERVAL_MS: u64 = 10;
+
+/// The fields of a [`ClaimTask`] that apply to the task that it gets.
+#[derive(Clone, Copy)]
+struct Terms {
+    lease: Option<u64>,
+    fallback: Option<u64>,
+    default_attempts: u32,
+}
+
+impl From<&ClaimTask> for Terms {
+    fn from(request: &ClaimTask) -> Self {
+        Self {
+            lease: request.lease,
+            fallback: request.fallback,
+            default_attempts: request.default_attempts,
+        }
+    }
+}
 
 pub(in crate::machine) fn claim(txn: &mut Transaction<'_>, request: ClaimTask) -> TransactionResult<Claim> {
     let actor = txn.require_actor()?;
@@ -71,7 +90,7 @@ fn claim_by_id(
     {
         return Err(Policy::NotCapable.refuse_value(missing).into());
     }
-    assign_to_actor(txn, actor, key, task, request.lease, request.fallback).map(Claim::Claimed)
+    assign_to_actor(txn, actor, key, task, Terms::from(request)).map(Claim::Claimed)
 }
 
 fn require_not_held(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord) -> TransactionResult<()> {
@@ -96,7 +115,7 @@ fn claim_next(txn: &mut Transaction<'_>, actor: SessionActor, request: ClaimTask
     let wanted = Wanted::new(&request.tags, &capabilities);
     let Choice { mut tasks, is_partial } = choose_tasks(txn, &actor, wanted, 1)?;
     if let Some((key, task)) = tasks.pop() {
-        return assign_to_actor(txn, &actor, key, task, request.lease, request.fallback).map(Claim::Claimed);
+        return assign_to_actor(txn, &actor, key, task, Terms::from(&request)).map(Claim::Claimed);
     }
 
     if request.wait == Some(0) {
@@ -124,6 +143,7 @@ fn claim_next(txn: &mut Transaction<'_>, actor: SessionActor, request: ClaimTask
         offered: None,
         away: None,
         fallback: request.fallback,
+        default_attempts: Some(request.default_attempts),
     };
 
     txn.put(ticket.as_str(), &waiter)?;
@@ -144,9 +164,14 @@ pub(super) fn claim_best(
         result => result?.tasks,
     };
 
+    let terms = Terms {
+        lease: filter.lease,
+        fallback: None,
+        default_attempts: filter.default_attempts,
+    };
     tasks
         .into_iter()
-        .map(|(key, task)| assign_to_actor(txn, actor, key, task, filter.lease, None))
+        .map(|(key, task)| assign_to_actor(txn, actor, key, task, terms))
         .collect()
 }
 
@@ -167,13 +192,12 @@ fn assign_to_actor(
     actor: &SessionActor,
     key: String,
     mut task: TaskRecord,
-    lease: Option<u64>,
-    fallback: Option<u64>,
+    terms: Terms,
 ) -> TransactionResult<ClaimRef> {
     let ticket = Ticket::of(&txn.call.client, txn.call.request);
     let SessionActor { id, session } = actor;
     begin_claim(txn, &mut task, id, &session.agent, &session.name, ticket)?;
-    store_claim(txn, key, task, lease, fallback)
+    store_claim(txn, key, task, terms)
 }
 
 /// Assigns a task to a session. The caller then stores it.
@@ -207,11 +231,17 @@ fn store_claim(
     txn: &mut Transaction<'_>,
     key: String,
     mut task: TaskRecord,
-    lease: Option<u64>,
-    fallback: Option<u64>,
+    terms: Terms,
 ) -> TransactionResult<ClaimRef> {
     // The claim's lease overrides the task's own. With no lease at all, the claim lasts as long as its session.
-    task.deadline = lease.or(task.lease).or(fallback).map(|lease| txn.now + lease);
+    task.deadline = terms
+        .lease
+        .or(task.lease)
+        .or(terms.fallback)
+        .map(|lease| txn.now + lease);
+    if task.has_default_attempts.is_some() {
+        task.max_attempts = terms.default_attempts;
+    }
     txn.put(&key, &task)?;
     txn.claimed_tasks.push(key.clone());
     if txn.new_claims.is_some() && !has_history(txn, &task.id)? {
@@ -490,7 +520,12 @@ pub(in crate::machine) fn confirm(txn: &mut Transaction<'_>, request: ConfirmTas
     txn.delete::<TaskTicketRecord>(ticket.as_str())?;
     task.offer = None;
     task.claimed_at = Some(txn.wall);
-    store_claim(txn, key, task, waiter.lease, waiter.fallback).map(Claim::Claimed)
+    let terms = Terms {
+        lease: waiter.lease,
+        fallback: waiter.fallback,
+        default_attempts: waiter.default_attempts.unwrap_or(limits::MAX_ATTEMPTS),
+    };
+    store_claim(txn, key, task, terms).map(Claim::Claimed)
 }
 
 pub(in crate::machine) fn withdraw(txn: &mut Transaction<'_>, request: WithdrawTask) -> TransactionResult<Withdrawn> {

@@ -185,6 +185,8 @@ fn describe_attempt(task: &TaskView) -> String {
             task.attempt,
             task.max_attempts + refunded
         ),
+        // The limit depends on what claims the task next.
+        None if task.has_default_attempts && task.attempt == 0 => "0".to_owned(),
         None => format!("{} of {}", task.attempt, task.max_attempts),
     };
     match task.crashes {

@@ -70,6 +70,8 @@ pub(crate) struct TaskView {
     retry_at: Option<Stamp>,
     attempt: u32,
     max_attempts: u32,
+    #[serde(skip)]
+    has_default_attempts: bool,
     crashes: u32,
     claimed_by: Option<String>,
     claimed_at: Option<Stamp>,
@@ -212,6 +214,7 @@ impl From<Task> for TaskView {
             retry_at,
             attempt: task.attempt,
             max_attempts: task.max_attempts,
+            has_default_attempts: task.has_default_attempts.is_some(),
             crashes: task.crashes,
             claimed_by: task.name,
             claimed_at: task.claimed_at.map(Stamp),

@@ -1,0 +1,64 @@
+"""What a service gets without setting any options."""
+
+import json
+import subprocess
+from datetime import timedelta
+
+import pytest
+from agentcoord import define
+from agentcoord.testing import WorkflowTest
+
+
+def test_a_task_and_its_cleanup_get_ten_attempts(home):
+    calls = []
+
+    def undo(task, ended):
+        calls.append("undo")
+        raise ConnectionError
+
+    @define(cleanup=undo)
+    def index(task):
+        calls.append("index")
+        raise ConnectionError
+
+    with WorkflowTest([index]) as test:
+        test.start(index.new())
+        assert test.task().status == "dead"
+    assert calls == ["index"] * 10 + ["undo"] * 10
+
+
+def test_a_workflows_approval_waits_for_seven_days(home):
+    with WorkflowTest(lambda task: task.approval("publish", "Publish it").id) as test:
+        test.start()
+        request = test.request()
+        assert request.expires_at - request.requested_at == timedelta(days=7)
+        test.skip_time(timedelta(days=6))
+        test.approve()
+        assert test.result() == request.id
+
+
+def test_a_library_gives_ten_attempts_to_a_task_from_a_shell(coord, agentcoord):
+    ids = [agentcoord("-o", "id", "tasks", "add", "Summarize").strip() for _ in range(4)]
+    assert coord.claim_task() is not None
+    assert coord.claim_task_by_id(ids[1]) is not None
+    # The second of these is claimed by the request that completes the first.
+    assert coord.work(lambda task: None, until_empty=True, limit=2).completed == 2
+
+    for task in ids:
+        assert json.loads(agentcoord("--json", "tasks", "show", task))["data"]["task"]["max_attempts"] == 10
+
+
+@pytest.mark.parametrize(("limit", "attempts"), [(None, 3), (4, 4)])
+def test_a_command_gets_three_attempts_at_a_librarys_task(coord, limit, attempts):
+    task = coord.create_task("Fix the build", backoff=0, max_attempts=limit)
+    assert coord.tasks.get(task).max_attempts == (limit or 10)
+
+    subprocess.run(["agentcoord", "tasks", "work", "--until-done", "--", "false"], capture_output=True)
+    ended = coord.tasks.get(task)
+    assert (ended.status, ended.attempt, ended.max_attempts) == ("dead", attempts, attempts)
+
+
+def test_a_coding_agent_gets_three_attempts_at_a_librarys_task(coord, agentcoord):
+    task = coord.create_task("Fix the build")
+    agentcoord("--as", "wren", "tasks", "claim")
+    assert coord.tasks.get(task).max_attempts == 3
