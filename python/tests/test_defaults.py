@@ -62,3 +62,29 @@ def test_a_coding_agent_gets_three_attempts_at_a_librarys_task(coord, agentcoord
     task = coord.create_task("Fix the build")
     agentcoord("--as", "wren", "tasks", "claim")
     assert coord.tasks.get(task).max_attempts == 3
+
+
+def test_a_small_tenant_doesnt_wait_for_a_large_ones_subtasks_or_cleanups(coord):
+    runs = []
+
+    @define(cleanup=lambda task, tenant, ended: runs.append(tenant))
+    def index(task, tenant):
+        assert task.group is None
+        runs.append(tenant)
+
+    @define(group_limit=2, cleanup=lambda task, tenant, ended: runs.append(tenant))
+    def upload(task, tenant):
+        task.subtasks("pages", [index.new(tenant)] * (40 if tenant == "acme" else 1))
+
+    coord.create_tasks(upload.new(tenant, group=tenant) for tenant in ["acme", "zenith"])
+    assert coord.work([upload, index], until_done=True).failed == 0
+    assert (runs.index("zenith"), len(runs)) == (2, 41)
+    assert len(coord.tasks.list(group="acme~sub1")) == 40
+
+    runs.clear()
+    coord.create_tasks(upload.new("acme", group="acme") for _ in range(40))
+    coord.cancel_tasks(group="acme", reason="They have unsubscribed")
+    coord.create_task(upload.new("zenith", group="zenith"))
+    coord.work([upload, index], until_done=True)
+    assert runs.index("zenith") < 8
+    assert len(runs) == 41

@@ -68,7 +68,7 @@ function cleanups.follow_ending(key, record, member, stopping)
     key_table.put(key_kinds.Ending, id, ending, limits.NEVER)
     cleanups.put_unless_empty(id, {trace_context = kept.trace_context, is_unclaimed = stopping and true})
 
-    task.enqueue(new_key, copy('task', {
+    local cleanup = copy('task', {
         id = id, title = 'Clean up after task ' .. key, status = 'pending', priority = record.priority, seq = seq,
         tags = {kept.cleanup}, requires = {cleanups.CAPABILITY}, attempt = 0, crashes = 0,
         max_attempts = kept.cleanup_attempts or limits.MAX_ATTEMPTS,
@@ -76,7 +76,11 @@ function cleanups.follow_ending(key, record, member, stopping)
         created_by = record.created_by, created_at = wall, key = 'cleanup-of/' .. key, reason = task.PLAIN,
         -- The run's worker wakes it sooner.
         retry_at = stopping and now + limits.CLEANUP_DELAY,
-    }))
+    })
+    local options = {}
+    groups.choose_companion(member, cleanup, options)
+    groups.enroll(new_key, cleanup, options)
+    task.enqueue(new_key, cleanup)
 
     if member and member.limit == 1 then
         groups.wait_for_cleanup(member.group, new_key)

@@ -38,6 +38,16 @@ function groups.refuse_new_tag(tags, stored_tags)
     end
 end
 
+-- Puts a new subtask or cleanup in the companion of its parent's group, unless it has a group of its own.
+function groups.choose_companion(parent, new, options)
+    if parent and parent.limit > 1 and not options.group then
+        local tenant, level = string.match(parent.group, '^(.*)~sub(%d%d?%d?)$')
+        options.group = string.format('%s~sub%d', tenant or parent.group, math.min(tonumber(level or 0) + 1, 999))
+        options.group_limit = parent.limit
+        new.tags = groups.with_tag(new.tags, options.group)
+    end
+end
+
 -- Records the group of a new task, if it has one.
 function groups.enroll(key, record, options)
     if options.group then

@@ -44,7 +44,7 @@ pub use edit::EditTask;
 pub(crate) use extras::TaskExtras;
 #[doc(inline)]
 pub use facts::{Hold, TaskFacts};
-pub use group::{Group, Membership};
+pub use group::{Group, Membership, split_companion};
 pub(crate) use group::{HistoryStart, Roster};
 pub use issue::Issue;
 #[doc(hidden)]

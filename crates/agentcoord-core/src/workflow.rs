@@ -185,6 +185,7 @@ impl Verb for AskApproval {
 /// - `cancelling_a_task_cancels_its_request_and_subtasks`, in as many transactions as that takes.
 /// - `pruning_keeps_what_a_task_can_still_replay`.
 /// - `a_parent_waits_for_subtasks_that_wait_their_turn`.
+/// - `subtasks_count_against_their_tenant`; `each_level_of_subtasks_has_its_own_companion`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpawnSubtasks {
     /// The task's short ID.

@@ -28,12 +28,14 @@ return run_transaction(function(request)
     end
 
     local kept = key_table.get(key_kinds.Extras, record.id) or {}
+    local member = groups.find_membership(record)
     local items = {}
     local targets = {step.targets}
     for i, new in ipairs(request.tasks) do
         new.key = origin
         local options = request.options and request.options[i] or {}
         options.trace_context = options.trace_context or kept.trace_context
+        groups.choose_companion(member, new, options)
 
         items[i] = {key = task.insert(new, created_by, options), duplicate = false}
         targets[i + 1] = items[i].key .. ','

@@ -334,6 +334,7 @@ impl From<NewTask> for TaskRecord {
 /// - `whatever_comes_next_waits_for_a_cleanup`, however that ends; `a_task_waits_for_every_earlier_cleanup`.
 /// - `an_outdated_cleanup_is_not_retried`.
 /// - `a_task_is_kept_for_its_cleanup`.
+/// - `cleanups_count_against_their_tenant`; `a_companions_name_always_fits_and_is_reserved`.
 /// - `subtasks_and_cleanups_inherit_a_trace_context`, which a key doesn't cover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]

@@ -92,10 +92,35 @@ impl Membership {
     pub fn is_ordered(&self) -> bool {
         self.limit == 1
     }
+
+    /// Returns the group for the task's subtasks and cleanups, unless it runs in order.
+    ///
+    /// They can't share its own group, where they could deadlock or wait behind its backlog. The same goes for theirs,
+    /// so each level has a number: `acme` leads to `acme~sub1`, and that to `acme~sub2`.
+    pub(crate) fn companion(&self) -> Option<String> {
+        let (tenant, level) = split_companion(&self.group).unwrap_or((&self.group, 0));
+        (!self.is_ordered()).then(|| format!("{tenant}{COMPANION_MARK}{}", (level + 1).min(999)))
+    }
 }
 
+/// With three digits, this takes the seven bytes that a group's tag has to spare. `lua/groups.lua` has the same text.
+const COMPANION_MARK: &str = "~sub";
+
+/// Splits a [companion's](Membership::companion) name into the name that a user has chosen, and its level.
+#[doc(hidden)]
+#[must_use]
+pub fn split_companion(name: &str) -> Option<(&str, u32)> {
+    let (tenant, digits) = name.rsplit_once(COMPANION_MARK)?;
+    if digits.len() > 3 || !digits.bytes().all(|digit| digit.is_ascii_digit()) {
+        return None;
+    }
+    Some((tenant, digits.parse().ok()?))
+}
+
+/// Checks the name of any group, including a companion.
 pub(super) fn check_group_name(name: &str) -> Result<()> {
-    if name.len() > limits::GROUP_NAME_BYTES || check::name("group", name).is_err() {
+    let chosen = split_companion(name).map_or(name, |(tenant, _)| tenant);
+    if chosen.len() > limits::GROUP_NAME_BYTES || check::name("group", name).is_err() {
         let allowed = format!(
             "a name such as `chat/42`, with up to {} bytes of visible characters and no spaces around it",
             limits::GROUP_NAME_BYTES

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::NewTask;
 use super::facts::cleanup::CLEANUP_SUFFIX;
-use super::group::check_group_name;
+use super::group::{check_group_name, split_companion};
 use crate::error::{Error, Result};
 use crate::{check, limits};
 
@@ -69,6 +69,9 @@ impl NewTask {
 
     /// Lets this many of the group's tasks be ready or running at once. The others wait outside the queue, so a group
     /// with a backlog takes turns with the rest. If a group's tasks disagree, the newest one's limit applies.
+    ///
+    /// With a limit above 1, its subtasks and cleanups go into a companion group with the same limit, unless they name
+    /// a group.
     #[must_use]
     pub fn group_limit(mut self, limit: u32) -> Self {
         self.options.group_limit = Some(limit);
@@ -177,6 +180,10 @@ impl TaskOptions {
             let given = format!("{} items", task.tags.len() - 1);
             let allowed = format!("at most {} for a task in a group", limits::TAGS - 1);
             return Err(Error::invalid("tags", given, allowed));
+        }
+        if split_companion(name).is_some() {
+            let allowed = "a name that doesn't end in `~sub` and a number, which is kept for subtasks and cleanups";
+            return Err(Error::invalid("group", name, allowed));
         }
         check_group_name(name)
     }

@@ -9,6 +9,7 @@ pub mod call_logs;
 pub mod cancelling;
 pub mod claims;
 pub mod cleanups;
+pub mod companions;
 pub mod deadlocks;
 pub mod default_attempts;
 pub mod delegation;

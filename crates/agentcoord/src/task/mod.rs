@@ -157,10 +157,12 @@ impl Task {
         self.detail.task.facts().origin().map(|origin| origin.task)
     }
 
-    /// Returns the name of the task's [group](crate::NewTask::group), if it has one.
+    /// Returns the name of the [group](crate::NewTask::group) that the task's creator has put it in.
     #[must_use]
     pub fn group(&self) -> Option<&str> {
-        self.detail().task.facts().group()
+        // A handler may pass this on to a new task, which can't name a companion.
+        let group = self.detail().task.facts().group();
+        group.filter(|name| agentcoord_core::task::split_companion(name).is_none())
     }
 
     /// Returns the session that claimed the task, so that a handler can create tasks or use a limiter.

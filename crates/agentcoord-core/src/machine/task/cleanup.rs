@@ -74,7 +74,7 @@ pub(super) fn follow_ending(
     };
     put_unless_empty(txn, &id, &extras)?;
 
-    let cleanup = TaskRecord {
+    let mut cleanup = TaskRecord {
         id,
         title: format!("Clean up after task {key}"),
         priority: task.priority,
@@ -91,6 +91,9 @@ pub(super) fn follow_ending(
         reason: Some(TaskReason::Plain),
         ..TaskRecord::default()
     };
+    let mut options = TaskOptions::default();
+    group::choose_companion(member, &mut cleanup.tags, &mut options);
+    group::enroll(txn, &new_key, &cleanup, &options)?;
     enqueue(txn, &new_key, cleanup)?;
 
     match member {

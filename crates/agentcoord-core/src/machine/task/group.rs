@@ -11,9 +11,25 @@ use crate::machine::formats;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::table::pad;
-use crate::task::facts::flow::group_tag;
+use crate::task::facts::flow::{group_tag, set_group_tag};
 use crate::task::{Group, Hold, Membership, Roster, TaskOptions, TaskStatus};
 use crate::time::NEVER;
+
+/// Puts a new subtask or cleanup in the companion of its parent's group, unless it has a group of its own.
+pub(in crate::machine) fn choose_companion(
+    parent: Option<&Membership>,
+    tags: &mut Vec<String>,
+    options: &mut TaskOptions,
+) {
+    if options.group.is_none()
+        && let Some(parent) = parent
+        && let Some(name) = parent.companion()
+    {
+        set_group_tag(tags, &name);
+        options.group = Some(name);
+        options.group_limit = Some(parent.limit);
+    }
+}
 
 /// Records the group of a new task, if it has one.
 pub(super) fn enroll(
@@ -38,7 +54,10 @@ pub(super) fn enroll(
     txn.put_typed(task.id.as_str(), &member, NEVER)
 }
 
-pub(super) fn find_membership(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<Option<Membership>> {
+pub(in crate::machine) fn find_membership(
+    txn: &mut Transaction<'_>,
+    task: &TaskRecord,
+) -> TransactionResult<Option<Membership>> {
     match task.facts().group() {
         Some(_) => txn.get_typed(task.id.as_str()),
         None => Ok(None),

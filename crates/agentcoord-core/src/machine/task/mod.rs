@@ -43,7 +43,7 @@ use dispatch::{hand_over_task, make_ready, suspend_waiter};
 pub(super) use edit::edit;
 use ending::finish_task;
 pub(super) use extras::get_extras;
-pub(super) use group::delete_membership;
+pub(super) use group::{choose_companion, delete_membership, find_membership};
 pub(super) use keys::{expire_key, release_key};
 pub(super) use pausing::{pause, resume, sweep, sweep_tag};
 pub(super) use placement::enqueue;

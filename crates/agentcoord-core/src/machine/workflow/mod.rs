@@ -86,11 +86,13 @@ pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnSubtasks) -> Transa
     }
 
     let kept = txn.get_typed::<TaskExtras>(task.id.as_str())?.unwrap_or_default();
+    let member = task::find_membership(txn, &task)?;
     let mut items = Vec::with_capacity(request.tasks.len());
     for (index, mut new) in request.tasks.into_iter().enumerate() {
         new.key.clone_from(&origin);
         let mut options = request.options.get(index).cloned().unwrap_or_default();
         options.trace_context = options.trace_context.or(kept.trace_context.clone());
+        task::choose_companion(member.as_ref(), &mut new.tags, &mut options);
 
         let key = task::insert(txn, new, Some(&options), &created_by, None)?;
         record.targets += &format!("{key},");

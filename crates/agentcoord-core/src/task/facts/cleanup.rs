@@ -10,7 +10,7 @@ const KEY_PREFIX: &str = "cleanup-of/";
 pub const CLEANUP_SUFFIX: &str = ".cleanup";
 
 /// What every cleanup task requires. A claim has this capability if it names a cleanup's tag, and since a cleanup task
-/// has no other tag, only the claims that name its own can get it.
+/// has no other tag of its own, only the claims that name its own can get it.
 pub(crate) const CLEANUP_CAPABILITY: &str = "agentcoord:cleanup";
 
 /// Returns what a task's cleanup has in place of an idempotency key.
