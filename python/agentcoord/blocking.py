@@ -611,7 +611,7 @@ class CoordinationClient:
     def claim_task(
         self, tags: Words = (), *, wait: Timeout = 0, lease: Duration | None = None
     ) -> Task | None:
-        """Claims the highest-priority task that has any of the tags. If you pass no tags, any task qualifies.
+        """Claims the highest-priority task that has any of the tags. Without tags, it skips definitions' tasks.
 
         ```python
         if task := coord.claim_task("draft", wait=30):

@@ -88,3 +88,27 @@ def test_a_small_tenant_doesnt_wait_for_a_large_ones_subtasks_or_cleanups(coord)
     coord.work([upload, index], until_done=True)
     assert runs.index("zenith") < 8
     assert len(runs) == 41
+
+
+def test_a_worker_without_tags_leaves_a_definitions_backlog_alone(coord, agentcoord):
+    @define()
+    def refund(task, cents: int):
+        return cents
+
+    refunds = coord.create_tasks(refund.new(500) for _ in range(1_000))
+    coord.create_task(refund.new(500, delay=3_600))
+    coord.create_task("Summarize")
+    assert coord.claim_task().title == "Summarize"
+
+    coord.create_task("Translate")
+    agentcoord("tasks", "add", "From a shell", "--tag", "refund")
+    assert coord.work(lambda task: None, limit=2).completed == 2
+    assert coord.claim_task() is None
+
+    coord.work([refund], limit=1)
+    assert refund.result(coord.wait_task(refunds[0])) == 500
+
+
+def test_a_worker_without_tags_is_done_beside_a_definitions_tasks(coord):
+    coord.create_task(define(name="refund")(lambda task: None).new())
+    assert coord.work(lambda task: None, until_done=True).completed == 0

@@ -94,7 +94,7 @@ function task.find_matching_partitions(record, start)
         end
     end
 
-    local resume_at = scan_queue('')
+    local resume_at = not task.needs_tag(record) and scan_queue('') or nil
     for _, tag in ipairs(record.tags) do
         resume_at = resume_at or scan_queue(tag)
     end
@@ -159,6 +159,9 @@ function task.hand_over_task(key, record)
     record.search = nil
     if state.counts.task_waiters > 0 then
         record.search = task.offer_to_oldest_waiter(key, record, start)
+    end
+    if record.status == 'pending' then
+        task.rewind_to(record)
     end
     if record.status == 'pending' and wall > record.created_at then
         local extras = key_table.get(key_kinds.Extras, record.id) or {}

@@ -42,6 +42,8 @@ local claimed_tasks
 local refused_blobs
 -- Tags that have no waiting claims. No claim can join their wait queues until the very end of the transaction.
 local empty_queues
+-- Whether a claim without tags has skipped as many tasks as one transaction may.
+local is_search_cut
 
 -- Unpacked records that later calls are about to read: sessions, which every transaction reads, and claimed tasks,
 -- which are read when they finish. They outlive the call, because the library lives as long as the server. They're
@@ -88,6 +90,7 @@ local function reset_transaction()
     checks_left = limits.WORK_PER_STEP
     seeks_left = limits.SEEKS_PER_STEP
     empty_queues = {}
+    is_search_cut = false
     workflow.cues = nil
     workflow.new_claims = {}
 end

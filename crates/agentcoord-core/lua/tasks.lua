@@ -20,6 +20,11 @@ function task.put_extras(record, extras)
     key_table.put(key_kinds.Extras, record.id, extras, limits.NEVER)
 end
 
+-- Returns whether claims without tags skip a task, because it's meant for its definition's handler.
+function task.needs_tag(record)
+    return record.definition and contains(record.tags, record.definition)
+end
+
 -- Records that a task has been claimed. Only a task with a key can have the mark, which saves the others a read.
 function task.record_claim(record)
     local extras = record.key and task.get_extras(record)
@@ -47,6 +52,7 @@ function task.insert(new, created_by, options, holder)
     record.created_by = created_by
     record.created_at = wall
     record.reason = task.PLAIN
+    record.definition = options and options.definition
     record.has_description = new.has_description or nil
     record.has_payload = new.has_payload or nil
     record.has_dependencies = #new.depends_on > 0 or nil

@@ -133,6 +133,8 @@ key_kinds! {
     Workforce = "workforce/" as crate::agent::Workforce,
     /// `backlog/` has the last two counts of the ready tasks.
     Backlog = "backlog/" as crate::task::BacklogSamples,
+    /// `skipped/PRIORITY/REQUIREMENTS` says how far a claim without tags can skip ahead.
+    Skipped = "skipped/" as crate::task::SkippedTasks,
     /// `spared/AGE/COUNT` says how far a prune with these limits can skip ahead.
     Spared = "spared/" as crate::history::SparedTasks,
     /// `sample/NAME` has a member of each type.

@@ -76,6 +76,10 @@ pub const CREATE_CHUNK: usize = 100;
 pub const TURN: usize = 64;
 /// Maximum dependencies across all the tasks in a request.
 pub const DEPENDENCIES: usize = 256;
+/// Maximum tasks of definitions that a claim without tags skips in one transaction. It continues in the next.
+pub const SKIPPED_TASKS: usize = 256;
+/// How long later claims remember which tasks it has skipped.
+pub const SKIPPED_TTL: u64 = 60_000; // ms
 /// Tasks scanned per page of a filtered listing.
 pub const TASKS_PER_LOOK: usize = 10_000;
 

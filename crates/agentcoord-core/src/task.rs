@@ -52,7 +52,7 @@ pub use options::TaskOptions;
 pub use pause::{Pause, PauseTasks, ResumeTasks, SweepTasks, Swept, TaskScope};
 #[doc(hidden)]
 pub use prolong::{ProlongTask, Prolonged};
-pub(crate) use ready::BacklogSamples;
+pub(crate) use ready::{BacklogSamples, SkippedTasks};
 #[doc(hidden)]
 pub use ready::{ReadyQueue, ReadyTask};
 #[doc(hidden)]

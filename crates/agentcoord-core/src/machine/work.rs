@@ -40,6 +40,8 @@ pub(crate) struct PendingWork {
     pub(crate) seeks_left: usize,
     /// The tags that have no waiting claims. No claim joins their wait queues until the very end of the transaction.
     pub(crate) empty_queues: BTreeSet<String>,
+    /// Whether a claim without tags has skipped as many tasks as one transaction may.
+    pub(crate) is_search_cut: bool,
     /// Whether any pause is in effect, once this transaction has looked.
     pub(crate) has_pauses: Option<bool>,
     /// The cues that the rules for workflows still have to handle, each with its task's key.
@@ -70,6 +72,7 @@ impl Default for PendingWork {
             checks_left: limits::WORK_PER_STEP,
             seeks_left: limits::SEEKS_PER_STEP,
             empty_queues: BTreeSet::new(),
+            is_search_cut: false,
             has_pauses: None,
             cues: VecDeque::new(),
         }

@@ -64,6 +64,8 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     limits::SEAL_RUN,
     limits::SEEKS_PER_STEP,
     limits::SHORT_DELAY,
+    limits::SKIPPED_TASKS,
+    limits::SKIPPED_TTL,
     limits::SPARED_TTL,
     limits::TASKS_COMPARED,
     limits::TASK_MESSAGES,

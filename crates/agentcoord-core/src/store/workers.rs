@@ -133,7 +133,7 @@ impl Store {
                 };
                 vacancy.has_capabilities_for(task)
                     && !taken_over.iter().any(is_alike)
-                    && !workers.iter().any(|worker| worker.takes(&task.tags, &task.requires))
+                    && !workers.iter().any(|worker| worker.takes_task(task))
                     // A team that has stopped says so itself, and how to continue.
                     && !task.facts().is_part_of_run()
                     && counted.insert(task.key.clone())

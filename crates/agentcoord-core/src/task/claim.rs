@@ -28,6 +28,7 @@ pub(super) fn check_claim_options(tags: &[String], lease: Option<u64>, wait: Opt
 /// - `a_claim_prefers_a_task_whose_files_are_free`: no other agent has locked them or claimed a task that touches them.
 /// - `a_task_is_passed_over_a_bounded_number_of_times`, so that none starves.
 /// - `a_claim_takes_the_best_task_when_all_files_are_in_use`, and only examines a bounded number of tasks.
+/// - `a_claim_without_tags_skips_the_tasks_of_definitions`; `a_claim_without_tags_gets_past_any_backlog`.
 /// - `claim_by_id_names_the_owner_when_taken`.
 /// - `claim_recovers_from_a_missed_offer`: it doesn't keep tasks from others, or miss any that arrived in the
 ///   meantime.
@@ -37,8 +38,8 @@ pub(super) fn check_claim_options(tags: &[String], lease: Option<u64>, wait: Opt
 pub struct ClaimTask {
     /// A specific task to claim immediately, regardless of its tags. If `None`, the best match is claimed.
     pub id: Option<String>,
-    /// The task must have at least one of these tags, unless the list is empty. The list must be sorted and
-    /// deduplicated (see [`ClaimTask::new`]).
+    /// The task must have at least one of these tags, or not belong to a definition if the list is empty. The list must
+    /// be sorted and deduplicated (see [`ClaimTask::new`]).
     pub tags: Vec<String>,
     /// The claim's lease, in milliseconds. Defaults to the task's own lease, and then to `fallback`.
     pub lease: Option<u64>,
@@ -171,7 +172,7 @@ pub enum Claim {
         /// The number of pending tasks that don't match.
         pending: u64,
     },
-    /// The ticket is no longer valid, because the wait timed out or the session ended.
+    /// The ticket is no longer valid, because the wait timed out, the session ended or the search was cut short.
     Lapsed {
         /// The ticket.
         ticket: Ticket,

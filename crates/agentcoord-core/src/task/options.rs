@@ -38,9 +38,9 @@ pub struct TaskOptions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_context: Option<String>,
     /// The name of the definition that built the task. A deploy may change its defaults, so an idempotency key then
-    /// only covers this name and the payload.
+    /// only covers this name and the payload. Claims without tags skip the task.
     #[doc(hidden)]
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub definition: Option<String>,
     /// That definition's `group_limit`, which only applies once the task is put in a group.
     #[doc(hidden)]

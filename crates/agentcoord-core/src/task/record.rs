@@ -102,7 +102,9 @@ record! {
         #[doc(hidden)]
         reason: TaskReason,
         /// Whether each claim sets `max_attempts`. A release that drops this keeps the number that's stored.
-        has_default_attempts: bool
+        has_default_attempts: bool,
+        /// The name of the definition that built it. A release may drop this, so the index mustn't depend on it.
+        definition: String
     }
 }
 
@@ -131,6 +133,13 @@ impl TaskRecord {
     /// Returns whether its idempotency key still finds it, however old that is.
     pub(crate) fn holds_key(&self, name: &str, wall: WallMs) -> bool {
         self.key.as_deref() == Some(name) && (!self.status.is_final() || self.key_time_left(wall) > 0)
+    }
+
+    /// Returns whether claims without tags skip it, because it's meant for its definition's handler.
+    #[must_use]
+    pub fn needs_tag(&self) -> bool {
+        // Once an edit has removed the tag, that handler can't find it either.
+        self.definition.as_ref().is_some_and(|name| self.tags.contains(name))
     }
 
     /// Returns the task's sort key in a queue: highest priority first, then first in, first out.

@@ -90,6 +90,7 @@ pub(crate) async fn reserve_ready_task(agent: &Agent, state_dir: &Path) -> Resul
     // Without a leader, a task that's due stays scheduled until the next write.
     let is_due = |task: &Task| task.facts().wait().is_none() && task.next_attempt_at.or(task.not_before) <= Some(now);
     tasks.retain(|task| task.status == TaskStatus::Pending || is_due(task));
+    tasks.retain(|task| !tags.is_empty() || !task.needs_tag());
     agent.file.update(|session| {
         session
             .offered_tasks

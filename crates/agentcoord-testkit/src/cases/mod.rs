@@ -52,6 +52,7 @@ pub mod task_messages;
 pub mod tasks;
 pub mod touches;
 pub mod turns;
+pub mod untagged;
 pub mod waiting_claims;
 pub mod waiting_tasks;
 pub mod workers;

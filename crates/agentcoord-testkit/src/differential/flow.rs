@@ -24,6 +24,7 @@ fn add_options(mut spec: NewTask, is_subtask: bool) -> NewTask {
     spec.options_mut().replace = spec.options().group.is_some() && !is_subtask && one_in(30, 7);
     spec.options_mut().cleanup = one_in(29, 3).then(|| CLEANUP_TAG.to_owned());
     spec.options_mut().cleanup_attempts = (one_in(29, 3) && one_in(27, 2)).then_some(1);
+    spec.options_mut().definition = spec.tags.first().filter(|_| one_in(25, 3)).cloned();
     spec.options_mut().trace_context = one_in(28, 7).then(|| r#"{"traceparent":"ü"}"#.to_owned());
     spec
 }

@@ -104,7 +104,7 @@ impl TestDriver {
         let mut served = Vec::new();
         for task in self.list(TaskStatus::Pending).await? {
             let is_served = if self.tags.is_empty() {
-                task.facts().cleanup_of().is_none()
+                task.facts().cleanup_of().is_none() && !task.needs_tag()
             } else {
                 self.tags.iter().any(|tag| task.tags.contains(tag))
             };

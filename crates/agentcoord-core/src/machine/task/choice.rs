@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use super::cancel_lists::is_being_cancelled;
 use super::line::sweep_later;
 use super::paused::{find_pause, set_aside};
+use super::untagged::{find_skipped, skip_past};
 use crate::agent::SessionKind;
 use crate::error::Policy;
 use crate::limits;
@@ -37,11 +38,10 @@ impl<'a> Wanted<'a> {
 }
 
 /// The tasks that a claim takes.
-#[derive(Default)]
 pub(super) struct Choice {
     pub(super) tasks: Vec<(String, TaskRecord)>,
-    /// Whether tasks that are paused or being cancelled were in the way, so there may be more to take once the next
-    /// transactions have dealt with them.
+    /// Whether tasks that are paused, being cancelled or meant for a definition were in the way, so there may be more
+    /// to take once the next transactions have dealt with them.
     pub(super) is_partial: bool,
 }
 
@@ -67,7 +67,10 @@ pub(super) fn choose_tasks(
 
     let not_compared = (uncontended.len() + skipped.len())..keys.len();
     let by_preference = uncontended.into_iter().chain(skipped).chain(not_compared);
-    let mut choice = Choice::default();
+    let mut choice = Choice {
+        tasks: Vec::new(),
+        is_partial: txn.work.is_search_cut,
+    };
     for position in by_preference.take(limit) {
         let key = &keys[position];
         let Some(task) = txn.get::<TaskRecord>(key)? else {
@@ -260,6 +263,7 @@ fn find_best_tasks(txn: &mut Transaction<'_>, wanted: Wanted<'_>, limit: usize) 
     // Sorted by order and key, so a task with several of the tags only appears once.
     let mut found = BTreeSet::new();
     let mut seeks_left = limits::SEEKS_PER_STEP;
+    let mut skips = 0;
 
     for tag in tags {
         let mut range = Range::under(&["ready", tag]);
@@ -275,6 +279,15 @@ fn find_best_tasks(txn: &mut Transaction<'_>, wanted: Wanted<'_>, limit: usize) 
                     break;
                 };
                 next
+            } else if tag.is_empty()
+                && let Some(task) = find_skipped(txn, &entry)?
+            {
+                range.from = skip_past(txn, task, &mut skips)?.0;
+                if skips > limits::SKIPPED_TASKS {
+                    txn.work.is_search_cut = true;
+                    return Ok(Vec::new());
+                }
+                continue;
             } else {
                 let rest = scan_rest_of_combination(txn, tag, required, &entry, limit)?;
                 seeks_left = seeks_left.checked_sub(rest.len()).ok_or(Policy::TooComplex)?;
@@ -307,7 +320,15 @@ fn scan_rest_of_combination(
     if limit <= 1 {
         return Ok(Vec::new());
     }
-    txn.scan(&Range::under(&["ready", tag, required]).after(first), limit - 1)
+    let mut rest = Vec::new();
+    for entry in txn.scan(&Range::under(&["ready", tag, required]).after(first), limit - 1)? {
+        // Whatever is behind a definition's task is left for the next claim.
+        if tag.is_empty() && find_skipped(txn, &entry)?.is_some() {
+            break;
+        }
+        rest.push(entry);
+    }
+    Ok(rest)
 }
 
 /// Returns a `ready` entry's place in the claim order, and its task's key.

@@ -15,6 +15,8 @@ use super::choice::{Choice, Wanted, capabilities_for, choose_tasks, has_capabili
 use super::claimed::{end_claim, holder_name, require_status, wrong_state};
 use super::extras::record_claim;
 use super::paused::{find_pause, set_aside};
+use super::untagged::rewind_to;
+use super::wait_queues::{Partition, find_matching_partitions, pop_oldest};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, RequestNo, Ticket};
 use crate::key_table::KeyKind;
@@ -22,7 +24,6 @@ use crate::limits;
 use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
 use crate::op::{Answer, decode};
 use crate::record::{KeyRecord, TaskRecord, TaskTicketRecord};
-use crate::table::{Range, split_words};
 use crate::task::{
     Claim, ClaimRef, ClaimTask, ConfirmTask, Hold, NextTasks, TaskExtras, TaskStatus, WithdrawTask, Withdrawn,
 };
@@ -118,7 +119,7 @@ fn claim_next(txn: &mut Transaction<'_>, actor: SessionActor, request: ClaimTask
         return assign_to_actor(txn, &actor, key, task, Terms::from(&request)).map(Claim::Claimed);
     }
 
-    if request.wait == Some(0) {
+    if request.wait == Some(0) && !txn.work.is_search_cut {
         return Ok(Claim::Nothing {
             pending: u64::try_from(txn.state.counts.pending).unwrap_or(0),
         });
@@ -270,33 +271,6 @@ pub(super) fn make_ready(txn: &mut Transaction<'_>, key: &str, mut task: TaskRec
     hand_over_task(txn, key, task)
 }
 
-/// A partition of a wait queue, with the claims of agents that have the same capabilities. Its first claim represents
-/// it.
-struct Partition {
-    /// The first claim's sequence number, which is padded so that older claims sort first.
-    seq: String,
-    /// The first claim's ticket.
-    ticket: String,
-    /// The index entries of all the claims.
-    range: Range,
-}
-
-impl Partition {
-    fn read(txn: &mut Transaction<'_>, range: Range) -> TransactionResult<Option<Self>> {
-        let Some(first) = txn.scan(&range, 1)?.pop() else {
-            return Ok(None);
-        };
-        let [_, _, _, seq, ticket] = first.parts()[..] else {
-            return Ok(None);
-        };
-        Ok(Some(Self {
-            seq: seq.to_owned(),
-            ticket: ticket.to_owned(),
-            range,
-        }))
-    }
-}
-
 /// Hands over a pending task, resuming where an earlier transaction stopped.
 pub(super) fn hand_over_task(
     txn: &mut Transaction<'_>,
@@ -311,6 +285,9 @@ pub(super) fn hand_over_task(
     let from = task.search.take().unwrap_or_default();
     if txn.state.counts.task_waiters > 0 {
         task.search = offer_to_oldest_waiter(txn, key, &mut task, from)?;
+    }
+    if task.status == TaskStatus::Pending {
+        rewind_to(txn, &task)?;
     }
     if task.status == TaskStatus::Pending && txn.wall > task.created_at {
         let mut extras = txn.get_typed::<TaskExtras>(task.id.as_str())?.unwrap_or_default();
@@ -349,93 +326,6 @@ fn offer_to_oldest_waiter(
         partitions.extend(Partition::read(txn, partition.range)?);
     }
     Ok(resume_at)
-}
-
-/// Removes and returns the partition with the longest-waiting claim.
-fn pop_oldest(partitions: &mut Vec<Partition>) -> Option<Partition> {
-    let oldest = (0..partitions.len()).min_by_key(|&i| (&partitions[i].seq, &partitions[i].ticket))?;
-    Some(partitions.swap_remove(oldest))
-}
-
-/// Finds the wait queue partitions whose claims match a task, and where to resume if the transaction can't check them
-/// all.
-fn find_matching_partitions(
-    txn: &mut Transaction<'_>,
-    task: &TaskRecord,
-    from: &str,
-) -> TransactionResult<(Vec<Partition>, Option<String>)> {
-    let mut partitions = Vec::new();
-    // The empty tag stands for the queue of claims that accept any task.
-    for tag in std::iter::once("").chain(task.tags.iter().map(String::as_str)) {
-        if let Some(resume_at) = scan_queue(txn, task, tag, from, &mut partitions)? {
-            return Ok((partitions, Some(resume_at)));
-        }
-    }
-    Ok((partitions, None))
-}
-
-/// Adds the matching partitions of one tag's wait queue to `partitions`, skipping those before `from`. Returns where to
-/// resume if the transaction runs out of seeks.
-fn scan_queue(
-    txn: &mut Transaction<'_>,
-    task: &TaskRecord,
-    tag: &str,
-    from: &str,
-    partitions: &mut Vec<Partition>,
-) -> TransactionResult<Option<String>> {
-    // One request can create a hundred tasks with the same tags. Checking every empty queue for every task would use up
-    // the transaction's seeks.
-    if txn.work.empty_queues.contains(tag) {
-        return Ok(None);
-    }
-
-    // The partition without capabilities comes first, and lists every claim in the queue. A task without requirements
-    // only needs that one, and any other task only needs the ones after it.
-    let all_claims = Range::under(&["want", tag, ""]);
-    let mut unread = if task.requires.is_empty() {
-        all_claims.clone()
-    } else {
-        Range {
-            from: all_claims.to.clone(),
-            to: Range::under(&["want", tag]).to,
-        }
-    };
-    unread.from = unread.from.max(from.as_bytes().to_vec());
-
-    while unread.from < unread.to {
-        if txn.work.seeks_left == 0 {
-            return Ok(Some(String::from_utf8_lossy(&unread.from).into_owned()));
-        }
-        txn.work.seeks_left -= 1;
-
-        let Some(first) = txn.scan(&unread, 1)?.pop() else {
-            if unread == all_claims {
-                txn.work.empty_queues.insert(tag.to_owned());
-            }
-            break;
-        };
-        let [_, _, capabilities, seq, ticket] = first.parts()[..] else {
-            break;
-        };
-
-        // A partition's first claim has waited longest and has the same capabilities as the rest, so skip those.
-        let range = Range::under(&["want", tag, capabilities]);
-        unread.from.clone_from(&range.to);
-
-        let offered = split_words(capabilities);
-        if task
-            .requires
-            .iter()
-            .all(|required| offered.contains(&required.as_str()))
-        {
-            partitions.push(Partition {
-                seq: seq.to_owned(),
-                ticket: ticket.to_owned(),
-                range,
-            });
-        }
-    }
-    Ok(None)
 }
 
 fn offer_task(

@@ -28,6 +28,8 @@ mod rerun;
 mod retry;
 mod roster;
 mod successor;
+mod untagged;
+mod wait_queues;
 
 pub(super) use assign::assign;
 pub(super) use cancelling::{cancel, cancel_list, cancel_many, continue_cancelling};
@@ -127,6 +129,7 @@ pub(super) fn insert(
         seq: txn.next_seq(),
         created_by: created_by.to_owned(),
         created_at: txn.wall,
+        definition: options.and_then(|options| options.definition.clone()),
         ..new.into()
     };
 

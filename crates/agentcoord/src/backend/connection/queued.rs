@@ -159,7 +159,9 @@ async fn wait_until_deadline<V: QueuedRequest>(
         let reply = wait_in_queue(connection, actor, body.clone(), time_left, blockers).await?;
 
         time_left = limit.map(|limit| limit.saturating_sub(millis(started.elapsed())));
-        if !reply.has_lapsed() || time_left == Some(0) {
+        // A request that doesn't wait only lapses if its search takes more than one transaction.
+        let has_timed_out = time_left == Some(0) && *body.wait_mut() != Some(0);
+        if !reply.has_lapsed() || has_timed_out {
             return Ok(reply);
         }
         *body.wait_mut() = time_left;

@@ -228,7 +228,7 @@ impl<'a> Staff<'a> {
         }
 
         let mut able = Vec::from_iter(&self.live);
-        able.retain(|(worker, _)| worker.takes(&record.tags, &record.requires));
+        able.retain(|(worker, _)| worker.takes_task(record));
         if able.is_empty() {
             return Ok(self.explain_absence(task));
         }
@@ -303,10 +303,12 @@ impl<'a> Staff<'a> {
         if is_for_coding_agents(record, self.workforce) && (similar.is_none() || record.facts().is_from_plan()) {
             return None;
         }
-        if let Some(cause) = similar.or_else(|| self.find_incapable(record, |tag| tag == ANY_TAG)) {
+        if let Some(cause) =
+            similar.or_else(|| self.find_incapable(record, |tag| tag == ANY_TAG && !record.needs_tag()))
+        {
             return Some((task.since, cause));
         }
-        if let Some(last) = self.last.get(ANY_TAG).filter(|_| !is_cleanup) {
+        if let Some(last) = self.last.get(ANY_TAG).filter(|_| !is_cleanup && !record.needs_tag()) {
             return left_behind(last);
         }
 
@@ -332,6 +334,7 @@ impl<'a> Staff<'a> {
 pub(super) fn is_for_coding_agents(task: &TaskRecord, workforce: Workforce) -> bool {
     let facts = task.facts();
     let is_from_program = task.has_payload == Some(true)
+        || task.needs_tag()
         || facts.cleanup_of().is_some()
         || facts.origin().is_some()
         || facts.group().is_some();

@@ -27,7 +27,7 @@ pub(super) async fn find_obstacle(
     let Some(task) = task else { return Ok(None) };
 
     let state = TaskState::of(&task);
-    let has_worker = workers.iter().any(|worker| worker.takes(&task.tags, &task.requires));
+    let has_worker = workers.iter().any(|worker| worker.takes_task(&task));
     let since = match (state, task.facts().wait().map(|wait| wait.cause)) {
         (TaskState::Active, _) => store.handler_progress(&task).await?,
         (_, Some(WaitCause::Message)) => store.wait_start(&task).await?,
