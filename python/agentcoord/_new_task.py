@@ -41,7 +41,7 @@ class NewTask:
     lease: Duration | None = None
     """How long a claim lasts unless it's extended. By default, it lasts as long as the claiming session."""
     delay: Duration | None = None
-    """How long to wait before the task can be claimed."""
+    """How long after its creation the task can be claimed, by the backend's clock."""
     not_before: datetime | None = None
     """The earliest time that the task can be claimed. This is an alternative to `delay`."""
     group: str | None = None

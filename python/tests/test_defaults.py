@@ -112,3 +112,9 @@ def test_a_worker_without_tags_leaves_a_definitions_backlog_alone(coord, agentco
 def test_a_worker_without_tags_is_done_beside_a_definitions_tasks(coord):
     coord.create_task(define(name="refund")(lambda task: None).new())
     assert coord.work(lambda task: None, until_done=True).completed == 0
+
+
+def test_a_delay_counts_from_the_backends_time_of_creation(coord, agentcoord):
+    from_a_shell = agentcoord("-o", "id", "tasks", "add", "Send", "--not-before", "5m").strip()
+    for task in map(coord.tasks.get, [coord.create_task("Send", delay=300), from_a_shell]):
+        assert task.scheduled_for - task.created_at == timedelta(minutes=5)

@@ -94,6 +94,15 @@ end
 
 local schedules = {}
 
+-- Corrects a next run that was planned while the clock was fast.
+function schedules.bring_forward(schedule, times)
+    local has_times = schedule.cron == times.cron and schedule.zone == times.zone
+    local has_just_run = schedule.last_run and wall < schedule.last_run and schedule.last_run < wall + limits.CLOCK_SLIP
+    if has_times and wall < times.next_run and not has_just_run then
+        schedule.next_run = math.min(schedule.next_run, times.next_run)
+    end
+end
+
 function schedules.adopt_times(schedule, times)
     schedule.cron, schedule.zone = times.cron, times.zone
     schedule.contestable_times = times.zone .. ' ' .. times.cron

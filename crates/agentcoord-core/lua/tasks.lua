@@ -34,6 +34,13 @@ function task.record_claim(record)
     end
 end
 
+-- Turns a new task's delay into a start time.
+function task.resolve_delay(new)
+    if new.delay then
+        new.not_before = math.min(wall + new.delay, limits.NEVER)
+    end
+end
+
 -- Stores a new task, whether or not its idempotency key has been used before. Returns its short ID. If it's a
 -- rerun, `holder` is the task that had the key.
 function task.insert(new, created_by, options, holder)

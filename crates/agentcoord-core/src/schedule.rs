@@ -16,6 +16,9 @@ use crate::time::{LeaseMs, NEVER, WallMs};
 #[doc(hidden)]
 pub const BID_DELAY: u64 = 30_000;
 
+/// A run isn't repeated if the clock has been set back to less than this many milliseconds before it.
+pub(crate) const CLOCK_SLIP: u64 = 60_000;
+
 /// A schedule, with its last and next run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -65,6 +68,7 @@ impl Schedule {
 /// # Behavior
 /// - `setting_a_schedule_keeps_a_missed_run`.
 /// - `the_newest_times_apply`.
+/// - `a_corrected_clock_brings_the_next_run_forward`, but `no_occurrence_is_repeated_moments_later`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SetSchedule {
@@ -180,7 +184,8 @@ impl Verb for RunSchedule {
         self.schedule.validate()?;
 
         let task = &self.task;
-        if task.key.is_some() || task.not_before.is_some() || !task.depends_on.is_empty() {
+        let has_start = task.not_before.is_some() || task.delay.is_some();
+        if task.key.is_some() || has_start || !task.depends_on.is_empty() {
             let allowed = "one with no key, start time or dependencies, because a schedule creates it many times";
             return Err(Error::invalid("task", &task.title, allowed));
         }

@@ -6,6 +6,7 @@ mod cancel_many;
 mod claim;
 mod cleanup;
 mod create;
+mod created;
 mod dependency;
 mod edit;
 mod extras;
@@ -38,7 +39,8 @@ pub use cancel_many::{CancelTasks, Cancelling};
 pub use claim::{Claim, ClaimRef, ClaimTask, ClaimedTask, ConfirmTask, WithdrawTask, Withdrawn};
 #[doc(hidden)]
 pub use cleanup::TaskEnding;
-pub use create::{CreateTasks, Created, CreatedTask, NewTask};
+pub use create::{CreateTasks, NewTask};
+pub use created::{Created, CreatedTask};
 pub use dependency::{Blocker, Dependency, DependencyRecord, DependencyState, Dependent};
 pub use edit::EditTask;
 pub(crate) use extras::TaskExtras;

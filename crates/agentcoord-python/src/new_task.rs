@@ -1,11 +1,9 @@
 //! The options for a new task.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use agentcoord::core::limits;
 use agentcoord::core::op::Verb;
 use agentcoord::core::task::{Backoff, CreateTasks};
-use agentcoord::core::time::{WallMs, millis};
+use agentcoord::core::time::millis;
 use agentcoord::{Error, NewTask, Result};
 use pyo3::prelude::*;
 
@@ -52,12 +50,17 @@ impl TaskOptions {
     pub(crate) fn into_new_task(self) -> Result<NewTask> {
         let in_millis = |field, value: Option<f64>| value.map(|value| seconds(field, value).map(millis)).transpose();
 
-        let not_before = self.start_time()?;
         let mut task = NewTask::titled(self.title).priority(priority(&self.priority)?);
         if let Some(attempts) = self.max_attempts {
             task.max_attempts = Some(in_range("max_attempts", attempts, 1..=1_000)?);
         }
-        task.not_before = not_before;
+        if let (Some(delay), Some(_)) = (self.delay, self.not_before) {
+            let allowed = "either `delay` or `not_before`, not both";
+            return Err(Error::invalid("delay", delay.to_string(), allowed));
+        }
+        task.delay = in_millis("delay", self.delay)?;
+        // A time before 1970 is treated like any other time in the past.
+        task.not_before = in_millis("not_before", self.not_before.map(|time| time.max(0.0)))?;
         task.backoff = in_millis("backoff", self.backoff)?.map(Backoff::from_pause);
         task.lease = in_millis("lease", self.lease)?;
         task.description = self.description;
@@ -82,23 +85,6 @@ impl TaskOptions {
             options.group_limit = Some(in_range("group_limit", limit, 1..=limits::GROUP_LIMIT)?);
         }
         Ok(task)
-    }
-
-    fn start_time(&self) -> Result<Option<WallMs>> {
-        let since_epoch = match (self.delay, self.not_before) {
-            (None, None) => return Ok(None),
-            (Some(delay), None) => {
-                let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-                now.saturating_add(seconds("delay", delay)?)
-            }
-            // A time before 1970 is treated like any other time in the past.
-            (None, Some(timestamp)) => seconds("not_before", timestamp.max(0.0))?,
-            (Some(delay), Some(_)) => {
-                let allowed = "either `delay` or `not_before`, not both";
-                return Err(Error::invalid("delay", delay.to_string(), allowed));
-            }
-        };
-        Ok(Some(millis(since_epoch)))
     }
 }
 

@@ -27,19 +27,30 @@ pub(crate) fn take_notes() -> Vec<String> {
     NOTES.take()
 }
 
+/// A time as the user gave it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Moment {
+    At(Stamp),
+    /// This many milliseconds from now.
+    Away(u64),
+}
+
 /// Parses a time, or a duration before now. This is a value parser for clap, which adds the flag's name to errors.
 ///
 /// # Errors
 /// A message for the user.
 pub(crate) fn parse_past(text: &str) -> Result<Stamp, String> {
-    parse(text.trim().strip_suffix(" ago").unwrap_or(text), Direction::Past)
+    match parse(text.trim().strip_suffix(" ago").unwrap_or(text), Direction::Past)? {
+        Moment::At(at) => Ok(at),
+        Moment::Away(millis) => Ok(Stamp(Stamp::now().0.saturating_sub(millis))),
+    }
 }
 
 /// Parses a time, or a duration from now. This is a value parser for clap, which adds the flag's name to errors.
 ///
 /// # Errors
 /// A message for the user.
-pub(crate) fn parse_future(text: &str) -> Result<Stamp, String> {
+pub(crate) fn parse_future(text: &str) -> Result<Moment, String> {
     parse(text.trim().strip_prefix("in ").unwrap_or(text), Direction::Future)
 }
 
@@ -48,17 +59,17 @@ pub(crate) fn parse_rfc3339(text: &str) -> Result<Stamp, TimestampError> {
     timestamp::parse(text).map(Stamp)
 }
 
-fn to_stamp(at: Timestamp) -> Result<Stamp, String> {
+fn to_moment(at: Timestamp) -> Result<Moment, String> {
     timestamp::to_unix_millis(at)
-        .map(Stamp)
+        .map(|millis| Moment::At(Stamp(millis)))
         .map_err(|error| error.to_string())
 }
 
 /// Parses a timestamp with an offset, a local time or a duration, trying them in that order.
-fn parse(text: &str, direction: Direction) -> Result<Stamp, String> {
+fn parse(text: &str, direction: Direction) -> Result<Moment, String> {
     let text = text.trim();
     if let Ok(at) = text.parse::<Timestamp>() {
-        return to_stamp(at);
+        return to_moment(at);
     }
 
     let now = ZonedDateTime::now();
@@ -68,24 +79,13 @@ fn parse(text: &str, direction: Direction) -> Result<Stamp, String> {
             .map_err(|error| error.to_string())?;
         let sentence = format!("`{text}` is {}", at.strftime("%a %Y-%m-%d %H:%M UTC%:z"));
         NOTES.with_borrow_mut(|notes| notes.push(sentence));
-        return to_stamp(at.timestamp());
+        return to_moment(at.timestamp());
     }
 
-    parse_relative(text, direction)
-}
-
-/// Parses a duration, such as `2h`, and returns the time that far from now. This is the last form to be tried, so its
-/// error mentions the others too.
-fn parse_relative(text: &str, direction: Direction) -> Result<Stamp, String> {
+    // This is the last form to be tried, so its error mentions the others too.
     let form = "a time such as 9:00, tomorrow 9:00, 2026-01-31 12:00 or 2026-01-31T12:00:00Z";
     let duration = duration::parse(text).map_err(|error| format!("{error}; you can also give {form}"))?;
-
-    let now = Stamp::now().0;
-    let millis = duration::millis(duration);
-    Ok(Stamp(match direction {
-        Direction::Past => now.saturating_sub(millis),
-        Direction::Future => now.saturating_add(millis),
-    }))
+    Ok(Moment::Away(duration::millis(duration)))
 }
 
 /// Parses a local time in lowercase: a day, a time of day, or both, as in `tomorrow at 9:00`. A day without a time
@@ -149,10 +149,10 @@ mod tests {
         assert_eq!(parse_past("2026-01-02T03:04:05.006Z"), Ok(Stamp(1_767_323_045_006)));
         assert_eq!(
             parse_future("2026-01-02T04:04:05.006+01:00"),
-            Ok(Stamp(1_767_323_045_006))
+            Ok(Moment::At(Stamp(1_767_323_045_006)))
         );
         let now = Stamp::now();
-        assert!(parse_future("1h").unwrap_or(now).0 >= now.0 + 3_600_000);
+        assert_eq!(parse_future("1h"), Ok(Moment::Away(3_600_000)));
         assert!(parse_past("1h").unwrap_or(now).0 < now.0);
         assert!(parse_past("2 days ago").unwrap_or(now).0 < now.0);
     }

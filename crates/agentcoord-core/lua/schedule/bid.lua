@@ -29,6 +29,7 @@ return run_transaction(function(request)
         has_changed = true
     end
 
+    schedules.bring_forward(schedule, times)
     key_table.put(key_kinds.Schedule, record_name, schedule, limits.NEVER)
     return {name = times.name, has_changed = has_changed}
 end)

@@ -16,6 +16,7 @@ return run_transaction(function(request)
         schedule.next_run = request.next_run
     end
     schedules.adopt_times(schedule, request)
+    schedules.bring_forward(schedule, request)
 
     key_table.put(key_kinds.Schedule, record_name, schedule, limits.NEVER)
     return {name = request.name, has_changed = has_changed}

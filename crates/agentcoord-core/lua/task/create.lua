@@ -3,6 +3,7 @@
 -- returns {items = {{key, duplicate} ..}}
 
 local function create_task(new, created_by, options, guards_old_keys)
+    task.resolve_delay(new)
     local queues = options and options.queue_rerun
     local holder
     if queues or (options and options.rerun) then

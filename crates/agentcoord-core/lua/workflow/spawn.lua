@@ -33,6 +33,7 @@ return run_transaction(function(request)
     local targets = {step.targets}
     for i, new in ipairs(request.tasks) do
         new.key = origin
+        task.resolve_delay(new)
         local options = request.options and request.options[i] or {}
         options.trace_context = options.trace_context or kept.trace_context
         groups.choose_companion(member, new, options)

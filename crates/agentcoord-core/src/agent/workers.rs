@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ids::Id;
-use crate::record::TaskRecord;
 pub use crate::table::index::ANY_TAG;
 use crate::task::TaskRecord;
 use crate::task::facts::cleanup::CLEANUP_CAPABILITY;
@@ -112,13 +111,6 @@ impl Vacancy {
             return task.tags.contains(&self.tag);
         }
         task.requires.iter().all(|name| self.capabilities.contains(name))
-    }
-
-    /// Returns whether it would claim this task.
-    #[must_use]
-    pub fn takes_task(&self, task: &TaskRecord) -> bool {
-        let names_a_tag = self.tags.iter().any(|tag| task.tags.contains(tag));
-        self.takes(&task.tags, &task.requires) && (names_a_tag || !task.needs_tag())
     }
 }
 

@@ -4,9 +4,11 @@ use crate::limits;
 use crate::machine::task;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
-use crate::schedule::{BID_DELAY, BidForSchedule, RemoveSchedule, RunSchedule, Schedule, ScheduleChanged, SetSchedule};
+use crate::schedule::{
+    BID_DELAY, BidForSchedule, CLOCK_SLIP, RemoveSchedule, RunSchedule, Schedule, ScheduleChanged, SetSchedule,
+};
 use crate::task::{Created, CreatedTask};
-use crate::time::NEVER;
+use crate::time::{NEVER, WallMs};
 
 pub(super) fn set(txn: &mut Transaction<'_>, request: SetSchedule) -> TransactionResult<ScheduleChanged> {
     txn.require_principal()?;
@@ -22,6 +24,7 @@ pub(super) fn set(txn: &mut Transaction<'_>, request: SetSchedule) -> Transactio
         schedule.next_run = request.next_run;
     }
     adopt_times(&mut schedule, &request);
+    bring_forward(&mut schedule, &request, txn.wall);
 
     txn.put_typed(&Schedule::record_name(&request.name), &schedule, NEVER)?;
     Ok(ScheduleChanged {
@@ -61,8 +64,18 @@ pub(super) fn bid(txn: &mut Transaction<'_>, request: BidForSchedule) -> Transac
         has_changed = true;
     }
 
+    bring_forward(&mut schedule, &times, txn.wall);
     txn.put_typed(&Schedule::record_name(&times.name), &schedule, NEVER)?;
     Ok(reply(has_changed))
+}
+
+/// Corrects a next run that was planned while the clock was fast. If the request's own has passed, it was delayed, and
+/// that occurrence may have had its run.
+fn bring_forward(schedule: &mut Schedule, times: &SetSchedule, wall: WallMs) {
+    let has_just_run = schedule.last_run.is_some_and(|at| wall < at && at < wall + CLOCK_SLIP);
+    if schedule.has_times_of(times) && wall < times.next_run && !has_just_run {
+        schedule.next_run = schedule.next_run.min(times.next_run);
+    }
 }
 
 fn adopt_times(schedule: &mut Schedule, times: &SetSchedule) {

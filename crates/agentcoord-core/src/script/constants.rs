@@ -73,6 +73,7 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     limits::WAIT_READS,
     limits::WORK_PER_STEP,
     schedule::BID_DELAY,
+    schedule::CLOCK_SLIP,
     time::NEVER,
     time::WALL_GAP_LIMIT,
     time::WALL_STEP_LIMIT,

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::flow::{parse_group_tag, set_group_tag};
 use super::facts::key::check_own_key;
-use super::{Backoff, Issue, TaskOptions, TaskReason, TaskRecord, check_sorted};
+use super::{Backoff, Created, Issue, TaskOptions, TaskReason, TaskRecord, check_sorted};
 use crate::content_digest::content_digest;
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
@@ -46,6 +46,9 @@ pub struct NewTask {
     /// The earliest wall time at which it can be claimed. This is ignored when comparing requests with the same key, so
     /// that repeating a request for "an hour from now" returns the same task.
     pub not_before: Option<WallMs>,
+    /// An alternative to `not_before`, in milliseconds after the backend has created the task.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delay: Option<u64>,
     /// The IDs of tasks that must complete first. They must already exist, or come earlier in the same request.
     pub depends_on: Vec<String>,
     /// The paths that the work will change, relative to the worktree root. A directory such as `src/` covers everything
@@ -101,6 +104,7 @@ impl NewTask {
             lease: None,
             backoff: None,
             not_before: None,
+            delay: None,
             depends_on: Vec::new(),
             touches: Vec::new(),
             issue: None,
@@ -142,6 +146,13 @@ impl NewTask {
     #[must_use]
     pub fn has_keyed_payload(&self) -> bool {
         self.key.is_some() && self.payload.is_some()
+    }
+
+    /// Turns a delay into a start time, given the time on the backend's clock.
+    pub(crate) fn resolve_delay(&mut self, wall: WallMs) {
+        if let Some(delay) = self.delay.take() {
+            self.not_before = Some((wall + delay).min(NEVER));
+        }
     }
 
     /// Sorts the lists and computes the derived fields. Called by [`CreateTasks::new`].
@@ -221,6 +232,7 @@ impl NewTask {
             backoff.validate()?;
         }
         check::range("not_before", self.not_before.unwrap_or(0), 0, NEVER)?;
+        check::range("delay", self.delay.unwrap_or(0), 0, NEVER)?;
 
         for id in &self.depends_on {
             IdPrefix::parse("depends_on", id)?;
@@ -308,7 +320,7 @@ impl From<NewTask> for TaskRecord {
 /// - `a_key_lasts_while_its_task_is_unfinished`.
 /// - `a_key_lasts_for_a_day_after_the_start_time`.
 /// - `task_waits_for_its_dependencies`: it's unblocked exactly once, when all its dependencies have completed.
-/// - `task_waits_for_its_start_time`.
+/// - `task_waits_for_its_start_time`; `a_delay_counts_on_the_backends_clock`.
 /// - `a_group_runs_in_order_through_retries_waits_and_crashes`, whatever its tasks' priorities.
 /// - `a_group_continues_however_a_task_ends`.
 /// - `groups_take_turns`.
@@ -420,43 +432,6 @@ impl Verb for CreateTasks {
 
     fn blobs(&self) -> Vec<Blob> {
         self.tasks.iter().flat_map(NewTask::blobs).collect()
-    }
-}
-
-/// The outcome of a [`CreateTasks`], with one item per task, in order.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Created {
-    /// The tasks.
-    pub items: Vec<CreatedTask>,
-}
-
-/// One created task.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CreatedTask {
-    /// Its short ID.
-    pub key: String,
-    /// Whether the idempotency key matched an existing task, in which case `key` refers to that task.
-    pub duplicate: bool,
-}
-
-impl CreatedTask {
-    /// Returns the task's short ID, which is the `key` field.
-    #[must_use]
-    pub fn id(&self) -> &str {
-        &self.key
-    }
-}
-
-/// Lets you pass a created task wherever an ID is expected.
-impl AsRef<str> for CreatedTask {
-    fn as_ref(&self) -> &str {
-        &self.key
-    }
-}
-
-impl From<&CreatedTask> for String {
-    fn from(task: &CreatedTask) -> Self {
-        task.key.clone()
     }
 }
 

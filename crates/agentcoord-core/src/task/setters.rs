@@ -103,14 +103,15 @@ impl NewTask {
     #[must_use]
     pub fn not_before(mut self, time: SystemTime) -> Self {
         self.not_before = Some(unix_millis(time));
+        self.delay = None;
         self
     }
 
-    /// Keeps the task from being claimed for this long, counting from this call.
+    /// Keeps the task from being claimed for this long after its creation, by the backend's clock.
     #[must_use]
-    #[allow(clippy::disallowed_methods, reason = "this runs in the caller's program")]
     pub fn delay(mut self, delay: Duration) -> Self {
-        self.not_before = Some(unix_millis(SystemTime::now()).saturating_add(millis(delay)));
+        self.delay = Some(millis(delay));
+        self.not_before = None;
         self
     }
 

@@ -32,10 +32,7 @@ pub async fn a_task_without_a_limit_gets_its_claims_attempts(scene: Scene) {
 
         let mut next = NextTasks::new(Vec::new(), 1);
         next.default_attempts = 5;
-        let turn = TurnTasks {
-            ends: Vec::new(),
-            claim: Some(next),
-        };
+        let turn = TurnTasks::new(Vec::new(), Some(next));
         check(ada.run(turn).await.expect("valid").claims.remove(0), 5).await;
         ada.drain().await;
     }

@@ -188,3 +188,33 @@ pub async fn a_run_can_be_skipped_while_the_last_one_is_unfinished(scene: Scene)
     assert_eq!(run_after(1).await, 1);
     assert_eq!(count_skips().await, 0);
 }
+
+/// Checks a restart, and a process that keeps running.
+pub async fn a_corrected_clock_brings_the_next_run_forward(scene: Scene) {
+    set(&scene, 1_000).await;
+
+    for is_restart in [true, false] {
+        scene.set_wall_by(-18_000_000).await;
+        if is_restart {
+            set(&scene, 1_000).await;
+        } else {
+            bid(&scene, 1, 1_000).await;
+        }
+        scene.advance(1_000).await;
+        assert!(run(&scene, every(&scene, 1_000)).await.is_some());
+    }
+}
+
+/// Checks a delayed request, and a clock that slips back just after a run.
+pub async fn no_occurrence_is_repeated_moments_later(scene: Scene) {
+    let first = every(&scene, 1_000);
+    set(&scene, 1_000).await;
+    scene.advance(1_000).await;
+    run(&scene, every(&scene, 1_000)).await.expect("due");
+
+    for slip in [0, -500] {
+        scene.set_wall_by(slip).await;
+        scene.system().await.run(first.clone()).await.expect("valid");
+        assert_eq!(list(&scene).await[0].next_run, first.next_run + 1_000);
+    }
+}

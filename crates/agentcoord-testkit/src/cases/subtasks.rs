@@ -252,3 +252,20 @@ pub async fn settling_a_waiting_task_cancels_what_it_has_started(scene: Scene) {
     assert_eq!(scene.status(&parts[0]).await, TaskStatus::Cancelled);
     assert_eq!(scene.approval_status(&approval).await, ApprovalStatus::Cancelled);
 }
+
+/// Checks a task, a subtask and a merged rerun, on a backend whose clock has nothing to do with this process's.
+pub async fn a_delay_counts_on_the_backends_clock(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let parent = ada.start_workflow().await;
+    let delayed = |seconds| NewTask::titled("Send").delay(std::time::Duration::from_secs(seconds));
+    ada.create(delayed(900).key("send").queue_rerun()).await;
+
+    let mut keys = parent.spawn("sends", vec![delayed(300)]).await;
+    keys.push(ada.create(delayed(300)).await);
+    keys.push(ada.create(delayed(300).key("send").queue_rerun()).await);
+    for key in keys {
+        let task = scene.task(&key).await;
+        assert_eq!(task.status, TaskStatus::Scheduled);
+        assert_eq!(task.not_before, Some(task.created_at + 300_000));
+    }
+}

@@ -33,10 +33,7 @@ pub async fn a_claim_without_tags_skips_the_tasks_of_definitions(scene: Scene) {
 
     let plain = ada.create_titled("Summarize").await;
     ada.create(refund()).await;
-    let turn = TurnTasks {
-        ends: Vec::new(),
-        claim: Some(NextTasks::new(Vec::new(), 8)),
-    };
+    let turn = TurnTasks::new(Vec::new(), Some(NextTasks::new(Vec::new(), 8)));
     let claims = ada.run(turn).await.expect("valid").claims;
     assert_eq!(Vec::from_iter(claims.iter().map(|claim| &claim.key)), [&plain]);
 

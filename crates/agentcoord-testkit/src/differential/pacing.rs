@@ -46,6 +46,7 @@ impl Generator {
                 let mut task = self.new_task();
                 task.key = None;
                 task.not_before = None;
+                task.delay = None;
                 let spec = if self.random.one_in(3) {
                     task.group("scheduled")
                 } else {

@@ -58,6 +58,9 @@ impl Generator {
 
         let start = (self.wall + self.random.number() % 12_000).saturating_sub(2_000);
         task.not_before = self.maybe(8, start);
+        if start.is_multiple_of(2) {
+            task.delay = task.not_before.take().map(|at| at.saturating_sub(self.wall));
+        }
         if self.random.one_in(3) {
             task.touches = self.pick_strings(&PATHS, 3);
         }

@@ -78,7 +78,9 @@ impl Connection {
 
         let session = store.session(session).await?;
         let capabilities = session.and_then(|session| session.capabilities).unwrap_or_default();
-        let is_own = |task: &TaskRecord| can_claim(tags, &capabilities, &task.tags, &task.requires);
+        let is_own = |task: &TaskRecord| {
+            can_claim(tags, &capabilities, &task.tags, &task.requires) && !(tags.is_empty() && task.needs_tag())
+        };
 
         if counts.scheduled > 0 {
             if let Some(key) = find_scheduled(&store, tags, is_own).await? {

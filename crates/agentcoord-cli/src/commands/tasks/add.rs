@@ -10,13 +10,12 @@ use futures_util::future::try_join_all;
 
 use super::fields::TaskFields;
 use super::view::OneTask;
-use crate::clock::moment;
+use crate::clock::moment::{self, Moment};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::runs::list_unfinished_runs;
 use crate::operations::tasks::id::resolve_task_id;
 use crate::operations::tasks::lookup::find_task;
-use crate::output::Stamp;
 
 /// Arguments for `tasks add`.
 #[derive(Debug, clap::Args)]
@@ -28,7 +27,7 @@ pub(crate) struct Args {
     depends_on: Vec<String>,
     /// Delay the task until a time (2026-01-31T12:00:00Z) or by a duration (2h)
     #[arg(long, value_name = "TIME|DURATION", value_parser = moment::parse_future, allow_hyphen_values = true)]
-    not_before: Option<Stamp>,
+    not_before: Option<Moment>,
     /// Idempotency key; repeating the call with the same key returns the original task
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
@@ -47,7 +46,11 @@ pub(crate) struct Args {
 /// request.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let mut task = args.task.into_task(context)?;
-    task.not_before = args.not_before.map(|at| at.0);
+    match args.not_before {
+        Some(Moment::At(at)) => task.not_before = Some(at.0),
+        Some(Moment::Away(delay)) => task.delay = Some(delay),
+        None => {}
+    }
 
     let store = context.store().await?;
     let ids = args

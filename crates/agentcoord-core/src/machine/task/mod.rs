@@ -84,6 +84,7 @@ fn create_task(
     created_by: &str,
     guards_old_keys: bool,
 ) -> TransactionResult<CreatedTask> {
+    new.resolve_delay(txn.wall);
     let queues = options.is_some_and(|options| options.queue_rerun);
     let reruns = queues || options.is_some_and(|options| options.rerun);
     let holder = match &new.key {

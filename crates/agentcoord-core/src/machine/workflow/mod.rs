@@ -90,6 +90,7 @@ pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnSubtasks) -> Transa
     let mut items = Vec::with_capacity(request.tasks.len());
     for (index, mut new) in request.tasks.into_iter().enumerate() {
         new.key.clone_from(&origin);
+        new.resolve_delay(txn.wall);
         let mut options = request.options.get(index).cloned().unwrap_or_default();
         options.trace_context = options.trace_context.or(kept.trace_context.clone());
         task::choose_companion(member.as_ref(), &mut new.tags, &mut options);

@@ -139,8 +139,8 @@ impl Scheduler {
         self.read(connection).await
     }
 
-    /// Bids for this process's times if others are stored, or if another process is bidding. Returns the schedule
-    /// afterward, and the time.
+    /// Bids for this process's times if others are stored, if another process is bidding, or if the clock has been set
+    /// back. Returns the schedule afterward, and the time.
     #[boxed]
     async fn bid_if_contested(
         &self,
@@ -148,11 +148,12 @@ impl Scheduler {
         schedule: Schedule,
         now: WallMs,
     ) -> Result<(Schedule, WallMs)> {
-        if schedule.is_removed || (self.has_own_times(&schedule) && schedule.bidder.is_none()) {
+        let times = self.plan(now)?;
+        let is_settled = self.has_own_times(&schedule) && schedule.bidder.is_none();
+        if schedule.is_removed || (is_settled && schedule.next_run <= times.next_run) {
             return Ok((schedule, now));
         }
 
-        let times = self.plan(now)?;
         let bid = BidForSchedule::new(times, self.started.load(Ordering::Relaxed));
         connection.run(&Actor::System, bid).await?;
         self.read(connection).await

@@ -79,12 +79,7 @@ impl Roster {
     async fn find_missing(&self, store: &Store, mut tasks: Vec<&TaskRecord>) -> Result<Vec<MissingWorker>> {
         // A team that has stopped says so itself, and how to continue.
         tasks.retain(|task| !task.facts().is_part_of_run());
-        tasks.retain(|task| {
-            !self
-                .workers
-                .iter()
-                .any(|worker| worker.takes(&task.tags, &task.requires))
-        });
+        tasks.retain(|task| !self.workers.iter().any(|worker| worker.takes_task(task)));
 
         // Any other task only needs a worker if one has asked for its tag before.
         let doubtful = tasks.iter().filter(|task| !self.expects_worker(task));
