@@ -1,6 +1,5 @@
 -- tasks: the task lifecycle. Mirrors src/machine/task/mod.rs.
 
-local task = {}
 -- Filled in by the files with the same names.
 local groups, pauses, cleanups, reruns = {}, {}, {}, {}
 
