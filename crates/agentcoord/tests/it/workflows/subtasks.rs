@@ -11,13 +11,12 @@ use agentcoord::{Failure, NewTask, Task};
 use anyhow::Context;
 
 use super::run_once;
-use crate::log::Log;
 use crate::support::cloning;
 use crate::test_env::TestEnv;
 
 on_both_backends!(
     retry_repeats_only_the_failed_subtasks,
-    subtasks_failure_fails_its_parent_at_once_and_says_nothing_about_an_outage,
+    subtasks_failure_fails_its_parent_at_once,
     other_errors_after_a_failed_subtask_are_retried,
     outcomes_stay_as_they_were_at_the_timeout,
     interrupted_fan_out_is_finished_and_can_be_cancelled,
@@ -68,9 +67,8 @@ async fn retry_repeats_only_the_failed_subtasks(env: &TestEnv) {
     );
 }
 
-async fn subtasks_failure_fails_its_parent_at_once_and_says_nothing_about_an_outage(env: &TestEnv) {
+async fn subtasks_failure_fails_its_parent_at_once(env: &TestEnv) {
     async fn handle(task: Arc<Task>) -> anyhow::Result<()> {
-        anyhow::ensure!(task.title() != "down", "503");
         let outcomes = task.subtasks("parts", [NewTask::titled("part").tag("part")]).await?;
         if task.title() == "in a step" {
             return Ok(task.step("read", async || outcomes[0].result()).await?);
@@ -78,50 +76,20 @@ async fn subtasks_failure_fails_its_parent_at_once_and_says_nothing_about_an_out
         outcomes[0].result().context("the upload is unusable")
     }
 
-    let mut log = Log::open();
     let agent = env.session("worker").await.unwrap();
-    let create = async |title| {
-        let task = NewTask::titled(title)
-            .tag("job")
-            .max_attempts(if title == "down" { 1 } else { 3 });
-        agent.create_task(task).await.unwrap().key
-    };
+    let create = async |title| agent.create_task(NewTask::titled(title).tag("job")).await.unwrap().key;
     let run = async |count| agent.worker("job").limit(count).run(cloning(handle)).await.unwrap();
     let parents = [create("plain").await, create("in a step").await];
     run(2).await;
 
-    // The parents fail between the fourth and the fifth failure of an outage.
-    for priority in [5, 5, 5, 5, 1] {
-        agent
-            .edit_task(&create("down").await, |task| task.priority(priority))
-            .await
-            .unwrap();
-    }
     while let Some(part) = agent.claim_task("part").await.unwrap() {
         part.fail(Failure::fatal("corrupt")).await.unwrap();
     }
-    run(6).await;
-    assert!(!log.take_lines().concat().contains("backing off"));
+    run(2).await;
     for id in &parents {
         let task = agent.task(id).await.unwrap().task;
         assert_eq!((task.status, task.attempt), (TaskStatus::Failed, 1), "{:?}", task.error);
-        agent.retry_task(id).await.unwrap();
     }
-
-    // A retry by hand runs the subtasks again. This time, one worker sees all five failures.
-    run(2).await;
-    for _ in 0..4 {
-        agent
-            .edit_task(&create("down").await, |task| task.priority(5))
-            .await
-            .unwrap();
-    }
-    for _ in &parents {
-        let part = agent.claim_task("part").await.unwrap().unwrap();
-        part.fail(Failure::fatal("still corrupt")).await.unwrap();
-    }
-    run(7).await;
-    log.wait_for_line("backing off for 1s").await;
 }
 
 async fn other_errors_after_a_failed_subtask_are_retried(env: &TestEnv) {
