@@ -156,11 +156,12 @@ async fn longest_wait(place: &Place, trouble: Trouble) -> Outcome<f64> {
     }
 }
 
-/// Adds a healthy task every second, and returns the longest time that one took to complete.
+/// Adds a healthy task about once a second, and returns the longest time that one took to complete.
 async fn time_healthy_tasks(client: &CoordinationClient, count: usize) -> Outcome<f64> {
     let mut longest = Duration::ZERO;
-    for _ in 0..count {
-        tokio::time::sleep(Duration::from_secs(1)).await;
+    for number in 0..count as u64 {
+        // With a fixed interval, each task would arrive at the same point of the slow calls.
+        tokio::time::sleep(Duration::from_millis(700 + 20 * number)).await;
         let begun = Instant::now();
         let created = client.create_task(SYNC.task(false)?).await?;
         client.wait_task(&created).await?.result::<()>()?;
