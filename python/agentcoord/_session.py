@@ -23,6 +23,11 @@ def no_variable(*names: str) -> str | None:
     return None
 
 
+def inherit_backend(name: str | None) -> str | None:
+    """A running process of the previous release passes SQLite's stored word to its children."""
+    return "sqlite" if name == "files" else name
+
+
 def state_home() -> str | None:
     """Returns the parent of the state directories of workspaces without git, as the command does."""
     home = os.environ.get("USERPROFILE" if os.name == "nt" else "HOME", "")

@@ -28,7 +28,16 @@ from ._definition import Definition, define
 from ._locks.unused import WarnsIfUnused
 from ._native import Ending, Message
 from ._new_task import NewTask, encode, warn_about_other_classes
-from ._session import absolute, create_temporary, delete_temporary, name_crash, no_variable, state_home, variable
+from ._session import (
+    absolute,
+    create_temporary,
+    delete_temporary,
+    inherit_backend,
+    name_crash,
+    no_variable,
+    state_home,
+    variable,
+)
 from ._worker import sigterm as _sigterm
 from ._worker.around import check_around, warn_about_shared_context
 from ._worker.thread_pool import (
@@ -159,7 +168,7 @@ class CoordinationClient:
             working_on=parse.optional(parse.text, "working_on", working_on),
             capabilities=parse.words("capabilities", capabilities),
             redis_url=parse.optional(parse.text, "redis_url", redis_url) or default("AGENTCOORD_REDIS_URL"),
-            backend=parse.optional(parse.text, "backend", backend) or default("AGENTCOORD_BACKEND"),
+            backend=parse.optional(parse.text, "backend", backend) or inherit_backend(default("AGENTCOORD_BACKEND")),
             durability=parse.optional(parse.text, "durability", durability) or default("AGENTCOORD_DURABILITY"),
             namespace=parse.optional(parse.text, "namespace", namespace) or default("AGENTCOORD_NAMESPACE"),
             directory=parse.optional(parse.local_path, "directory", directory),
