@@ -13,6 +13,7 @@ import pytest
 UPGRADE_STEPS = {
     "Call `redrive_task`": ("redrive_task", "retry_task"),
     "Call `create_task_specs`": ("create_task_specs", "create_tasks"),
+    "Count on a library's task to stop after three attempts": ("--tag reply", "--tag reply --max-attempts 3"),
 }
 
 # The crates that the manual's Rust programs depend on.
