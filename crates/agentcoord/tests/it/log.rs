@@ -28,11 +28,6 @@ impl Log {
         }
     }
 
-    /// Returns the lines that haven't been read yet.
-    pub(crate) fn take_lines(&mut self) -> Vec<String> {
-        std::iter::from_fn(|| self.lines.try_recv().ok()).collect()
-    }
-
     /// Waits for the next line that contains `text`.
     pub(crate) async fn wait_for_line(&mut self, text: &str) -> String {
         wait::for_future(&format!("`{text}` in the log"), async {
