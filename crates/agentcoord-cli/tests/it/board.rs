@@ -108,7 +108,7 @@ fn messages_reach_their_recipients_and_are_marked_read_once_shown() {
     transcript.run("ben", &ben, &["board", "read"]);
     transcript.run("ben", &ben, &["board", "read", "--wait", "0"]);
 
-    let id = ben.data(&["board", "list", "--by", "ann"])["items"][0]["id"]
+    let id = ben.data(&["board", "list", "--agent", "ann"])["items"][0]["id"]
         .as_str()
         .unwrap()
         .to_owned();

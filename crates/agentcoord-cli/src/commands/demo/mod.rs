@@ -35,7 +35,7 @@ use crate::process::search::is_installed;
 )]
 pub(crate) struct Args {
     /// Watch the agents in the dashboard, and then approve their work yourself
-    #[arg(long, conflicts_with_all = ["agents", "tasks", "chaos", "kill_one", "repo"])]
+    #[arg(long, conflicts_with_all = ["agents", "tasks"])]
     serve: bool,
     #[command(flatten)]
     server: serve::Options,
