@@ -5,7 +5,7 @@ agent="env AGENTCOORD_AGENT=ann agentcoord"
 
 exits 6 $agent --json approvals request deploy "Deploy 2.0 to production" --payload '{"version": "2.0"}' \
     --diff "-1.9
-+2.0" --quorum 1 --rejections 1 --timeout 30m --key deploy-2.0 >request.json
++2.0" --quorum 1 --rejections 1 --ttl 30m --key deploy-2.0 >request.json
 id=$(field data.approval.id <request.json)
 same pending "$(field data.approval.status <request.json)"
 same "$id" "$(agentcoord -o id approvals)"

@@ -14,7 +14,7 @@ same false "$(field data.locks.1.is_new <lock.json)"
 same true "$(field data.locks.0.is_new <lock.json)"
 same true "$(field ok <lock.json)"
 same 1 "$(field v <lock.json)"
-same files "$(field meta.backend <lock.json)"
+same sqlite "$(field meta.backend <lock.json)"
 field data.locks.0.deadline <lock.json >/dev/null
 field meta.now <lock.json >/dev/null
 token=$(field data.token <lock.json)

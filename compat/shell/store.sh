@@ -4,7 +4,7 @@
 agentcoord --as ann tasks add "Rotate keys" >/dev/null
 
 agentcoord --json store >store.json
-same files "$(field data.engine <store.json)"
+same sqlite "$(field data.engine <store.json)"
 same false "$(field data.degraded <store.json)"
 same serving "$(field data.phase <store.json)"
 same "$PWD/.git/agentcoord" "$(field data.sqlite.state_dir <store.json)"

@@ -130,7 +130,7 @@ function task.find_best_tasks(tags, capabilities, limit)
             elseif tag == '' and task.needs_tag(get('task', entry[5])) then
                 skip_to, skips = task.skip_past(get('task', entry[5]), skips)
                 if skips > limits.SKIPPED_TASKS then
-                    is_search_cut = true
+                    task.is_search_cut = true
                     return {}
                 end
             else
@@ -312,5 +312,5 @@ function task.choose_tasks(actor, tags, capabilities, limit)
     if chosen[1] and (pauses.exist() or state.next_due == 0) then
         return task.keep_startable(chosen)
     end
-    return chosen, is_search_cut
+    return chosen, task.is_search_cut
 end

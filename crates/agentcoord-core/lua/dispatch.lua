@@ -57,7 +57,7 @@ function task.find_matching_partitions(record, start)
     local partitions = {}
 
     local function scan_queue(tag)
-        if empty_queues[tag] then
+        if task.empty_queues[tag] then
             return
         end
 
@@ -80,7 +80,7 @@ function task.find_matching_partitions(record, start)
 
             local first = scan(from, to, 1)[1]
             if not first then
-                empty_queues[tag] = from == all_claims
+                task.empty_queues[tag] = from == all_claims
                 return
             end
 

@@ -1,8 +1,6 @@
 -- lines: where groups and pauses hold tasks back. Mirrors src/machine/task/line.rs.
 
 local lines = {}
--- Filled in by tasks.lua.
-local task = {}
 
 lines.NOTES = {group = 'waiting for its turn', pause = 'paused'}
 

@@ -40,10 +40,10 @@ local freed_paths, checks_left, seeks_left
 local claimed_tasks
 -- The positions of blobs that won't be stored, because they belong to parts of this call that were refused.
 local refused_blobs
--- Tags that have no waiting claims. No claim can join their wait queues until the very end of the transaction.
-local empty_queues
--- Whether a claim without tags has skipped as many tasks as one transaction may.
-local is_search_cut
+-- The rules for tasks, which tasks.lua and others fill in, and two things that they know during a transaction:
+-- `empty_queues` has the tags without waiting claims, whose queues no claim can join until the very end, and
+-- `is_search_cut` says whether a claim without tags has skipped as many tasks as it may.
+local task = {}
 
 -- Unpacked records that later calls are about to read: sessions, which every transaction reads, and claimed tasks,
 -- which are read when they finish. They outlive the call, because the library lives as long as the server. They're
@@ -89,8 +89,8 @@ local function reset_transaction()
     freed_paths = {}
     checks_left = limits.WORK_PER_STEP
     seeks_left = limits.SEEKS_PER_STEP
-    empty_queues = {}
-    is_search_cut = false
+    task.empty_queues = {}
+    task.is_search_cut = false
     workflow.cues = nil
     workflow.new_claims = {}
 end

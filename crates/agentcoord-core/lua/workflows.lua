@@ -409,7 +409,7 @@ function workflow.follow_cues()
         local cue = table.remove(workflow.cues, 1)
         if get('task', cue.key) then
             -- The rule may have added a claim to a wait queue that was empty.
-            empty_queues = {}
+            task.empty_queues = {}
             cue.handle(cue.key)
         end
     end

@@ -32,7 +32,7 @@ local function claim_next(request, actor)
     local key = (keys or refuse_policy('too_complex'))[1]
     if key then
         return {claimed = task.assign_to_actor(actor, key, take('task', key), request)}
-    elseif request.wait == 0 and not is_search_cut then
+    elseif request.wait == 0 and not task.is_search_cut then
         return {nothing = {pending = math.max(0, state.counts.pending)}}
     end
 

@@ -1,5 +1,5 @@
 -- task/edit: changes the given fields of a task, and leaves the others as they are.
--- request {id, title, priority, tags, issue, text, remove_description, task_reason}
+-- request {id, title, priority, tags, issue, text, task_reason, remove_description}
 -- returns {key, status}
 
 return run_transaction(function(request)

@@ -67,7 +67,7 @@ fn json_fields_and_exit_codes_are_stable() {
         "agents register",
         &["--watch-pid", &std::process::id().to_string()],
     );
-    let handle = shapes.run(&ann, "locks acquire", &["a.rs", "--intent", "edit"])["data"]["handle"].to_string();
+    let handle = shapes.run(&ann, "locks acquire", &["a.rs", "--intent", "edit"])["data"]["id"].to_string();
     shapes.run(&bob, "locks acquire", &["a.rs"]);
     shapes.run(&bob, "locks acquire", &["--any", "a.rs", "c.rs"]);
     shapes.run(&bob, "locks wait", &["a.rs", "--wait", "0"]);

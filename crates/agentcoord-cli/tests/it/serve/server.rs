@@ -361,7 +361,7 @@ fn metrics_describe_the_workspace() {
         "agentcoord_locks{state=\"held\"} 1",
         "agentcoord_tasks{state=\"pending\"} 1",
         "agentcoord_approvals_pending 1",
-        "agentcoord_engine_info{engine=\"files\"} 1",
+        "agentcoord_engine_info{engine=\"sqlite\"} 1",
         "agentcoord_degraded 0",
     ] {
         assert!(metrics.lines().any(|metric| metric == line), "{line}\n{metrics}");

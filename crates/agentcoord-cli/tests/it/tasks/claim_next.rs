@@ -195,6 +195,6 @@ fn until_empty_never_gives_up_on_a_task_that_can_be_claimed() {
     for number in 0..10 {
         let agent = terminal.agent(&format!("agent-{number}"));
         let claimed = agent.data(&["tasks", "claim", "--until-empty", "--wait", "1h"]);
-        agent.data(&["tasks", "complete", claimed["task"]["id"].as_str().unwrap()]);
+        agent.data(&["tasks", "done", claimed["task"]["id"].as_str().unwrap()]);
     }
 }

@@ -17,9 +17,9 @@ fn add_task(terminal: &Terminal, arguments: &[&str]) -> String {
     added["task"]["id"].as_str().unwrap().to_owned()
 }
 
-/// Returns the word in the task's `STATUS` column.
+/// Returns the task's state, as people see it.
 fn read_state(terminal: &Terminal, id: &str) -> String {
-    let listing = terminal.run(&["tasks", "--all"]).stdout;
+    let listing = terminal.run(&["tasks", "list"]).stdout;
     let row = listing.lines().find(|row| row.contains(id)).expect(&listing);
     row.split_whitespace().nth(1).unwrap().to_owned()
 }
