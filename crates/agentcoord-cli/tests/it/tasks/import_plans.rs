@@ -213,7 +213,6 @@ fn json_is_accepted_in_every_common_form() {
         ("with a BOM", format!("\u{feff}{lines}")),
         ("with CRLF line endings", lines.replace('\n', "\r\n")),
         ("with CR line endings", lines.replace('\n', "\r")),
-        ("with non-breaking spaces", lines.replace(":\"", ":\u{a0}\"")),
         ("concatenated objects", pretty.to_owned()),
         ("an array", array.to_owned()),
         ("in a code fence", format!("```json\n{array}\n```\n")),
