@@ -38,11 +38,11 @@ def test_a_conversation_stays_in_order_through_retries_and_waits(coord):
 
 def test_a_small_tenant_only_waits_for_a_large_ones_limit(coord):
     run_guide(coord, "group_limit", index_page=define(name="index")(lambda task, page: None))
-    coord.create_tasks([NewTask("Index", group="acme", group_limit=8)] * 120)
-    small = coord.create_task("Index", group="initech", group_limit=8)
+    coord.create_tasks([NewTask("Index", tags="index", group="acme", group_limit=8)] * 120)
+    small = coord.create_task("Index", tags="index", group="initech", group_limit=8)
 
     served = []
-    assert coord.work(lambda task: served.append(task.group), limit=10).completed == 10
+    assert coord.work(lambda task: served.append(task.group), "index", limit=10).completed == 10
     assert served == ["acme"] * 8 + ["initech", "acme"]
     assert [(task.id, task.group) for task in coord.tasks.list(group="initech")] == [(small, "initech")]
 
