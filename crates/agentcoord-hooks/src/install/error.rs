@@ -15,6 +15,9 @@ pub enum ConfigError {
     #[error("it is not UTF-8")]
     NotUtf8,
 
+    #[error("it starts with a byte order mark, which JSON doesn't allow; save it as UTF-8 without one")]
+    ByteOrderMark,
+
     #[error("it is not valid JSON: {0}")]
     InvalidJson(String),
 

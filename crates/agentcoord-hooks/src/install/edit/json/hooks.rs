@@ -407,6 +407,9 @@ mod tests {
         ] {
             assert!(hooks_for("claude-code").add_to(Some(text)).is_err(), "{text}");
         }
+
+        let with_mark = hooks_for("claude-code").add_to(Some("\u{feff}{}"));
+        assert!(matches!(with_mark, Err(ConfigError::ByteOrderMark)));
     }
 
     #[test]

@@ -7,6 +7,10 @@ use jsonc_parser::{CollectOptions, ParseOptions, parse_to_ast};
 use crate::install::error::ConfigError;
 
 pub(super) fn parse_root(text: &str) -> Result<Object<'_>, ConfigError> {
+    if text.starts_with('\u{feff}') {
+        return Err(ConfigError::ByteOrderMark);
+    }
+
     let options = ParseOptions {
         allow_loose_object_property_names: false,
         allow_missing_commas: false,
