@@ -126,7 +126,7 @@ pub(crate) const ROLLING_UPGRADE: Suite = Suite {
 };
 
 /// Builds the previous release for [`ROLLING_UPGRADE`], unless an earlier run has, and runs that suite.
-pub(crate) fn test_rolling_upgrade() -> Result<()> {
+pub(crate) fn run_rolling_upgrade() -> Result<()> {
     let script = "python/tests/rolling_upgrade/previous.py";
     command::run(environment().program("python").arg(script))?;
     ROLLING_UPGRADE.test(Install::Workspace, &[])

@@ -5,8 +5,12 @@ use std::io;
 use tokio::task::JoinError;
 
 use crate::invalid_entries::InvalidEntries;
-use crate::source::text::EncodingError;
 use crate::warning::Guess;
+
+/// The input is neither UTF-8 nor text with a byte order mark.
+#[derive(Debug, thiserror::Error)]
+#[error("not UTF-8 text (save it as UTF-8, or convert it with `iconv -f ENCODING -t UTF-8`)")]
+pub struct EncodingError;
 
 /// Why an import failed. In each variant, `file` is the name of the source.
 #[derive(Debug, thiserror::Error)]

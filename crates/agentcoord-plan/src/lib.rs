@@ -43,7 +43,7 @@ mod validation;
 mod warning;
 
 pub use self::diff::{Diff, Issues, Plan};
-pub use self::error::PlanError;
+pub use self::error::{EncodingError, PlanError};
 pub use self::graph::{Flowchart, GraphProgress, GraphRecords, Node, NodeState, Omitted, TaskGraph};
 pub use self::import::Import;
 pub use self::invalid_entries::{EntryKind, InvalidEntries, InvalidEntry};
@@ -52,7 +52,7 @@ pub use self::order::Phases;
 pub use self::report::{Action, PlannedChange, Preview, Report};
 pub use self::reporter::{ProgressBar, Reporter, Stage};
 pub use self::source::Source;
-pub use self::source::text::{EncodingError, decode_text};
+pub use self::source::text::decode_text;
 pub use self::split::{
     AgentSplit, Boxes, EarlierRun, EarlierTask, LeftOut, MAX_SPLIT_BYTES, Part, PartKey, PlanFile, Ruling, Standing,
     TrackedPart,

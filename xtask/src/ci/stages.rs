@@ -5,7 +5,7 @@ use anyhow::Result;
 use crate::agents::{self, Which};
 use crate::python::{
     DEPLOYMENT, FRAMEWORKS, Install, LOCAL_MODEL, PACKAGE, ROLLING_UPGRADE, SUPPORT_PAGE, WEB, download_model,
-    test_rolling_upgrade, versions,
+    run_rolling_upgrade, versions,
 };
 use crate::{
     api, browser, code_size, dist, docs, github, installers, lint, lua, macos, msrv, old_git, prerequisites, promtool,
@@ -111,7 +111,7 @@ pub(super) static STAGES: &[Stage] = &[
     .after(|| browser::prepare().and_then(|()| SUPPORT_PAGE.prepare())),
     Stage::new(Tier::Full, "web", || WEB.test(Install::Workspace, &[]))
         .after(|| browser::prepare().and_then(|()| WEB.prepare())),
-    Stage::new(Tier::Full, "rolling-upgrade", test_rolling_upgrade)
+    Stage::new(Tier::Full, "rolling-upgrade", run_rolling_upgrade)
         .after(|| FRAMEWORKS.prepare().and_then(|()| ROLLING_UPGRADE.prepare())),
     Stage::new(Tier::Full, "local-model", || LOCAL_MODEL.test(Install::Workspace, &[]))
         .after(|| LOCAL_MODEL.prepare().and_then(|()| download_model())),

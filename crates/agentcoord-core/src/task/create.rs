@@ -211,7 +211,7 @@ impl NewTask {
     }
 
     fn validate(&self) -> Result<()> {
-        self.options.validate(self)?;
+        self.options.validate(self.key.is_some(), &self.tags)?;
         check::nonblank_text("title", &self.title, limits::TITLE_BYTES)?;
         check::range("priority", self.priority.into(), 1, 5)?;
 

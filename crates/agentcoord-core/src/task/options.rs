@@ -1,10 +1,7 @@
 //! The options of a new task that its record doesn't hold, such as its group.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
-use super::NewTask;
 use super::facts::cleanup::CLEANUP_SUFFIX;
 use super::group::{check_group_name, split_companion};
 use crate::error::{Error, Result};
@@ -52,101 +49,12 @@ pub struct TaskOptions {
     pub payload_defaults: Vec<String>,
 }
 
-impl NewTask {
-    /// Puts the task in a group, whose tasks run one at a time and in order, even through retries and waits.
-    ///
-    /// ```
-    /// # use agentcoord_core::task::NewTask;
-    /// let reply = NewTask::titled("Reply").tag("chat").group("chat/42");
-    /// let index = NewTask::titled("Index a page").group("acme").group_limit(8);
-    /// ```
-    #[must_use]
-    pub fn group(mut self, name: impl Into<String>) -> Self {
-        self.options.group = Some(name.into());
-        self.options.group_limit = self.options.group_limit.or(self.options.default_group_limit);
-        self
-    }
-
-    /// Lets this many of the group's tasks be ready or running at once. The others wait outside the queue, so a group
-    /// with a backlog takes turns with the rest. If a group's tasks disagree, the newest one's limit applies.
-    ///
-    /// With a limit above 1, its subtasks and cleanups go into a companion group with the same limit, unless they name
-    /// a group.
-    #[must_use]
-    pub fn group_limit(mut self, limit: u32) -> Self {
-        self.options.group_limit = Some(limit);
-        self
-    }
-
-    /// Cancels the group's unfinished tasks, up to 64, so that the newest task wins. The new one waits for their
-    /// cleanups. If its idempotency key finds an existing task, nothing is cancelled.
-    #[must_use]
-    pub fn replace(mut self) -> Self {
-        self.options.replace = true;
-        self
-    }
-
-    /// Creates the task again if the one with its idempotency key has finished, or is stuck because a direct
-    /// dependency has failed or been cancelled. It waits for that task's cleanup, and cancels that task if it has failed
-    /// or is stuck.
-    #[must_use]
-    pub fn rerun(mut self) -> Self {
-        self.options.rerun = true;
-        self
-    }
-
-    /// Like [`rerun`](Self::rerun), but a request during a run isn't lost: it queues one successor, which waits for
-    /// that run to end in any way.
-    ///
-    /// Until a task that was created like this is first claimed, further requests are merged into it, and count as
-    /// duplicates. It gets their title, description and payload, and the earliest start time. With a delay, that
-    /// makes a debounce.
-    #[must_use]
-    pub fn queue_rerun(mut self) -> Self {
-        self.options.queue_rerun = true;
-        self
-    }
-
-    /// Asks for a cleanup task whenever this one fails permanently or is cancelled. Its tag has to end in
-    /// `.cleanup`, and only a worker that names the tag can claim it. It has this task's payload.
-    ///
-    /// A retry, a rerun and the next task in a one-at-a-time group all wait until the cleanup has finished.
-    #[must_use]
-    pub fn cleanup(mut self, tag: impl Into<String>) -> Self {
-        self.options.cleanup = Some(tag.into());
-        self
-    }
-
-    /// Stores the headers that an OpenTelemetry propagator has injected, such as `traceparent`, for the task's handler.
-    /// Its subtasks and cleanups inherit them. Without any headers, nothing is stored.
-    #[must_use]
-    pub fn trace_context(mut self, carrier: impl IntoIterator<Item = (String, String)>) -> Self {
-        let carrier = BTreeMap::from_iter(carrier);
-        // A map of strings is always valid JSON.
-        self.options.trace_context = serde_json::to_string(&carrier).ok().filter(|_| !carrier.is_empty());
-        self
-    }
-
-    /// Returns what the setters above have set.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn options(&self) -> &TaskOptions {
-        &self.options
-    }
-
-    /// Lets a front end pass on options that its user may have left out.
-    #[doc(hidden)]
-    pub fn options_mut(&mut self) -> &mut TaskOptions {
-        &mut self.options
-    }
-}
-
 impl TaskOptions {
-    pub(super) fn validate(&self, task: &NewTask) -> Result<()> {
-        if self.rerun && task.key.is_none() {
+    pub(super) fn validate(&self, has_key: bool, tags: &[String]) -> Result<()> {
+        if self.rerun && !has_key {
             return Err(Error::invalid("rerun", "true", "a key to be set as well"));
         }
-        if self.queue_rerun && task.key.is_none() {
+        if self.queue_rerun && !has_key {
             return Err(Error::invalid("rerun", "queue", "a key to be set as well"));
         }
         if self.replace && self.group.is_none() {
@@ -175,9 +83,9 @@ impl TaskOptions {
         }
 
         let Some(name) = &self.group else { return Ok(()) };
-        if task.tags.len() > limits::TAGS {
+        if tags.len() > limits::TAGS {
             // One of them names the group.
-            let given = format!("{} items", task.tags.len() - 1);
+            let given = format!("{} items", tags.len() - 1);
             let allowed = format!("at most {} for a task in a group", limits::TAGS - 1);
             return Err(Error::invalid("tags", given, allowed));
         }

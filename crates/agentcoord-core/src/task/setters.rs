@@ -1,10 +1,11 @@
 //! Builder methods for [`NewTask`]. Values are validated when the task is created.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use serde::Serialize;
 
-use super::{Backoff, NewTask};
+use super::{Backoff, NewTask, TaskOptions};
 use crate::error::Result;
 use crate::json;
 use crate::time::millis;
@@ -121,6 +122,93 @@ impl NewTask {
     pub fn key(mut self, key: impl Into<String>) -> Self {
         self.key = Some(key.into());
         self
+    }
+
+    /// Puts the task in a group, whose tasks run one at a time and in order, even through retries and waits.
+    ///
+    /// ```
+    /// # use agentcoord_core::task::NewTask;
+    /// let reply = NewTask::titled("Reply").tag("chat").group("chat/42");
+    /// let index = NewTask::titled("Index a page").group("acme").group_limit(8);
+    /// ```
+    #[must_use]
+    pub fn group(mut self, name: impl Into<String>) -> Self {
+        self.options.group = Some(name.into());
+        self.options.group_limit = self.options.group_limit.or(self.options.default_group_limit);
+        self
+    }
+
+    /// Lets this many of the group's tasks be ready or running at once. The others wait outside the queue, so a group
+    /// with a backlog takes turns with the rest. If a group's tasks disagree, the newest one's limit applies.
+    ///
+    /// With a limit above 1, its subtasks and cleanups go into a companion group with the same limit, unless they name
+    /// a group.
+    #[must_use]
+    pub fn group_limit(mut self, limit: u32) -> Self {
+        self.options.group_limit = Some(limit);
+        self
+    }
+
+    /// Cancels the group's unfinished tasks, up to 64, so that the newest task wins. The new one waits for their
+    /// cleanups. If its idempotency key finds an existing task, nothing is cancelled.
+    #[must_use]
+    pub fn replace(mut self) -> Self {
+        self.options.replace = true;
+        self
+    }
+
+    /// Creates the task again if the one with its idempotency key has finished, or is stuck because a direct
+    /// dependency has failed or been cancelled. It waits for that task's cleanup, and cancels that task if it has failed
+    /// or is stuck.
+    #[must_use]
+    pub fn rerun(mut self) -> Self {
+        self.options.rerun = true;
+        self
+    }
+
+    /// Like [`rerun`](Self::rerun), but a request during a run isn't lost: it queues one successor, which waits for
+    /// that run to end in any way.
+    ///
+    /// Until a task that was created like this is first claimed, further requests are merged into it, and count as
+    /// duplicates. It gets their title, description and payload, and the earliest start time. With a delay, that
+    /// makes a debounce.
+    #[must_use]
+    pub fn queue_rerun(mut self) -> Self {
+        self.options.queue_rerun = true;
+        self
+    }
+
+    /// Asks for a cleanup task whenever this one fails permanently or is cancelled. Its tag has to end in
+    /// `.cleanup`, and only a worker that names the tag can claim it. It has this task's payload.
+    ///
+    /// A retry, a rerun and the next task in a one-at-a-time group all wait until the cleanup has finished.
+    #[must_use]
+    pub fn cleanup(mut self, tag: impl Into<String>) -> Self {
+        self.options.cleanup = Some(tag.into());
+        self
+    }
+
+    /// Stores the headers that an OpenTelemetry propagator has injected, such as `traceparent`, for the task's handler.
+    /// Its subtasks and cleanups inherit them. Without any headers, nothing is stored.
+    #[must_use]
+    pub fn trace_context(mut self, carrier: impl IntoIterator<Item = (String, String)>) -> Self {
+        let carrier = BTreeMap::from_iter(carrier);
+        // A map of strings is always valid JSON.
+        self.options.trace_context = serde_json::to_string(&carrier).ok().filter(|_| !carrier.is_empty());
+        self
+    }
+
+    /// Returns what the setters above have set.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn options(&self) -> &TaskOptions {
+        &self.options
+    }
+
+    /// Lets a front end pass on options that its user may have left out.
+    #[doc(hidden)]
+    pub fn options_mut(&mut self) -> &mut TaskOptions {
+        &mut self.options
     }
 }
 

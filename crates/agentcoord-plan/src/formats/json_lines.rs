@@ -13,8 +13,9 @@ use agentcoord_util::timestamp::{self, TimestampError};
 use serde::Deserialize;
 use serde_json::value::{Number, Value};
 
+use crate::error::EncodingError;
 use crate::source::Line;
-use crate::source::text::{EncodingError, is_blank};
+use crate::source::text::is_blank;
 
 /// The task on one line.
 #[derive(Debug)]

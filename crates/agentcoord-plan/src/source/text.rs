@@ -5,13 +5,10 @@ use std::ops::Range;
 use anstream::adapter::strip_str;
 use encoding_rs::{Encoding, UTF_8, UTF_16BE};
 
+use crate::error::EncodingError;
+
 const LINE_BREAKS: [char; 4] = ['\n', '\r', '\u{2028}', '\u{2029}'];
 const BYTE_ORDER_MARK: char = '\u{feff}';
-
-/// The input is neither UTF-8 nor text with a byte order mark.
-#[derive(Debug, thiserror::Error)]
-#[error("not UTF-8 text (save it as UTF-8, or convert it with `iconv -f ENCODING -t UTF-8`)")]
-pub struct EncodingError;
 
 /// Decodes a user's file or stdin, and removes its byte order mark.
 pub fn decode_text(bytes: &[u8]) -> Result<String, EncodingError> {
