@@ -347,7 +347,7 @@ impl Arguments for ApprovalWait {
         let wait = limit_wait(self.wait_s.or(Some(0)));
         vec![
             Command::new("approvals wait")
-                .seconds("timeout", wait)
+                .seconds("wait", wait)
                 .operands([self.approval]),
         ]
     }

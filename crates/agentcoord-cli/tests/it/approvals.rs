@@ -141,16 +141,7 @@ fn expired_approval_is_not_a_rejection() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
 
-    let output = ann.run(&[
-        "approvals",
-        "request",
-        "deploy",
-        "x",
-        "--timeout",
-        "200ms",
-        "--wait",
-        "30s",
-    ]);
+    let output = ann.run(&["approvals", "request", "deploy", "x", "--ttl", "200ms", "--wait", "30s"]);
     assert_eq!(output.exit, 11, "{}{}", output.stdout, output.stderr);
     assert!(output.stdout.contains("expired"), "{}", output.stdout);
 }

@@ -304,7 +304,8 @@ fn woken_worker_learns_who_created_each_task_and_is_reminded_of_it_once() {
 }
 
 fn wait_in_vain(agent: &Conversation, command: &[&str]) {
-    let said = shell_of(agent).run(&[&["tasks"], command, &["--wait", "1ms"]].concat());
+    let limit = if command[0] == "wait" { "--timeout" } else { "--wait" };
+    let said = shell_of(agent).run(&[&["tasks"], command, &[limit, "1ms"]].concat());
     assert_says(&said.text(), "you'll be woken");
     agent.fire("Stop");
 }
