@@ -81,7 +81,7 @@ class Ticket:
 
     def __init__(self, coord):
         self.coord = coord
-        self.id = coord.create_task("help", backoff=0.001)
+        self.id = coord.create_task("help", max_attempts=3, backoff=0.001)
 
     def outcome(self):
         assert self.coord.tasks.get(self.id).finished_at
