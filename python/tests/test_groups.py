@@ -6,7 +6,7 @@ import threading
 from pathlib import Path
 
 import pytest
-from agentcoord import CoordinationClient, Fatal, InvalidInput, LockHeld, NewTask, Snooze, Snooze, aio, define
+from agentcoord import CoordinationClient, Fatal, InvalidInput, LockHeld, NewTask, Snooze, aio, define
 from clients import PATIENCE, async_test
 from conftest import start_redis
 
