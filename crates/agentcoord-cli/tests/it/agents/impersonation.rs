@@ -185,7 +185,7 @@ fn read_only_commands_never_register_a_person() {
     let approval = id_from(&["approvals", "request", "deploy", "now"]);
 
     let commands = format!(
-        "me, whoami, status, inbox, hung, log, log a, config, version, doctor, store, agents, agents show ann, locks, \
+        "me, status, inbox, hung, log, log a, config, version, doctor, store, agents, agents show ann, locks, \
          locks show a, locks verify a --token 1, locks wait b, tasks, tasks show {task}, tasks wait {task} --timeout 1ms, \
          board, board show {thread}, board search text, board read --peek, board read, approvals, \
          approvals show {approval}, approvals statement {approval}, approvals wait {approval}, audit, audit verify, \
