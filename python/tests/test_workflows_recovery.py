@@ -48,6 +48,7 @@ def test_long_workflows_get_through_passing_errors(coord):
     assert set(successes.values()) == {1}
 
 
+@pytest.mark.parametrize("is_read_in_step", [False, True])
 def test_a_retry_reopens_the_subtasks_that_ended_the_task(coord, is_read_in_step):
     service = Service(b=1)
 
@@ -69,7 +70,7 @@ def test_a_retry_reopens_the_subtasks_that_ended_the_task(coord, is_read_in_step
 
 @pytest.mark.parametrize(("escapes", "requests"), [(True, 2), (False, 1)])
 def test_a_retry_only_asks_again_if_the_denial_ended_the_task(coord, escapes, requests):
-    service = Service(think=0 if escapes else 3)
+    service = Service(think=0 if escapes else 10)
 
     def handle(task):
         try:
