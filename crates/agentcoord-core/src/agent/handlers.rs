@@ -200,7 +200,7 @@ record! {
     /// The times of a session's last heartbeat and last progress, and what that heartbeat reported.
     ///
     /// It does no harm if a failover drops the report, because the next heartbeat restores it.
-    /// `runs` is only set in a session's [second pulse](TagRuns::pulse_key).
+    /// `runs` is only set in a session's second pulse.
     PulseRecord {
         beat: LeaseMs, progress: LeaseMs;;
         handlers: Vec<HandlerPulse>, worker: WorkerPulse, runs: Vec<TagRuns>

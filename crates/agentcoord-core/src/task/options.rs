@@ -7,31 +7,31 @@ use super::group::{check_group_name, split_companion};
 use crate::error::{Error, Result};
 use crate::{check, limits};
 
-/// The options of a [`NewTask`] that are stored apart from its record.
+/// The options of a [`NewTask`](super::NewTask) that are stored apart from its record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct TaskOptions {
-    /// See [`NewTask::group`].
+    /// See [`NewTask::group`](super::NewTask::group).
     pub group: Option<String>,
-    /// See [`NewTask::group_limit`].
+    /// See [`NewTask::group_limit`](super::NewTask::group_limit).
     pub group_limit: Option<u32>,
-    /// See [`NewTask::replace`].
+    /// See [`NewTask::replace`](super::NewTask::replace).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub replace: bool,
-    /// See [`NewTask::rerun`].
+    /// See [`NewTask::rerun`](super::NewTask::rerun).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rerun: bool,
-    /// See [`NewTask::queue_rerun`].
+    /// See [`NewTask::queue_rerun`](super::NewTask::queue_rerun).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub queue_rerun: bool,
-    /// See [`NewTask::cleanup`].
+    /// See [`NewTask::cleanup`](super::NewTask::cleanup).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<String>,
     /// How many attempts its cleanups get, as a definition has set it.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup_attempts: Option<u32>,
-    /// See [`NewTask::trace_context`]. This is a JSON object.
+    /// See [`NewTask::trace_context`](super::NewTask::trace_context). This is a JSON object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_context: Option<String>,
     /// The name of the definition that built the task. A deploy may change its defaults, so an idempotency key then
