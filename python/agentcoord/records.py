@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
@@ -57,8 +57,8 @@ class TaskOutcome:
     def result(self) -> Any:
         """Returns the task's result.
 
-        Raises `TimeoutError` if the task hasn't finished yet, or `TaskFailed` if it finished unsuccessfully or is a
-        subtask whose result was too large.
+        Raises `TimeoutError` if the task hasn't finished yet, or `TaskFailed` if it finished unsuccessfully or its
+        result exceeded 8 MiB.
         """
         return decode(self._require_json())
 
@@ -212,7 +212,8 @@ class TaskDetail(TaskInfo):
 
     description: str | None
     payload: Any
-    result: Any
+    result: Any = field(repr=False)
+    """Reading this raises `TaskFailed` if the result exceeded 8 MiB."""
     depends_on: list[str]
     failed_attempts: list[FailedAttempt]
     warnings: list[str] = field(default_factory=list, kw_only=True)
@@ -225,6 +226,24 @@ class TaskDetail(TaskInfo):
     """The step that its handler was in at its worker's last heartbeat."""
     unread_messages: list[Any] = field(default_factory=list, kw_only=True)
     """The messages that it hasn't received, oldest first."""
+    _result_error: str | None = field(default=None, kw_only=True, repr=False)
+
+    def _decode(self) -> TaskDetail:
+        """Returns a copy with values in place of the native module's JSON."""
+        unread = [decode(message) for message in self.unread_messages]
+        task = replace(self, payload=decode(self.payload), result=decode(self.result), unread_messages=unread)
+        if self._result_error is not None:
+            del vars(task)["result"]
+        return task
+
+    # With this method, a type checker would accept any attribute.
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            if name != "result":
+                return object.__getattribute__(self, name)
+            reason = self._result_error
+            raise TaskFailed(f"task {self.id} has no result: {reason}", id=self.id, status=self.status, reason=reason)
 
 
 @dataclass(frozen=True)

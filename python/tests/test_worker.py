@@ -66,12 +66,11 @@ def test_failures_that_a_retry_would_not_fix_are_final(coord, client):
         assert task.title in task.error
 
 
-def test_a_result_that_is_too_long_is_truncated(coord, client, caplog):
+def test_a_long_result_comes_back_whole(coord, client):
     task_id = coord.create_task("verbose")
 
     assert work_until_empty(client, lambda task: "я" * 2**20) == worked(completed=1)
-    assert coord.wait_task(task_id).result().endswith("[truncated]")
-    caplog.clear()
+    assert coord.wait_task(task_id).result() == coord.tasks.get(task_id).result == "я" * 2**20
 
 
 def test_until_done_also_waits_for_a_delayed_task(coord, client):

@@ -348,7 +348,7 @@ def test_a_replay_does_not_repeat_progress(coord):
     assert notes == ["note 1", "note 2", "note 3"]
 
 
-def test_only_steps_and_subtasks_may_return_eight_mebibytes(coord):
+def test_steps_and_subtasks_may_return_eight_mebibytes(coord):
     most = 8 * 2**20 - len('""')
 
     def handle(task):
@@ -360,10 +360,6 @@ def test_only_steps_and_subtasks_may_return_eight_mebibytes(coord):
         raise Fatal(too_large.result()[:10])
 
     assert "return a reference" in finish(coord, handle, coord.create_task("job", max_attempts=1)).error
-
-    plain = coord.create_task(str(2**20))
-    run_once(coord, handle)
-    assert coord.wait_task(plain).result().endswith("[truncated]")
 
 
 @pytest.mark.parametrize(("tasks", "steps"), [(1, 6), (6, 1)])

@@ -112,7 +112,7 @@ pub(crate) fn blob(field: &'static str, bytes: Option<&[u8]>) -> Result<()> {
     }
 }
 
-/// Checks the size of the result of a step or a subtask.
+/// Checks the size of the result of a task or a step.
 pub(crate) fn result(json: Option<&str>) -> Result<()> {
     match json.map(str::len) {
         Some(bytes) if bytes > limits::STEP_BYTES => Err(oversized_result(format!("{bytes} bytes"))),
@@ -120,7 +120,14 @@ pub(crate) fn result(json: Option<&str>) -> Result<()> {
     }
 }
 
-/// Returns the error for a result that's too large for a step or a subtask.
+/// Returns the error for reading a task's result that wasn't stored.
+#[doc(hidden)]
+#[must_use]
+pub fn lost_result(task: &str) -> Error {
+    oversized_result(format!("of task {task}, which was too large to store"))
+}
+
+/// Returns the error for a result that's too large for a task or a step.
 #[doc(hidden)]
 #[must_use]
 pub fn oversized_result(given: String) -> Error {

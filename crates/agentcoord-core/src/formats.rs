@@ -5,6 +5,8 @@
 
 mod first;
 pub(crate) mod groups;
+#[doc(hidden)]
+pub mod lost_result;
 mod reason;
 
 use std::collections::{BTreeMap, HashMap};

@@ -88,7 +88,7 @@ pub const TASKS_PER_LOOK: usize = 10_000;
 /// Maximum saved steps per task, including its waits and sections. Failed tries don't count. A task gets a warning once
 /// it has used four fifths of them.
 pub const SAVED_STEPS: usize = 2_000;
-/// Maximum size of the result of a step or a subtask. The same limit applies to all of a task's saved failures together.
+/// Maximum size of the result of a task or a step. The same limit applies to all of a task's saved failures together.
 pub const STEP_BYTES: usize = 8 << 20; // bytes
 /// Maximum size of the saved steps that a worker keeps in memory between runs. One task can use half of that.
 pub const STEP_CACHE_BYTES: usize = 64 << 20; // bytes
@@ -211,7 +211,7 @@ pub const TITLE_BYTES: usize = 1_024; // bytes
 pub const NAME_BYTES: usize = 128; // bytes
 /// Maximum length of a lock's intent, a note, a reason, a status or an approval's description.
 pub const NOTE_BYTES: usize = 4_096; // bytes
-/// Maximum size of a payload, result, task description, message, diff or audit entry.
+/// Maximum size of a payload, task description, message, diff or audit entry.
 pub const BLOB_BYTES: usize = 1 << 20; // bytes
 /// Maximum length of an idempotency key.
 pub const KEY_BYTES: usize = 256; // bytes

@@ -225,14 +225,6 @@ impl CompleteTask {
             result,
         }
     }
-
-    /// Checks the result against this task's own limit. [`Verb::validate`] allows as much as a subtask may return.
-    pub fn check_size(&self, task: &TaskRecord) -> Result<()> {
-        match task.facts().origin() {
-            Some(_) => check::result(self.result.as_deref()),
-            None => check::blob("result", self.result.as_deref().map(str::as_bytes)),
-        }
-    }
 }
 
 impl Verb for CompleteTask {
@@ -330,6 +322,8 @@ pub struct TaskDetail {
     pub payload: Option<String>,
     /// The result, as JSON.
     pub result: Option<String>,
+    /// Why `result` is missing although the task returned one. That only happens if it was too large to store.
+    pub result_error: Option<String>,
     /// The tasks it depends on.
     pub depends_on: Vec<Dependency>,
     /// Its failed attempts, oldest first.

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use agentcoord::Task;
 use agentcoord::core::json::JsonText;
 use agentcoord::core::limits;
+use agentcoord::core::workflow::oversized_result;
+use agentcoord::worker::HandlerResult;
+use agentcoord::{Failure, Task};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::time::Instant;
 
@@ -159,18 +161,22 @@ impl Capture {
         (!bytes.is_empty()).then_some((stream, bytes))
     }
 
-    /// Converts the output to JSON. Bytes that aren't UTF-8 become U+FFFD.
-    pub(crate) fn to_result(&self, format: ResultFormat) -> Option<String> {
+    /// Converts the output to JSON, or fails the task if that's too large. Bytes that aren't UTF-8 become U+FFFD.
+    pub(crate) fn to_result(&self, format: ResultFormat) -> HandlerResult {
         let text = String::from_utf8_lossy(&self.held);
+        let too_large = || Failure::fatal(oversized_result("on stdout, which is too large to store".to_owned()));
 
         let result = match format {
-            // This is only the start of the output. It stays too long, so that the worker marks it as truncated.
-            _ if self.held.len() > limits::STEP_BYTES => JsonText::quote(&text),
-            _ if text.trim().is_empty() => return None,
+            // This is only the start of the output.
+            _ if self.held.len() > limits::STEP_BYTES => return Err(too_large()),
+            _ if text.trim().is_empty() => return Ok(None),
             ResultFormat::Json => JsonText::parse_or_quote(text.trim()),
             ResultFormat::Text => JsonText::quote(text.trim_end_matches(['\r', '\n'])),
         };
-        (result.get() != "null").then(|| result.get().to_owned())
+        if result.get().len() > limits::STEP_BYTES {
+            return Err(too_large());
+        }
+        Ok((result.get() != "null").then(|| result.get().to_owned()))
     }
 
     /// Returns the last meaningful line, without colors. Blank lines and notes are skipped. An indented line is a last

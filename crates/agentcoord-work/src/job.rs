@@ -113,7 +113,7 @@ impl<F: FrontEnd> Job<F> {
                 if let Some(submission) = submission? {
                     check_landed(&submission)?;
                 }
-                Ok(self.result.and_then(|format| stdout.to_result(format)))
+                self.result.map_or(Ok(None), |format| stdout.to_result(format))
             }
             _ if was_stopped => Err(Failure::put_back("the worker stopped the command")),
             // Every other command would fail in the same way.

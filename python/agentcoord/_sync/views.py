@@ -96,8 +96,7 @@ class TaskQueue:
     def get(self, task_id: str) -> TaskDetail:
         """Returns a task with its payload, result and failed attempts, or raises `NotFound`."""
         task = run(self._tasks.get(parse.text("task_id", task_id)))
-        unread = [decode(message) for message in task.unread_messages]
-        return replace(task, payload=decode(task.payload), result=decode(task.result), unread_messages=unread)
+        return task._decode()
 
     def steps(self, task_id: str) -> builtins.list[SavedStep]:
         """Returns a task's saved steps and waits, in the order they were saved."""

@@ -15,6 +15,9 @@ use super::Context;
 use crate::error::CliError;
 use crate::output;
 
+/// The field for a task's result, which may be longer than any other.
+pub(crate) const RESULT: &str = "result";
+
 /// Returns the argument itself, or the contents of stdin for `-`.
 ///
 /// # Errors
@@ -128,19 +131,20 @@ pub(crate) fn ask_for_text(context: &Context, question: &str) -> Result<Option<S
 }
 
 fn read(field: &str, name: &str, source: impl Read) -> Result<String, CliError> {
+    let max_bytes = match field {
+        RESULT => limits::STEP_BYTES,
+        _ => limits::BLOB_BYTES,
+    };
+
     let mut bytes = Vec::new();
     // Reading one byte past the limit is enough to tell that the text is too long.
-    let max_bytes = limits::BLOB_BYTES as u64 + 1;
     source
-        .take(max_bytes)
+        .take(max_bytes as u64 + 1)
         .read_to_end(&mut bytes)
         .map_err(|error| CliError::invalid(format!("{field}: could not read {name}: {error}")))?;
 
-    if bytes.len() > limits::BLOB_BYTES {
-        return Err(CliError::invalid(format!(
-            "{field}: {name} is larger than {} bytes",
-            limits::BLOB_BYTES
-        )));
+    if bytes.len() > max_bytes {
+        return Err(CliError::invalid(format!("{field}: {name} is larger than {max_bytes} bytes")));
     }
     decode_text(&bytes).map_err(|error| CliError::invalid(format!("{field}: {name} is {error}")))
 }

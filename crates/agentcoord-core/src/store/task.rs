@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use futures_util::future::{try_join, try_join3, try_join4};
 
 use super::{MAX_CANDIDATES, SCAN_PAGE_SIZE, Store, record_keys};
-use crate::boxed;
 use crate::error::{Error, Noun, Result};
+use crate::formats::lost_result::is_placeholder;
 use crate::ids::{Id, IdPrefix, SHORT_ID, candidate_keys};
 use crate::key_table::KeyKind;
 use crate::op::Blob;
@@ -18,6 +18,7 @@ use crate::task::{
     ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, TaskExtras, TaskFilter, TaskQueue, TaskStatus,
 };
 use crate::time::{LeaseClock, NEVER};
+use crate::{boxed, check};
 
 pub(super) fn build_task(key: String, record: TaskRecord, clock: &LeaseClock) -> Task {
     let deadline_at = record.deadline.map(|at| clock.wall_at(at));
@@ -272,7 +273,7 @@ impl Store {
                 Ok(Vec::new())
             }
         };
-        let ([mut description, mut payload, result], merged, failed_attempts, depends_on) =
+        let ([mut description, mut payload, mut result], merged, failed_attempts, depends_on) =
             try_join4(texts, self.read_merged_texts(&record), failed_attempts, depends_on).await?;
 
         if let Some([newest_description, newest_payload]) = merged {
@@ -287,6 +288,9 @@ impl Store {
             payload = inherited;
         }
 
+        let placeholder = result.take_if(|json| is_placeholder(json));
+        let result_error = placeholder.map(|_| check::lost_result(&key).to_string());
+
         let mut task = build_task(key, record, clock);
         self.mark_stranded(std::slice::from_mut(&mut task)).await?;
         Ok(TaskDetail {
@@ -294,6 +298,7 @@ impl Store {
             description,
             payload,
             result,
+            result_error,
             depends_on,
             failed_attempts,
         })

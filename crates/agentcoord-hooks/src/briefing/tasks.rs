@@ -57,6 +57,7 @@ pub(super) fn announce_result(agent: &Agent, outcome: &TaskOutcome) -> Option<St
     };
 
     let ending = match &outcome.kind {
+        _ if outcome.require_whole().is_err() => "is done, but its result was too large to store".to_owned(),
         OutcomeKind::Completed { result: None } => "is done".to_owned(),
         OutcomeKind::Completed { result: Some(result) } => {
             format!("is done, with the result {}", quote_excerpt(result))

@@ -247,6 +247,9 @@ fn detail_record(
         depends_on = detail.depends_on.into_iter().map(|task| task.key).collect::<Vec<_>>(),
         failed_attempts = list_of(py, detail.failed_attempts, attempt_record)?,
     );
+    if let Some(error) = detail.result_error {
+        fields.set_item("_result_error", error)?;
+    }
     fields.update(task_fields(py, detail.task)?.as_mapping())?;
     record("TaskDetail", &fields)
 }

@@ -12,7 +12,7 @@ use serde::Serialize;
 /// The outcome of an attempt, which is either an optional JSON result or a failure.
 pub(crate) type Outcome = Result<Option<String>, Failure>;
 
-/// Ends a result or a reason that was too long to store.
+/// Ends a reason that was too long to store.
 const TRUNCATION_MARKER: &str = " [truncated]";
 
 /// Starts the reason of a failure that was a panic.
@@ -272,44 +272,6 @@ pub(crate) fn encode_result(value: &impl Serialize) -> Result<Option<String>> {
     Ok((text != "null").then_some(text))
 }
 
-/// Makes a JSON result fit in a task. One that's too long becomes a string with as much of its start as fits.
-pub(crate) fn truncate_result(json: String) -> String {
-    if json.len() <= limits::BLOB_BYTES {
-        return json;
-    }
-
-    // A JSON string is cut as the text that it stands for, and any other value as its JSON source.
-    let text: String = serde_json::from_str(&json).unwrap_or(json);
-
-    // The limit includes the quotes and escapes.
-    let max_bytes = limits::BLOB_BYTES - TRUNCATION_MARKER.len() - 2;
-    let mut bytes = 0;
-    let fits = |character: &char| {
-        bytes += escaped_len(*character);
-        bytes <= max_bytes
-    };
-
-    let start: String = text.chars().take_while(fits).collect();
-    serde_json::Value::String(start + TRUNCATION_MARKER).to_string()
-}
-
-/// Returns whether a result has the length and the ending that [`truncate_result`] gives it, in every release.
-pub(crate) fn is_truncated(json: &str) -> bool {
-    let lengths = limits::BLOB_BYTES - escaped_len('\0')..=limits::BLOB_BYTES;
-    lengths.contains(&json.len()) && json.trim_end_matches('"').ends_with(TRUNCATION_MARKER)
-}
-
-/// Returns how many bytes a character takes up in a JSON string.
-fn escaped_len(character: char) -> usize {
-    match character {
-        // These have a short escape, such as `\n`.
-        '"' | '\\' | '\n' | '\r' | '\t' | '\u{8}' | '\u{c}' => 2,
-        // The other control characters have a long one, such as `\u001b`.
-        ..' ' => 6,
-        _ => character.len_utf8(),
-    }
-}
-
 /// Turns text into a valid failure reason, which can't be empty or too long.
 fn sanitize_reason(text: &str) -> String {
     let clean = text.replace('\0', " ");
@@ -337,22 +299,6 @@ mod tests {
         let long = "é".repeat(limits::NOTE_BYTES);
         let reason = Failure::retry(&long).reason().len();
         assert!(reason <= limits::NOTE_BYTES && reason > limits::NOTE_BYTES - 2);
-    }
-
-    #[test]
-    fn long_result_is_truncated_to_fit_including_escapes() {
-        for unit in ["x", "é", "\"", "\n", "\0", "\u{7f}", "😀"] {
-            let json = serde_json::Value::String(unit.repeat(limits::BLOB_BYTES)).to_string();
-            let truncated = truncate_result(json);
-
-            assert!((limits::BLOB_BYTES - 5..=limits::BLOB_BYTES).contains(&truncated.len()));
-            assert!(is_truncated(&truncated));
-            let text: String = serde_json::from_str(&truncated).expect("a JSON string");
-            assert_eq!(text.trim_start_matches(unit), TRUNCATION_MARKER);
-        }
-
-        let list = format!("[{}1]", "1,".repeat(limits::BLOB_BYTES));
-        assert!(truncate_result(list).starts_with("\"[1,1,"));
     }
 
     #[test]

@@ -36,7 +36,7 @@ use agentcoord_core::task::{
 };
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::ParkTask;
-use agentcoord_core::{Error, Result, limits};
+use agentcoord_core::{Error, Result};
 use claim_check::ClaimCheck;
 pub(crate) use claiming::{claim, claim_for_worker};
 pub use definition::Definition;
@@ -363,7 +363,7 @@ impl Task {
     ///
     /// # Errors
     /// - `Stale` if the claim is over. Nothing is written.
-    /// - `Invalid` if the result is too large or can't be encoded as JSON. The task stays claimed.
+    /// - `Invalid` if the result exceeds 8 MiB or can't be encoded as JSON. The task stays claimed.
     pub async fn complete(&self, result: impl Serialize + Send) -> Result<()> {
         self.complete_raw(encode_result(&result)?).await
     }
@@ -372,7 +372,8 @@ impl Task {
     #[doc(hidden)]
     pub async fn complete_raw(&self, result: Option<String>) -> Result<()> {
         self.require_unhalted()?;
-        let request = self.complete_request(result)?;
+        let request = self.complete_request(result);
+        request.validate()?;
         self.conclude_success().await;
         self.end(request).await?;
         self.is_completed.store(true, Ordering::Relaxed);
@@ -384,20 +385,8 @@ impl Task {
         self.is_completed.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn complete_request(&self, result: Option<String>) -> Result<CompleteTask> {
-        let request = CompleteTask::new(self.key(), self.detail.task.id.clone(), self.token(), result);
-        request.check_size(&self.detail.task)?;
-        Ok(request)
-    }
-
-    /// Truncates a result that's too large for this task.
-    pub(crate) fn fit_result(&self, json: String) -> String {
-        let is_subtask = self.detail.task.facts().origin().is_some();
-        if is_subtask && json.len() <= limits::STEP_BYTES {
-            json
-        } else {
-            failure::truncate_result(json)
-        }
+    pub(crate) fn complete_request(&self, result: Option<String>) -> CompleteTask {
+        CompleteTask::new(self.key(), self.detail.task.id.clone(), self.token(), result)
     }
 
     /// Records a failed attempt, and returns the task's new status. Pass any error, or a [`Failure`] to control whether

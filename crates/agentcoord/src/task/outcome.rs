@@ -2,8 +2,9 @@
 
 use std::fmt;
 
+use agentcoord_core::formats::lost_result::is_placeholder;
 use agentcoord_core::task::{TaskDetail, TaskStatus};
-use agentcoord_core::workflow::oversized_result;
+use agentcoord_core::workflow::lost_result;
 use agentcoord_core::{Error, Result, Store, boxed};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -23,7 +24,7 @@ pub struct TaskOutcome {
     pub title: Option<String>,
     /// How the task finished, or why it hasn't.
     pub kind: OutcomeKind,
-    /// Whether this is a subtask's result that was too large to store whole.
+    /// Whether the task returned a result that was too large to store.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_cut: bool,
 }
@@ -35,7 +36,7 @@ pub struct TaskOutcome {
 pub enum OutcomeKind {
     /// The task completed.
     Completed {
-        /// Its result as JSON text, if it has one.
+        /// Its result as JSON text, if one was stored. [`TaskOutcome::result`] also tells you if it was too large.
         result: Option<String>,
     },
     /// The task failed and won't be retried automatically.
@@ -99,7 +100,7 @@ impl TaskOutcome {
     ///
     /// # Errors
     /// [`Error::NoResult`] if the task didn't complete, and [`Error::Invalid`] if the result isn't a `T`, or was too
-    /// large for a subtask.
+    /// large to store.
     pub fn result<T: DeserializeOwned>(&self) -> Result<T> {
         let json = self.result_json()?;
         serde_json::from_str(json).map_err(|error| {
@@ -112,11 +113,12 @@ impl TaskOutcome {
         })
     }
 
-    /// Fails if this is a subtask's result that was too large to store whole.
+    /// Fails if the task returned a result that was too large to store.
     #[doc(hidden)]
     pub fn require_whole(&self) -> Result<()> {
-        if self.is_cut {
-            return Err(oversized_result(format!("of subtask {}, which was cut short", self.id)));
+        // A replay may have put back a subtask's outcome from before it completed.
+        if self.is_cut && self.is_completed() {
+            return Err(lost_result(&self.id));
         }
         Ok(())
     }
@@ -193,7 +195,7 @@ pub(crate) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)
     let mut results = store.task_results(&ids_with_results).await?.into_iter();
 
     let to_outcome = |(id, state)| {
-        let (title, kind) = match state {
+        let (title, mut kind) = match state {
             TaskState::Pruned => (None, OutcomeKind::Pruned),
             TaskState::Unreachable(dependency) => (None, OutcomeKind::Unreachable { dependency }),
             TaskState::Stored(record) => {
@@ -209,11 +211,15 @@ pub(crate) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)
                 (Some(record.title.clone()), kind)
             }
         };
+        let is_cut = match &mut kind {
+            OutcomeKind::Completed { result } => result.take_if(|json| is_placeholder(json)).is_some(),
+            _ => false,
+        };
         TaskOutcome {
             id,
             title,
             kind,
-            is_cut: false,
+            is_cut,
         }
     };
     Ok(states.into_iter().map(to_outcome).collect())

@@ -294,8 +294,8 @@ impl Worker {
     }
 
     /// Claims and runs tasks until the worker is stopped. The handler's return value is encoded as JSON and stored as
-    /// the task's result. Return `()` for no result. A result of more than 1 MiB is stored as a string that has the
-    /// start of it, and ends in `[truncated]`. A [subtask](Task::subtasks) may return up to 8 MiB.
+    /// the task's result. Return `()` for no result. If the result exceeds 8 MiB, the task still completes, but
+    /// reading its result is an error.
     ///
     /// Each handler is spawned as a separate task on the current Tokio runtime. It runs in a `tracing` span called
     /// `task`, inside the span that this future runs in. An event in that span reports the outcome.

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::error::Refusal;
+use agentcoord_core::formats::lost_result::build_placeholder;
 use agentcoord_core::task::{ClaimTask, EndTask};
-use agentcoord_core::{Error, Result, boxed};
+use agentcoord_core::{Error, Result, boxed, limits};
 
 use super::batch::{Batcher, Entry};
 use super::claim_guard::ClaimGuard;
@@ -45,14 +46,19 @@ impl Recorder {
     pub(super) async fn record(
         &self,
         guard: &Arc<ClaimGuard>,
-        outcome: Outcome,
+        mut outcome: Outcome,
         permit: &mut ClaimPermit<'_>,
     ) -> Result<(Fate, Option<ClaimGuard>)> {
         if guard.task.client().is_lost() {
             return Ok((Fate::session_ended(), None));
         }
 
-        let mut outcome = outcome.map(|result| result.map(|json| guard.task.fit_result(json)));
+        // The work is done, and there may be nobody who needs its result. Anyone who does will get an error.
+        if let Ok(Some(json)) = &mut outcome
+            && json.len() > limits::STEP_BYTES
+        {
+            *json = build_placeholder();
+        }
         let mut ended = self.send_outcome(guard, &outcome, permit).await;
 
         // The backend won't accept this outcome, and retrying wouldn't help.
@@ -87,7 +93,7 @@ impl Recorder {
         permit: &mut ClaimPermit<'_>,
     ) -> Result<Receipt> {
         let end = match outcome {
-            Ok(result) => EndTask::Complete(guard.task.complete_request(result.clone())?),
+            Ok(result) => EndTask::Complete(guard.task.complete_request(result.clone())),
             Err(failure) => match guard.task.fail_request(failure)? {
                 Some(request) => EndTask::Fail(request),
                 None => return put_back(&guard.task, failure).await,

@@ -14,7 +14,6 @@ use futures_util::future::BoxFuture;
 
 use crate::session::timeout_millis;
 use crate::task::Task;
-use crate::task::failure::is_truncated;
 use crate::task::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
 use crate::workflow::WorkflowError;
 use crate::workflow::replay::{Event, Method};
@@ -79,12 +78,9 @@ impl Task {
         tasks: Vec<NewTask>,
         timeout: Duration,
     ) -> Result<Vec<TaskOutcome>, WorkflowError> {
-        let mut outcomes = self.run_wait(call, self.fan_out_once(call, tasks, timeout)).await?;
-        for outcome in &mut outcomes {
-            match &outcome.kind {
-                OutcomeKind::Completed { result } => outcome.is_cut = result.as_deref().is_some_and(is_truncated),
-                _ => call.record(Event::Unsuccessful(&outcome.id))?,
-            }
+        let outcomes = self.run_wait(call, self.fan_out_once(call, tasks, timeout)).await?;
+        for outcome in outcomes.iter().filter(|outcome| !outcome.is_completed()) {
+            call.record(Event::Unsuccessful(&outcome.id))?;
         }
         Ok(outcomes)
     }

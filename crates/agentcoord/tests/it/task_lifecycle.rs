@@ -169,20 +169,20 @@ async fn payloads_and_results_are_limited_to_a_mebibyte(env: &TestEnv) {
 
     claim_next(&one)
         .await
-        .complete("x".repeat(limits::BLOB_BYTES - 2))
+        .complete("x".repeat(limits::STEP_BYTES - 2))
         .await
         .unwrap();
     let store = one.store().await.unwrap();
     let detail = store.tasks().show(&IdPrefix::parse("id", &key).unwrap()).await.unwrap();
     assert_eq!(
         (detail.payload, detail.result),
-        (text(limits::BLOB_BYTES), text(limits::BLOB_BYTES))
+        (text(limits::BLOB_BYTES), text(limits::STEP_BYTES))
     );
 
     create_task(&one, NewTask::titled("another")).await;
     let refused = claim_next(&one)
         .await
-        .complete("x".repeat(limits::BLOB_BYTES - 1))
+        .complete("x".repeat(limits::STEP_BYTES - 1))
         .await;
     assert!(
         matches!(refused, Err(Error::Invalid { field: "result", .. })),
@@ -196,7 +196,7 @@ async fn refused_completion_keeps_the_claim(env: &TestEnv) {
     let one = env.session("one").await.unwrap();
     create_task(&one, NewTask::titled("a task")).await;
     let task = claim_next(&one).await;
-    let too_long = || "x".repeat(limits::BLOB_BYTES);
+    let too_long = || "x".repeat(limits::STEP_BYTES);
 
     assert!(matches!(
         task.complete(too_long()).await,

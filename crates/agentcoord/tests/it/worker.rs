@@ -4,7 +4,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use agentcoord::core::limits;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask, TaskDetail, TaskStatus};
+use agentcoord::prelude::{Definition, Routes};
 use agentcoord::task::Fate;
 use agentcoord::worker::WorkerSummary;
 use agentcoord::{CoordinationClient, Error, Failure, Task};
@@ -21,7 +23,8 @@ use crate::test_env::TestEnv;
 on_both_backends!(
     worker_runs_new_tasks_and_stores_their_results,
     handler_error_or_panic_fails_the_task,
-    oversized_result_is_truncated,
+    long_result_comes_back_whole_or_is_an_error,
+    result_that_an_earlier_release_truncated_is_an_error,
     until_empty_retries_its_failed_tasks,
     until_empty_stops_when_another_agent_claims_the_retry,
     until_empty_waits_for_its_snoozed_tasks,
@@ -134,20 +137,39 @@ async fn handler_error_or_panic_fails_the_task(env: &TestEnv) {
     );
 }
 
-async fn oversized_result_is_truncated(env: &TestEnv) {
+async fn long_result_comes_back_whole_or_is_an_error(env: &TestEnv) {
+    const TRANSCRIBE: Definition<usize, String> = Definition::new("transcribe");
+    let agent = env.session("scribe").await.unwrap();
+    let long = agent.create_task(TRANSCRIBE.task(1_500_000_usize).unwrap()).await.unwrap();
+    let too_long = TRANSCRIBE.task(limits::STEP_BYTES - 1).unwrap();
+    let too_long = agent.create_task(too_long).await.unwrap();
+
+    let routes = Routes::new().route(TRANSCRIBE, async |_, length| anyhow::Ok("a".repeat(length)));
+    let summary = agent.worker([]).until_empty().run_routes(routes).await.unwrap();
+    assert_eq!(summary.completed, 2);
+
+    let whole = TRANSCRIBE.result(&agent.wait_task(&long).await.unwrap());
+    assert_eq!(whole.unwrap().len(), 1_500_000);
+    let lost = TRANSCRIBE.result(&agent.wait_task(&too_long).await.unwrap());
+    assert!(lost.unwrap_err().to_string().contains("too large to store"));
+
+    let detail = show_task(&agent, too_long.id()).await;
+    assert!(detail.result.is_none() && detail.result_error.unwrap().contains("at most 8 MiB"));
+}
+
+async fn result_that_an_earlier_release_truncated_is_an_error(env: &TestEnv) {
     let agent = env.session("worker").await.unwrap();
-    let keys = create_tasks(&agent, &["talkative"]).await;
+    let marker = " [truncated]";
 
-    let summary = agent
-        .worker([])
-        .limit(1)
-        .run(|_| async { Ok("x".repeat(1 << 20)) })
-        .await
-        .unwrap();
+    // A result that merely ends in the same way is fine.
+    for (length, is_readable) in [(limits::BLOB_BYTES - marker.len() - 2, false), (100, true)] {
+        let created = agent.create_task("talkative").await.unwrap();
+        let task = agent.claim_task([]).await.unwrap().unwrap();
+        task.complete("x".repeat(length) + marker).await.unwrap();
 
-    assert_eq!(summary.completed, 1);
-    let result = show_task(&agent, &keys[0]).await.result.unwrap();
-    assert!(result.starts_with("\"xxx") && result.ends_with("x [truncated]\""));
+        let outcome = agent.wait_task(&created).await.unwrap();
+        assert_eq!(outcome.result::<String>().is_ok(), is_readable);
+    }
 }
 
 async fn until_empty_waits_for_its_snoozed_tasks(env: &TestEnv) {

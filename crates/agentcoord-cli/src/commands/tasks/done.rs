@@ -61,7 +61,7 @@ impl Render for View {
 /// # Errors
 /// `STALE` if the caller hasn't claimed the task, or `INVALID` if the result is malformed JSON.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    let result = input::json(context, "result", args.result, args.result_text)?;
+    let result = input::json(context, input::RESULT, args.result, args.result_text)?;
 
     let id = match args.id {
         Some(id) => id,

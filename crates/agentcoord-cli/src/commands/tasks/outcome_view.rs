@@ -10,8 +10,8 @@ use crate::operations::tasks::titles::Titles;
 use crate::output::Page;
 use crate::output::text::task_label;
 
-/// How much of other tasks' results a command prints as text, in total. Each can be a megabyte, and the reader is often
-/// a model.
+/// How much of other tasks' results a command prints as text, in total. Each can be megabytes long, and the reader is
+/// often a model.
 const RESULT_TEXT_CHARS: usize = 20_000;
 
 #[derive(Clone, Debug, Serialize)]
@@ -21,7 +21,7 @@ pub(crate) struct OutcomeView {
     outcome: &'static str,
     status: Option<TaskStatus>,
     pub(super) result: Option<JsonText>,
-    /// Why the task has no result. `None` if it completed.
+    /// Why the task has no result. `None` if it completed, unless its result was too large to store.
     reason: Option<String>,
     /// The dependency that makes the task unreachable.
     pub(super) dependency: Option<String>,
@@ -30,6 +30,11 @@ pub(crate) struct OutcomeView {
 }
 
 impl OutcomeView {
+    /// Returns whether the task returned a result, even one that was too large to store.
+    pub(super) fn has_returned_result(&self) -> bool {
+        self.result.is_some() || (self.status == Some(TaskStatus::Completed) && self.reason.is_some())
+    }
+
     /// Names the dependency that makes the task unreachable by its title as well as its ID.
     pub(super) fn name_dependency(&mut self, titles: &Titles) {
         if let Some((id, title)) = self.dependency.as_ref().and_then(|id| titles.get_key_value(id)) {
@@ -41,6 +46,7 @@ impl OutcomeView {
 
 impl From<TaskOutcome> for OutcomeView {
     fn from(outcome: TaskOutcome) -> Self {
+        let result_error = outcome.require_whole().err();
         let mut view = Self {
             is_finished: outcome.is_finished(),
             id: outcome.id,
@@ -54,7 +60,7 @@ impl From<TaskOutcome> for OutcomeView {
 
         view.status = match outcome.kind {
             OutcomeKind::Completed { result } => {
-                view.reason = None;
+                view.reason = result_error.map(|error| error.to_string());
                 view.result = result.as_deref().map(JsonText::parse_or_quote);
                 Some(TaskStatus::Completed)
             }

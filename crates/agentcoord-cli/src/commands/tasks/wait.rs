@@ -24,8 +24,9 @@ A failed attempt or a dead worker doesn't end the wait if the task will be retri
 but --json always has them in full. -o id prints the tasks that have finished.
 
 Exit codes: 0 completed, 3 task not found or pruned, 6 not finished in time, 8 failed, 11 cancelled. A task that can \
-never run, because a dependency failed or was cancelled, also counts as failed. With several tasks, the first one that \
-didn't complete determines the code. With --any, only the tasks that have finished count.")]
+never run, because a dependency failed or was cancelled, also counts as failed. So does one whose result was too large \
+to store. With several tasks, the first one that didn't complete determines the code. With --any, only the tasks that \
+have finished count.")]
 pub(crate) struct Args {
     /// Task IDs, unique prefixes, or issue numbers such as '#42'
     #[arg(required = true, value_name = "ID")]
@@ -124,7 +125,7 @@ fn explain_interruption(mut error: CliError) -> CliError {
 fn exit_for(outcomes: &[TaskOutcome], any: bool) -> Exit {
     let is_satisfied = any && outcomes.iter().any(TaskOutcome::is_finished);
     let first_problem = outcomes.iter().find_map(|outcome| match outcome.kind {
-        OutcomeKind::Completed { .. } => None,
+        OutcomeKind::Completed { .. } => outcome.require_whole().is_err().then_some(Exit::CheckFailed),
         OutcomeKind::Unfinished { .. } if is_satisfied => None,
         OutcomeKind::Unfinished { .. } => Some(Exit::Nothing),
         OutcomeKind::Failed { .. } | OutcomeKind::Unreachable { .. } => Some(Exit::CheckFailed),

@@ -148,11 +148,11 @@ fn import_accepts_backoffs_start_times_and_dependencies() {
 }
 
 #[test]
-fn payload_and_result_are_limited_to_a_mebibyte() {
+fn payload_is_limited_to_one_mebibyte_and_result_to_eight() {
     let repository = Repository::new();
     let ann = repository.terminal().agent("ann");
 
-    for (name, bytes) in [("fits", 1 << 20), ("large", (1 << 20) + 1)] {
+    for (name, bytes) in [("fits", 1 << 20), ("large", (1 << 20) + 1), ("huge", (8 << 20) + 1)] {
         std::fs::write(repository.root().join(name), format!("\"{}\"", "x".repeat(bytes - 2))).unwrap();
     }
 
@@ -162,10 +162,10 @@ fn payload_and_result_are_limited_to_a_mebibyte() {
     assert!(output.stderr.contains("payload") && output.stderr.contains("1048576"));
 
     ann.data(&["tasks", "claim"]);
-    let output = ann.run(&["tasks", "done", &id, "--result", "@large"]);
+    let output = ann.run(&["tasks", "done", &id, "--result", "@huge"]);
     assert_eq!(output.exit, 2);
-    assert!(output.stderr.contains("result") && output.stderr.contains("1048576"));
+    assert!(output.stderr.contains("result") && output.stderr.contains("8388608"));
 
-    let done = ann.data(&["tasks", "done", &id, "--result", "@fits"]);
-    assert_eq!(done["task"]["result"].as_str().unwrap().len(), (1 << 20) - 2);
+    let done = ann.data(&["tasks", "done", &id, "--result", "@large"]);
+    assert_eq!(done["task"]["result"].as_str().unwrap().len(), (1 << 20) - 1);
 }

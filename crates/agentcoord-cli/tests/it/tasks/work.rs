@@ -371,24 +371,26 @@ fn result_is_stored_as_it_was_printed() {
 }
 
 #[test]
-fn result_that_is_too_long_is_truncated_and_marked() {
+fn long_result_is_stored_whole_or_fails_the_task() {
     let repository = Repository::new();
     let terminal = repository.terminal();
 
-    // The second is only too long once it has been escaped, and the third only with its whitespace.
+    let id = add(&terminal, "a lot");
+    let script = r"head -c 2000000 /dev/zero | tr '\0' x";
+    assert_eq!(work(&terminal, &["--until-empty", "--result"], script).finish().exit, 0);
+    assert_eq!(show(&terminal, &id)["result"].as_str().unwrap().len(), 2_000_000);
+
+    // The first is only too long once it has been escaped, and the second only with its whitespace.
     for script in [
-        r"head -c 2000000 /dev/zero | tr '\0' 1",
-        "head -c 200000 /dev/zero",
+        "head -c 1500000 /dev/zero",
         r"head -c 9000000 /dev/zero | tr '\0' ' '; echo end",
     ] {
         let id = add(&terminal, "too much");
-        assert_eq!(work(&terminal, &["--until-empty", "--result"], script).finish().exit, 0);
-        assert!(
-            show(&terminal, &id)["result"]
-                .as_str()
-                .unwrap()
-                .ends_with(" [truncated]")
-        );
+        assert_ne!(work(&terminal, &["--until-empty", "--result"], script).finish().exit, 0);
+
+        let task = show(&terminal, &id);
+        assert_eq!((&task["status"], &task["attempt"]), (&json!("failed"), &json!(1)));
+        assert!(task["error"].as_str().unwrap().contains("at most 8 MiB"), "{task}");
     }
 }
 

@@ -47,6 +47,9 @@ pub(super) fn print_details(task: &TaskView, audience: Audience, page: &mut Page
     if let Some(result) = &details.result {
         print_result(result, page);
     }
+    if let Some(error) = &details.result_error {
+        print_section("no result", error, page);
+    }
     print_dependency_results(task, page);
 }
 
@@ -227,7 +230,7 @@ fn print_result(result: &JsonText, page: &mut Page) {
 
 fn print_dependency_results(task: &TaskView, page: &mut Page) {
     let outcomes = task.dependency_results.iter().flatten();
-    let with_results: Vec<_> = outcomes.filter(|outcome| outcome.result.is_some()).collect();
+    let with_results: Vec<_> = outcomes.filter(|outcome| outcome.has_returned_result()).collect();
     if !with_results.is_empty() {
         page.gap();
         page.line("dependency results");

@@ -134,6 +134,8 @@ struct DetailFields {
     description: Option<String>,
     payload: Option<JsonText>,
     result: Option<JsonText>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    result_error: Option<String>,
 }
 
 /// A task that this one depends on. `status` is `None` if it no longer exists.
@@ -257,6 +259,7 @@ impl From<TaskDetail> for TaskView {
             description: detail.description,
             payload: detail.payload.as_deref().map(JsonText::parse_or_quote),
             result: detail.result.as_deref().map(JsonText::parse_or_quote),
+            result_error: detail.result_error,
         };
         Self {
             details: Some(details),

@@ -97,7 +97,7 @@ pub(crate) struct Args {
     /// Like --until-empty, but also wait while any other task is claimed, or one of this worker's tasks is scheduled for later or blocked by dependencies that can still finish
     #[arg(long)]
     until_done: bool,
-    /// Store CMD's stdout as the task's result: as JSON if it parses, otherwise as text; truncated at 1 MiB
+    /// Store CMD's stdout as the task's result: as JSON if it parses, otherwise as text; over 8 MiB fails the task
     #[arg(long)]
     result: bool,
     /// Like --result, but always store the output as text
