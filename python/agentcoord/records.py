@@ -169,7 +169,7 @@ class TaskInfo:
     lease_until: datetime | None
     finished_at: datetime | None
     note: str | None
-    """The latest progress note or saved step's name, or the reason for a snooze or a wait."""
+    """The latest progress note, or the reason for a snooze or a wait."""
     percent: int | None
     error: str | None
     """Why the latest attempt failed, or why the task was cancelled."""

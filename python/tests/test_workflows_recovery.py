@@ -344,7 +344,7 @@ def test_a_replay_does_not_repeat_progress(coord):
     watch = coord.watch_task(task_id := coord.create_task("job"))
     next(watch)
     finish(coord, handle, task_id)
-    notes = [task.note for task in watch if task.status == "in_progress" and task.note.startswith("note")]
+    notes = [task.note for task in watch if task.status == "in_progress" and task.note]
     assert notes == ["note 1", "note 2", "note 3"]
 
 

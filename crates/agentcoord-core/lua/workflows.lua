@@ -124,7 +124,6 @@ function workflow.save_step(actor, request)
         record = amend_task(key)
         -- A task that gets further each time isn't what's killing its workers.
         record.crashes = 0
-        task.set_note(record, request.name)
     end
     return {['until'] = ends}
 end

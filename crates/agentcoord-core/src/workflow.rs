@@ -49,6 +49,7 @@ pub fn check_name(name: &str) -> Result<()> {
 /// - `only_the_claimer_saves_a_step`.
 /// - `saved_steps_outlive_their_claim`, and a saved result is never replaced.
 /// - `saving_a_step_resets_the_crash_count`.
+/// - `saving_a_step_keeps_the_progress_note`.
 /// - `steps_and_waits_record_how_long_they_took`.
 /// - `a_cancelled_run_saves_a_late_step_for_its_cleanup`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -144,7 +144,9 @@ fn read(field: &str, name: &str, source: impl Read) -> Result<String, CliError> 
         .map_err(|error| CliError::invalid(format!("{field}: could not read {name}: {error}")))?;
 
     if bytes.len() > max_bytes {
-        return Err(CliError::invalid(format!("{field}: {name} is larger than {max_bytes} bytes")));
+        return Err(CliError::invalid(format!(
+            "{field}: {name} is larger than {max_bytes} bytes"
+        )));
     }
     decode_text(&bytes).map_err(|error| CliError::invalid(format!("{field}: {name} is {error}")))
 }

@@ -3,8 +3,7 @@
 use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::error::Refusal;
 use agentcoord_core::op::Verb;
-use agentcoord_core::task::TaskStatus;
-use agentcoord_core::task::WaitCause;
+use agentcoord_core::task::{ProgressTask, TaskStatus, WaitCause};
 use agentcoord_core::workflow::{KnownSteps, Origin, RedoStep, SaveStep, SaveSteps, StepKind};
 use agentcoord_core::{Error, limits};
 
@@ -37,6 +36,23 @@ pub async fn only_the_claimer_saves_a_step(scene: Scene) {
         );
     }
     assert_eq!(current.steps().await, []);
+}
+
+/// Checks that a progress report is still there after the next step.
+pub async fn saving_a_step_keeps_the_progress_note(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let run = ada.start_workflow().await;
+    let progress = ProgressTask {
+        key: run.key().to_owned(),
+        token: run.claim.token,
+        note: Some("Session 3 of 9".to_owned()),
+        percent: Some(30),
+    };
+    ada.run(progress).await.expect("claimed");
+    run.save("query", "1").await;
+
+    let task = scene.task(run.key()).await;
+    assert_eq!((task.note.as_deref(), task.percent), (Some("Session 3 of 9"), Some(30)));
 }
 
 /// Checks that the next worker finds the steps in order, days later, and can't replace them.
@@ -343,7 +359,7 @@ pub async fn a_batch_saves_its_steps_in_order(scene: Scene) {
     assert_eq!(scene.events(before).await.len(), 1);
     assert_eq!(list_values(&first).await, ["1", "3"]);
     assert_eq!(list_values(&second).await, ["2"]);
-    assert_eq!(scene.task(first.key()).await.note.as_deref(), Some("draft"));
+    assert_eq!(scene.task(first.key()).await.note, None);
 }
 
 /// Checks a batch with a cancelled task and a name that's used twice, after an entry that has no value.

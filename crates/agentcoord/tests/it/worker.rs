@@ -140,7 +140,10 @@ async fn handler_error_or_panic_fails_the_task(env: &TestEnv) {
 async fn long_result_comes_back_whole_or_is_an_error(env: &TestEnv) {
     const TRANSCRIBE: Definition<usize, String> = Definition::new("transcribe");
     let agent = env.session("scribe").await.unwrap();
-    let long = agent.create_task(TRANSCRIBE.task(1_500_000_usize).unwrap()).await.unwrap();
+    let long = agent
+        .create_task(TRANSCRIBE.task(1_500_000_usize).unwrap())
+        .await
+        .unwrap();
     let too_long = TRANSCRIBE.task(limits::STEP_BYTES - 1).unwrap();
     let too_long = agent.create_task(too_long).await.unwrap();
 

@@ -42,7 +42,6 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> 
         // A task that gets further each time isn't what's killing its workers.
         task.crashes = 0;
         task.status = TaskStatus::InProgress;
-        task.set_note(Some(request.name));
         txn.put(&key, &task)?;
     }
     Ok(StepSaved { until })
