@@ -45,7 +45,11 @@ class Deadlock(AgentCoordError):
 
 
 class LeaseLost(AgentCoordError):
-    """You no longer hold the lock or task. Another agent may have changed the files or done the task."""
+    """You no longer hold the lock or task. Another agent may have changed the files or done the task.
+
+    When a worker's handler loses its own task, `except Exception` and `except AgentCoordError` don't catch this, because
+    the job hasn't failed. `except LeaseLost` does.
+    """
 
     noun: str
     """`lock` or `task`."""
@@ -57,6 +61,29 @@ class LeaseLost(AgentCoordError):
 
 class SessionEnded(AgentCoordError):
     """The session was closed or evicted, or it expired and the program is still inside one of its locks or claims."""
+
+
+class _NotAnException(type):
+    """Keeps a class's instances out of `except Exception`, although its bases are ordinary errors.
+
+    An `except` clause only consults the method resolution order.
+    """
+
+    def mro(cls) -> list[type]:
+        return [base for base in super().mro() if base not in (AgentCoordError, Exception)]
+
+
+class TaskLost(LeaseLost, metaclass=_NotAnException):
+    """Stops a worker's handler whose task has been lost or handed over."""
+
+    # An exception that's raised in another thread is created without arguments.
+    noun = "task"
+    id = ""
+    owner = None
+
+
+class SessionLost(TaskLost, SessionEnded):
+    """Stops a worker's handler whose session has ended."""
 
 
 class Denied(AgentCoordError):
