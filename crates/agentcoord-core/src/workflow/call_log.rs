@@ -34,6 +34,12 @@ pub struct CallLogRecord {
     pub advice: String,
     /// Whether a step has emitted anything. If the task's stream is empty all the same, it has been lost.
     pub has_stream: bool,
+    /// The call that a replay has refused, if that ended the latest run.
+    pub refused_call: Option<String>,
+    /// What `refused_call` was at the latest manual retry.
+    pub(crate) continued_call: Option<String>,
+    /// Whether that retry was made with `--resume`.
+    pub(crate) is_resumed: bool,
     // The members of a `FailureSite`, and the number of the failed attempt that it belongs to.
     pub(crate) failure_number: u32,
     pub(crate) failure_step: Option<String>,
@@ -54,6 +60,16 @@ pub struct FailureSite {
 }
 
 impl CallLogRecord {
+    /// Returns the refused call that a person has accepted, by retrying the task with `--resume`.
+    #[must_use]
+    pub fn accepted_call(&self) -> Option<&str> {
+        if self.is_resumed {
+            self.continued_call.as_deref()
+        } else {
+            None
+        }
+    }
+
     /// Returns what's known about where a task got its current error.
     #[must_use]
     pub fn failure_site(&self, task: &TaskRecord) -> FailureSite {

@@ -61,6 +61,8 @@ struct Source {
     /// The IDs of the failed calls, denied approvals and failed subtasks.
     causes: Vec<String>,
     location: Option<String>,
+    /// The call that a replay has refused.
+    refused_call: Option<String>,
 }
 
 impl PartialEq for Failure {
@@ -95,6 +97,15 @@ impl Failure {
     /// Creates a permanent failure, for when retrying wouldn't help.
     pub fn fatal(reason: impl Display) -> Self {
         Self::new(reason, RetryPolicy::Fatal)
+    }
+
+    /// Creates the permanent failure with which a replay refuses a call. It says nothing about the task's work, so it
+    /// never starts a cleanup.
+    #[doc(hidden)]
+    pub fn refusal(call: &str, reason: impl Display) -> Self {
+        let mut failure = Self::fatal(reason);
+        failure.source.refused_call = Some(call.to_owned());
+        failure
     }
 
     /// Creates a failure that returns the task to its place in the queue, without counting the attempt. Use it when the
@@ -142,6 +153,10 @@ impl Failure {
 
     pub(crate) fn location(&self) -> Option<&str> {
         self.source.location.as_deref()
+    }
+
+    pub(crate) fn refused_call(&self) -> Option<&str> {
+        self.source.refused_call.as_deref()
     }
 
     pub(crate) fn causes(&self) -> &[String] {

@@ -48,6 +48,7 @@ impl Replay {
             RetryPolicy::PutBack => self.history.forget_escaped(failure.causes()),
             RetryPolicy::Retry | RetryPolicy::Fatal | RetryPolicy::Snooze(_) => failure = self.end_try(failure),
         }
+        self.history.set_refused_call(failure.refused_call());
         self.history.commit_order();
         failure
     }

@@ -310,6 +310,11 @@ impl History {
         self.record.advice = advice;
     }
 
+    pub(super) fn set_refused_call(&mut self, call: Option<&str>) {
+        self.changes += u64::from(self.record.refused_call.as_deref() != call);
+        self.record.refused_call = call.map(str::to_owned);
+    }
+
     pub(super) fn set_failure_site(&mut self, task: &TaskRecord, site: FailureSite) {
         self.changes += u64::from(site != FailureSite::default());
         self.record.set_failure_site(task, site);
