@@ -373,6 +373,11 @@ impl Task {
         emitted.map_err(|error| CallError::from(error).raise(py))
     }
 
+    fn withdraw_values(&self, py: Python<'_>, step: &str) -> PyResult<()> {
+        self.claim.get(py)?.task.withdraw_values(step);
+        Ok(())
+    }
+
     /// Makes the task fail without a retry, and raises `Fatal`.
     fn halt_fatally(&self, py: Python<'_>, reason: &Bound<'_, PyString>) -> PyResult<()> {
         Err(CallError::from(self.claimed(py)?.halt_fatally(&reason.to_string_lossy())).raise(py))

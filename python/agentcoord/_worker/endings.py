@@ -12,7 +12,7 @@ from .._native import Ending, Task
 from .._workflow.failures.causes import find_causes
 from .._workflow.failures.credentials import find_credentials, redact
 from .._workflow.failures.location import locate
-from .._workflow.failures.severity import is_fatal, is_interruption, unwrap
+from .._workflow.failures.severity import is_fatal, is_interruption, is_permanent, unwrap
 from .._workflow.unawaited import ignore_unawaited, require_awaited
 from ..errors import Fatal, InvalidInput, Snooze
 
@@ -76,4 +76,4 @@ def _from_exception(error: BaseException) -> Ending:
 
     # Unlike str(), this names the type, and copes with an exception that can't be printed.
     reason = "".join(traceback.format_exception_only(error))
-    return Ending.fail(redact(reason, credentials), retry=True, location=locate(error))
+    return Ending.fail(redact(reason, credentials), retry=not is_permanent(error), location=locate(error))

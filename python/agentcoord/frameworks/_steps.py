@@ -54,7 +54,11 @@ class AgentSteps:
         self._trail: Trail | None = None
         # The latest reply, until the run acts on it.
         self._unused_reply: str | None = None
+        # The latest reply that may have text in the stream.
+        self._shown_reply: str | None = None
         self._record: dict[str, Any] | None = None
+        self.has_used_reply = True
+        """Whether the run has acted since it last asked the model. If not, another attempt could get a better reply."""
 
     async def load(self) -> Trail:
         if self._trail is None:
@@ -71,15 +75,25 @@ class AgentSteps:
             return await function()
 
         self._unused_reply = None
+        self.has_used_reply = False
         name = await self._find_reply("model-stream" if is_streamed else "model")
         trail = await self.load()
         # This can't wait until the end, because the caller of a streamed run reads it before then.
         if trail.is_over and name in trail.saved and trail.find_missed(name):
             raise Diverged("the agent has changed")
 
-        reply = await self._run_step(name, function)
+        try:
+            reply = await self._run_step(name, function)
+        finally:
+            self._shown_reply = name
         self._unused_reply = name
         return reply
+
+    async def withdraw_reply(self) -> None:
+        """Resets the latest reply's text. A replay mustn't call this, or readers would discard a later reply too."""
+        if self.emit is not None and self._shown_reply is not None:
+            self._task._task.withdraw_values(self._prefix + self._shown_reply)
+            self._shown_reply = None
 
     async def _find_reply(self, label: str) -> str:
         trail = await self.load()
@@ -110,6 +124,7 @@ class AgentSteps:
             return None
         if is_milestone(name):
             self._unused_reply = None
+            self.has_used_reply = True
             await self._pass_approval(name, self._names.peek(f"approve-{label}", call_id))
         return await self._run_step(name, function)
 
@@ -127,6 +142,7 @@ class AgentSteps:
         """Asks people to approve a tool call. Returns `None` if they do, or else a denial for the model to read."""
         name = self._names.take(f"approve-{tool}", call_id)
         self._unused_reply = None
+        self.has_used_reply = True
         trail = await self.load()
         if not trail.has(name) and trail.is_ahead(self._names.peek(tool, call_id)):
             # It ran before a deploy made it need approval.
@@ -209,7 +225,7 @@ class AgentSteps:
         # If only a replay rejects a reply, the agent has changed, and a new one could repeat what the old one led to.
         reply = self._unused_reply
         if is_rejection and reply and (trail.has(f"{reply}-rejected") or not trail.has(reply)):
-            await self._run_step(f"{reply}-rejected", _do_nothing)
+            await self._run_step(f"{reply}-rejected", self.withdraw_reply)
         raise await self._record_error(trail, error)
 
     async def _fall_back(self, trail: Trail, error: Exception) -> dict[str, Any]:

@@ -290,6 +290,7 @@ async def test_what_cannot_be_replayed_is_refused_up_front(llm, ticket, handler,
 async def test_a_chat_completions_model_streams_and_keeps_its_usage(llm, ticket):
     async def handle(task):
         agent = Agent("Support", model=agents.OpenAIChatCompletionsModel("scripted", AsyncOpenAI()), tools=tools)
+        agent.model_settings = agents.ModelSettings(include_usage=True)
         result = await run_durably(task, "support", agent, "help", stream=True)
         return result.final_output, result.context_wrapper.usage.total_tokens
 
@@ -299,12 +300,38 @@ async def test_a_chat_completions_model_streams_and_keeps_its_usage(llm, ticket)
     assert [(chunk.step, chunk.value) for chunk in ticket.coord.stream(ticket.id)] == [("support/model-2", "done")]
 
 
-@pytest.mark.parametrize(("setting", "is_requested"), [(None, True), (False, False)])
+@pytest.mark.parametrize(("setting", "options"), [(None, None), (True, {"include_usage": True})])
 @async_test
-async def test_streaming_asks_any_server_for_token_counts(llm, ticket, setting, is_requested):
+async def test_streaming_only_asks_another_server_for_token_counts_if_told_to(llm, ticket, setting, options):
     model = agents.OpenAIChatCompletionsModel("scripted", AsyncOpenAI())
     config = agents.RunConfig(model_settings=agents.ModelSettings(include_usage=setting))
     await work_once(run(model=model, stream=True, run_config=config))
 
     [request] = map(json.loads, llm.requests)
-    assert request["stream_options"] == {"include_usage": is_requested}
+    assert request.get("stream_options") == options
+
+
+@async_test
+async def test_a_reply_that_a_guardrail_rejects_is_reset(llm, ticket):
+    @agents.output_guardrail
+    def refuse(context, agent, output):
+        return agents.GuardrailFunctionOutput(None, tripwire_triggered=True)
+
+    async def handle(task):
+        with pytest.raises(agents.OutputGuardrailTripwireTriggered):
+            await run_durably(task, "blocked", agents.Agent("Support", output_guardrails=[refuse]), "help", stream=True)
+        return (await run_durably(task, "support", agents.Agent("Support"), "help", stream=True)).final_output
+
+    assert await ticket.finish(handle) == "done"
+    assert [(chunk.step, chunk.value) for chunk in ticket.coord.stream(ticket.id)] == [("support/model-1", "done")]
+
+
+@async_test
+async def test_a_reply_that_does_not_fit_the_output_type_is_reset(llm, ticket, monkeypatch):
+    replies = ["{", '{"response": 7}']
+    monkeypatch.setattr("model.final_text", lambda _: replies[len(llm.requests) - 1])
+    handler = run(output_type=int, stream=True)
+
+    assert (await work_once(handler)).retried == 1
+    assert await ticket.finish(handler) == 7
+    assert "".join(chunk.value for chunk in ticket.coord.stream(ticket.id)) == replies[1]

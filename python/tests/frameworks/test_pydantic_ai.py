@@ -1,10 +1,6 @@
 """The features that only Pydantic AI has."""
 
-import re
-from pathlib import Path
-
 import pytest
-from agentcoord import aio
 from agentcoord.frameworks.pydantic_ai import Durable
 from clients import async_test
 from opentelemetry.sdk.metrics import MeterProvider
@@ -12,7 +8,8 @@ from opentelemetry.sdk.metrics.export import InMemoryMetricReader
 from opentelemetry.sdk.trace import TracerProvider
 from pydantic import BaseModel
 from pydantic_ai import Agent, ApprovalRequired, FunctionToolset, ModelRetry, RunContext, Tool, UsageLimits, UserError
-from pydantic_ai.capabilities import Hooks, Instrumentation, ModelFallback
+from pydantic_ai.capabilities import Hooks, Instrumentation, LocalWorkspace, ModelFallback
+from pydantic_ai.exceptions import RetryModelRequest, UsageLimitExceeded
 from pydantic_ai.mcp import MCPToolset
 from pydantic_ai.models.function import FunctionModel
 from pydantic_ai.models.instrumented import InstrumentationSettings
@@ -255,31 +252,74 @@ async def test_two_runs_cannot_share_a_capability(ticket):
     assert "give each run its own" in await ticket.fail(handle)
 
 
+@pytest.mark.parametrize("rejecter", ["validator", "hook", "second attempt"])
 @async_test
-async def test_the_guide_shows_only_the_reply_that_the_validator_accepts(ticket):
+async def test_a_rejected_reply_is_reset_once(ticket, rejecter):
     replies = iter([["Go ", "away"], ["Good ", "day"]])
+    cursors = []
 
     async def reply(messages, info):
         for word in next(replies):
             yield word
 
-    agent = Agent(FunctionModel(stream_function=reply))
-
-    @agent.output_validator
     def require_manners(text: str) -> str:
         if "away" in text:
-            raise ModelRetry("Be polite")
+            raise RetryModelRequest() if rejecter == "second attempt" else ModelRetry("Be polite")
         return text
+
+    def check(ctx, *, response, **_):
+        # A reader that starts after the reset would never see the rejected text.
+        if not cursors:
+            cursors.append(next(ticket.coord.stream(ticket.id)).cursor)
+        if rejecter != "validator":
+            require_manners(response.text)
+        return response
+
+    agent = Agent(FunctionModel(stream_function=reply), capabilities=[Hooks(after_model_request=check)])
+    agent.output_validator(require_manners)
 
     async def handle(task):
         return (await agent.run("help", capabilities=[Durable(task, "support", stream=True)])).output
 
-    await work_once(handle)
-    guide = (Path(__file__).parents[3] / "docs/guides/frameworks.md").read_text()
-    [block] = [block for block in re.findall(r"```python\n(.*?)```", guide, re.DOTALL) if "def follow_reply" in block]
-    exec(block, variables := {})
+    assert await ticket.finish(handle) == "Good day"
+    chunks = ticket.coord.stream(ticket.id, after=cursors[0])
+    assert [(chunk.kind, chunk.step, chunk.value) for chunk in chunks] == [
+        ("reset", "support/model-stream-1", None),
+        ("value", "support/model-stream-2", "Good "),
+        ("value", "support/model-stream-2", "day"),
+    ]
 
-    async with aio.CoordinationClient.session("reader") as coord:
-        shown = [text async for text in variables["follow_reply"](coord, ticket.id)]
-    assert shown == ["Go ", "Go away", "Good ", "Good day"]
-    assert ticket.outcome().result() == "Good day"
+
+@async_test
+async def test_a_command_that_times_out_fails_the_task_and_is_not_repeated(llm, ticket, tmp_path):
+    async def send(ctx: RunContext, order: str) -> None:
+        record("sent")
+        await ctx.workspace.run(["sleep", "60"], timeout=0.1)
+
+    llm.scripts["help"] = [call("send")]
+    agent = Agent(MODEL, tools=[send], capabilities=[LocalWorkspace(str(tmp_path))])
+    assert "WorkspaceTimeoutError" in await ticket.fail(run(agent))
+    assert effects() == ["sent"]
+
+
+@async_test
+async def test_a_tool_that_is_out_of_retries_fails_the_task(llm, ticket):
+    def find(order: str) -> str:
+        raise ModelRetry("no such order")
+
+    llm.scripts["help"] = [call("find"), call("find")]
+    assert "ToolRetriesExceeded" in await ticket.fail(run(Agent(MODEL, tools=[find])))
+
+
+@async_test
+async def test_a_handler_can_still_catch_a_permanent_error(llm, ticket):
+    llm.scripts["help"] = [call("look_up")]
+    over_limit = run(Agent(MODEL, tools=[look_up]), usage_limits=UsageLimits(request_limit=1))
+
+    async def handle(task):
+        try:
+            return await over_limit(task)
+        except UsageLimitExceeded:
+            return "too long"
+
+    assert await ticket.finish(handle) == "too long"

@@ -71,6 +71,15 @@ impl Task {
         Ok(())
     }
 
+    /// Gives readers a reset for a saved step, such as a reply that has been rejected. Call this inside a later step, so
+    /// that a replay doesn't repeat it.
+    #[doc(hidden)]
+    pub fn withdraw_values(&self, step: &str) {
+        if let Some(stream) = self.run().stream.get() {
+            stream.withdraw(step);
+        }
+    }
+
     /// Stores what has been emitted, and then a call log that says that the task has a stream.
     fn store_stream(&self, stream: &StreamWriter) -> impl Future<Output = Result<()>> + use<> {
         let run = Arc::clone(self.run());

@@ -9,6 +9,8 @@ from itertools import pairwise
 from ...errors import Denied, Fatal, NoMessage, Snooze
 from .causes import group_members
 
+_PERMANENT = "_agentcoord_is_permanent"
+
 
 def is_interruption(error: BaseException) -> bool:
     """Returns whether an exception stops the whole program, such as Ctrl-C, and so isn't the task's fault.
@@ -34,6 +36,15 @@ def is_fatal(error: BaseException) -> bool:
     return isinstance(error, Fatal | NoMessage) or (isinstance(error, Denied) and error.outcome is not None)
 
 
+def mark_permanent(error: BaseException) -> None:
+    """Has an exception fail its task if it escapes. Unlike raising `Fatal`, this lets a handler catch it by its class."""
+    vars(unwrap(error))[_PERMANENT] = True
+
+
+def is_permanent(error: BaseException) -> bool:
+    return _PERMANENT in vars(error)
+
+
 def unwrap(error: BaseException) -> BaseException:
     """Returns the exception that counts, out of those that a task group has wrapped."""
     return max(map(unwrap, group_members(error)), key=_severity, default=error)
@@ -43,7 +54,7 @@ def _severity(error: BaseException) -> tuple[int, float]:
     """Ranks exceptions that were raised together. A snooze mustn't hide a real failure, and the longest one wins."""
     if is_interruption(error):
         return 4, 0
-    if is_fatal(error):
+    if is_fatal(error) or is_permanent(error):
         return 3, 0
     if isinstance(error, Snooze):
         return 1, error.delay

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import copy
-import dataclasses
 from typing import Any, TypeVar
 
 from agents import Model, ModelProvider, ModelResponse
@@ -26,7 +25,7 @@ def wrap_model(steps: AgentSteps, model: M) -> M:
     async def get_response(*args: Any, **kwargs: Any) -> ModelResponse:
         async def request() -> object:
             if steps.emit is not None:
-                events = model.stream_response(*args, **_request_usage(kwargs))
+                events = model.stream_response(*args, **kwargs)
                 return _encode_response(await collect_response(events, steps.emit))
             return _encode_response(await model.get_response(*args, **kwargs))
 
@@ -36,14 +35,6 @@ def wrap_model(steps: AgentSteps, model: M) -> M:
     durable = copy.copy(model)
     durable.get_response = get_response  # type: ignore[method-assign]
     return durable
-
-
-def _request_usage(arguments: dict[str, Any]) -> dict[str, Any]:
-    """Asks for the token counts, unless the program has opted out. The SDK only asks OpenAI's own servers for them."""
-    settings = arguments.get("model_settings")
-    if settings is None or settings.include_usage is not None:
-        return arguments
-    return arguments | {"model_settings": dataclasses.replace(settings, include_usage=True)}
 
 
 def _encode_response(response: ModelResponse) -> object:

@@ -13,6 +13,7 @@ from agents import (
     Handoff,
     MaxTurnsExceeded,
     ModelBehaviorError,
+    OutputGuardrailTripwireTriggered,
     RunConfig,
     RunContextWrapper,
     Runner,
@@ -68,6 +69,9 @@ async def run_durably(
             return result
         except Exception as caught:
             error = caught
+
+        if isinstance(error, OutputGuardrailTripwireTriggered) and not (await steps.load()).is_over:
+            await steps.withdraw_reply()
 
         # Inside `except`, the steps of a concurrent run would count as reacting to this error.
         is_rejection, is_limit = isinstance(error, ModelBehaviorError), isinstance(error, MaxTurnsExceeded)

@@ -22,12 +22,14 @@ from pydantic_ai.durable_exec import (
     DurabilityEngineSpec,
     JournalCallableOperationBackend,
     conversation_id_from_run_id,
+    is_non_retryable,
     replay_scope,
 )
 from pydantic_ai.models import Model, ModelRequestContext
 from pydantic_ai.output import OutputContext
 
 from ..._bridge.parse import Duration
+from ..._workflow.failures.severity import mark_permanent
 from ...aio import Task
 from ...errors import Fatal, Snooze, Suspended
 from .._outputs import read_output_leniently
@@ -73,7 +75,7 @@ class Durable(BaseDurabilityCapability[Any]):
     ) -> None:
         steps = AgentSteps(task, name, approval_expires_in, stream)
         if steps.emit is not None:
-            event_stream_handler = emit_text(steps.emit, event_stream_handler)
+            event_stream_handler = emit_text(steps.emit, steps.withdraw_reply, event_stream_handler)
         super().__init__(name=name, models=models, event_stream_handler=event_stream_handler)
         self._steps = steps
         self._default_run_id = f"{task.id}/{name}"
@@ -145,7 +147,14 @@ class Durable(BaseDurabilityCapability[Any]):
 
     async def on_run_error(self, ctx: RunContext[Any], *, error: BaseException) -> AgentRunResult[Any]:
         is_rejection, is_limit = isinstance(error, UnexpectedModelBehavior), isinstance(error, UsageLimitExceeded)
-        record = await self._steps.recover(error, is_rejection=is_rejection, is_limit=is_limit)
+        try:
+            record = await self._steps.recover(error, is_rejection=is_rejection, is_limit=is_limit)
+        except Exception as raised:
+            # Other engines would replay a rejected reply, whereas our next attempt asks for a new one.
+            may_ask_again = is_rejection and not self._steps.has_used_reply
+            if is_non_retryable(raised) and not may_ask_again:
+                mark_permanent(raised)
+            raise
         return self._state.rebuild_result(ctx, record, self._steps.warn)
 
     async def handle_deferred_tool_calls(

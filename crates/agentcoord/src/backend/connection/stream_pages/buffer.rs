@@ -36,6 +36,8 @@ pub(crate) struct Buffer {
     unsaved: HashMap<String, Stage>,
     /// Whether a reader may have values from any step, without the stored pages showing that.
     may_repeat_any_step: bool,
+    /// Whether the next step has to wait for a saved step's reset to be stored, since no replay would repeat that.
+    has_withdrawal: bool,
     /// What isn't in a page yet.
     pending: VecDeque<(String, Entry)>,
     /// The first one may have been sent. If so, its number is taken.
@@ -107,9 +109,16 @@ impl Buffer {
         }
     }
 
-    /// Records that a step's function has returned. Returns whether it has emitted anything.
+    /// Discards what a saved step has emitted.
+    pub(crate) fn withdraw(&mut self, step: &str) {
+        self.pending.push_back((step.to_owned(), Entry::Reset));
+        self.has_withdrawal = true;
+    }
+
+    /// Records that a step's function has returned. Returns whether the stream has to be stored before its result.
     pub(crate) fn record_saving(&mut self, step: &str) -> bool {
-        self.unsaved.get_mut(step).map(|stage| *stage = Stage::Saving).is_some()
+        let has_emitted = self.unsaved.get_mut(step).map(|stage| *stage = Stage::Saving).is_some();
+        std::mem::take(&mut self.has_withdrawal) || has_emitted
     }
 
     pub(crate) fn record_saved(&mut self, step: &str) {
@@ -171,6 +180,10 @@ impl Buffer {
 
         self.latest = page.id;
         page.track_steps(&mut self.inherited);
+        // Even if it has been withdrawn, this step stands for the ones that were saved before it.
+        if let Some(step) = self.last_saved.as_ref().filter(|step| !self.inherited.contains(step)) {
+            self.inherited.push(step.clone());
+        }
         self.unstored.push_back(page);
     }
 

@@ -87,7 +87,12 @@ impl StreamWriter {
         self.send_soon();
     }
 
-    /// Records that a step's function has returned. Returns whether it has emitted anything.
+    pub(crate) fn withdraw(&self, step: &str) {
+        self.outgoing.buffer.lock().withdraw(step);
+        self.send_soon();
+    }
+
+    /// Records that a step's function has returned. Returns whether the stream has to be stored before its result.
     pub(crate) fn record_saving(&self, step: &str) -> bool {
         self.outgoing.buffer.lock().record_saving(step)
     }
