@@ -19,7 +19,8 @@ use crate::keys::{Keys, STATE_FIELD};
 use crate::namespace::{Role, ServerInfo, inspect_server};
 use crate::risk::Risk;
 use crate::wakes::Channels;
-use crate::wire::{MAX_REDIRECTS, ServerConnection, convert_reply, open};
+use crate::routing::{MAX_REDIRECTS, open};
+use crate::wire::{ServerConnection, convert_reply};
 
 /// What a server must match before any operation is sent to it.
 #[derive(Clone, Debug, PartialEq, Eq)]

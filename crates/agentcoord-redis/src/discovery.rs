@@ -10,7 +10,8 @@ use crate::keys::{self, Keys, META_FIELDS, STATE_FIELD};
 use crate::namespace::Meta;
 use crate::purge::count_sessions;
 use crate::snapshot::Cursor;
-use crate::wire::{ServerConnection, call_server, with_server};
+use crate::routing::{call_server, with_server};
+use crate::wire::ServerConnection;
 
 /// The most pages of keys that are searched for namespaces. The server may hold millions of other keys.
 const MAX_SCANNED_PAGES: usize = 20;

@@ -16,7 +16,8 @@ use crate::config::{Deadlines, RedisUrl};
 use crate::error::Fault;
 use crate::keys::{self, BEGUN_FIELD, EVENT_FIELD, Keys, STATE_FIELD};
 use crate::purge::delete_matching;
-use crate::wire::{ServerConnection, call_server};
+use crate::routing::call_server;
+use crate::wire::ServerConnection;
 
 /// A changed record and its new content, which is `None` if it was deleted.
 pub type Change = (Table, String, Option<Vec<u8>>);

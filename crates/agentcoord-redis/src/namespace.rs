@@ -16,7 +16,8 @@ use crate::config::{Deadlines, RedisUrl};
 use crate::error::{Fault, SERVER_POLICY};
 use crate::keys::{self, BEGUN_FIELD, Keys};
 use crate::risk::Risk;
-use crate::wire::{ServerConnection, with_server};
+use crate::routing::with_server;
+use crate::wire::ServerConnection;
 
 /// A server's replication role.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,7 +11,8 @@ use crate::error::Fault;
 use crate::keys::{self, Keys, STATE_FIELD};
 use crate::namespace::Meta;
 use crate::snapshot::Cursor;
-use crate::wire::{ServerConnection, call_server, with_server};
+use crate::routing::{call_server, with_server};
+use crate::wire::ServerConnection;
 
 /// The result of [`retire_namespace`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

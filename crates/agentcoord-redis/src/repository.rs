@@ -5,7 +5,7 @@ use agentcoord_core::{Result, boxed};
 use crate::config::{Deadlines, RedisUrl};
 use crate::error::is_out_of_memory;
 use crate::keys;
-use crate::wire::call_server;
+use crate::routing::call_server;
 
 /// The first clone of a repository to use a server.
 #[derive(Clone, Debug, PartialEq, Eq)]

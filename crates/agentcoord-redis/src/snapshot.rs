@@ -15,7 +15,8 @@ use serde_bytes::ByteBuf;
 use crate::config::{Deadlines, RedisUrl};
 use crate::error::Fault;
 use crate::keys::{KeyKind, Keys, STATE_FIELD};
-use crate::wire::{ServerConnection, with_server};
+use crate::routing::with_server;
+use crate::wire::ServerConnection;
 
 /// The number of keys per SCAN, and of values per pipeline.
 const PAGE_SIZE: usize = 100;

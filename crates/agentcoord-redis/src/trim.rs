@@ -8,7 +8,8 @@ use crate::config::{Deadlines, RedisUrl};
 use crate::engine::RedisEngine;
 use crate::keys::Keys;
 use crate::namespace::Meta;
-use crate::wire::{call_server, convert_reply};
+use crate::routing::call_server;
+use crate::wire::convert_reply;
 
 /// Deletes the events up to and including `last`, and returns how many there were.
 ///

@@ -1,4 +1,4 @@
-//! Low-level exchanges with a server: finding it, connecting, and sending a command with a timeout.
+//! Low-level exchanges with a server: connecting, and sending a command with a timeout.
 
 use std::io;
 use std::net::SocketAddr;
@@ -6,24 +6,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use agentcoord_core::engine::WakeSink;
-use agentcoord_core::{Error, boxed};
-use futures_util::future::select_ok;
+use agentcoord_core::boxed;
+use agentcoord_core::engine::{Wake, WakeSink};
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, Cmd, FromRedisValue, Pipeline, RedisError, Value};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinSet;
 
 use crate::config::{Deadlines, RedisUrl};
-use crate::error::{CLIENT_LIMIT_REPLY, Fault, LOGIN_POLICY};
+use crate::error::{CLIENT_LIMIT_REPLY, Fault};
 use crate::progress::Progress;
 use crate::wakes::PushReceiver;
-use crate::{cluster, scheme, socket};
-
-/// The maximum number of cluster redirects to follow. Any more means that the nodes don't agree yet.
-pub(crate) const MAX_REDIRECTS: usize = 3;
-/// How long the cluster node in the URL has to respond before the others are tried too.
-const HEAD_START: Duration = Duration::from_millis(100);
+use crate::{scheme, socket};
 
 /// An open connection to a server.
 #[derive(Clone, Debug)]
@@ -37,6 +31,8 @@ pub(crate) struct ServerConnection {
     progress: Progress,
     /// The task that reads and writes the socket. It's aborted when the last clone is dropped.
     _driver: Arc<JoinSet<()>>,
+    /// The task that notices if the server stops being the right one.
+    _watcher: Option<Arc<JoinSet<()>>>,
 }
 
 impl ServerConnection {
@@ -87,6 +83,22 @@ impl ServerConnection {
         self.is_broken.store(true, Ordering::Release);
     }
 
+    /// Makes the connection count as broken once `moved` resolves, and then wakes everything that's waiting on it.
+    pub(crate) fn use_until(self, moved: impl Future<Output = ()> + Send + 'static, sink: Option<WakeSink>) -> Self {
+        let is_broken = Arc::clone(&self.is_broken);
+        let watcher = async move {
+            moved.await;
+            is_broken.store(true, Ordering::Release);
+            if let Some(sink) = sink {
+                sink(Wake::Everything);
+            }
+        };
+        Self {
+            _watcher: Some(Arc::new(JoinSet::from_iter([watcher]))),
+            ..self
+        }
+    }
+
     pub(crate) fn redirect_target(&self, fault: &Fault) -> Option<RedisUrl> {
         fault
             .moved_to()
@@ -107,142 +119,9 @@ pub(crate) fn convert_reply<T: FromRedisValue>(reply: Value) -> Result<T, Fault>
     redis::from_redis_value(reply).map_err(|error| Fault::from_call(error.into()))
 }
 
-/// Runs an exchange over a new connection to the server that holds its keys, skipping the admission check.
-///
-/// If a cluster node redirects to another one, the whole exchange is repeated there.
-pub(crate) async fn with_server<T, F>(
-    url: &RedisUrl,
-    deadlines: Deadlines,
-    exchange: impl Fn(ServerConnection) -> F,
-) -> Result<T, Fault>
-where
-    F: Future<Output = Result<T, Fault>>,
-{
-    let mut node = None;
-    let mut redirects = 0;
-
-    loop {
-        let conn = open(url, node.as_ref(), deadlines, None).await?;
-        let result = exchange(conn.clone()).await;
-
-        node = result.as_ref().err().and_then(|fault| conn.redirect_target(fault));
-        if node.is_none() || redirects == MAX_REDIRECTS {
-            return result;
-        }
-        redirects += 1;
-    }
-}
-
-/// Sends one command over a new connection to the server that holds its key. Returns the reply and the connection.
+/// Connects to exactly this address. Wake-ups go to `sink`.
 #[boxed]
-pub(crate) async fn call_server<T: FromRedisValue>(
-    url: &RedisUrl,
-    command: &Cmd,
-    deadlines: Deadlines,
-) -> Result<(T, ServerConnection), Error> {
-    let exchange = |conn: ServerConnection| async move { Ok((conn.call(command).await?, conn)) };
-    with_server(url, deadlines, exchange).await.map_err(Fault::into_error)
-}
-
-/// Returns the primary's address. Queries all sentinels at once, because some may be down.
-async fn find_primary(url: &RedisUrl, deadlines: Deadlines) -> Result<RedisUrl, Fault> {
-    let Some((sentinels, name)) = url.sentinels() else {
-        return Ok(url.clone());
-    };
-
-    let mut queries = JoinSet::new();
-    for sentinel in sentinels {
-        queries.spawn(query_sentinel(sentinel, name.to_owned(), deadlines));
-    }
-
-    let mut failure = Fault::Unconnected(format!("no sentinel at {url} responded"), None);
-    while let Some(result) = queries.join_next().await {
-        match result {
-            Ok(Ok((host, port))) => return Ok(url.with_address(&host, port)),
-            // A mistake in the URL is more useful to report than a sentinel that's down.
-            Ok(Err(fault @ Fault::Unusable { .. })) => failure = fault,
-            _ => {}
-        }
-    }
-    Err(failure)
-}
-
-async fn query_sentinel(sentinel: RedisUrl, name: String, deadlines: Deadlines) -> Result<(String, u16), Fault> {
-    // Most sentinels have no password, and they don't know about the servers' users or databases.
-    let conn = match open_at(&sentinel.without_login(), deadlines, None).await {
-        Err(Fault::Unusable {
-            policy: LOGIN_POLICY, ..
-        }) => open_at(&sentinel.without_database(), deadlines, None).await?,
-        result => result?,
-    };
-
-    let mut command = redis::cmd("SENTINEL");
-    command.arg("GET-MASTER-ADDR-BY-NAME").arg(&name);
-    match conn.query(&command).await {
-        Ok(Some(address)) => Ok(address),
-        Ok(None) => Err(Fault::wrong_address(format!(
-            "the sentinel {sentinel} has no primary named {name}"
-        ))),
-        Err(Fault::Unusable { .. }) => Err(Fault::wrong_address(format!("{sentinel} is not a sentinel"))),
-        Err(fault) => Err(fault),
-    }
-}
-
-/// Connects to a cluster node if one is given, and otherwise to the URL's primary, skipping the admission check.
-/// Wake-ups go to `sink`.
-#[boxed]
-pub(crate) async fn open(
-    url: &RedisUrl,
-    node: Option<&RedisUrl>,
-    deadlines: Deadlines,
-    sink: Option<WakeSink>,
-) -> Result<ServerConnection, Fault> {
-    if let Some(node) = node {
-        return open_at(node, deadlines, sink).await;
-    }
-
-    let other_nodes = cluster::known_nodes(url);
-    if other_nodes.is_empty() {
-        return open_at(&find_primary(url, deadlines).await?, deadlines, sink).await;
-    }
-
-    // Any working node will do, because it redirects to the right one.
-    let mut attempts = vec![Box::pin(open_working_node(
-        url,
-        Duration::ZERO,
-        deadlines,
-        sink.clone(),
-    ))];
-    for node in &other_nodes {
-        attempts.push(Box::pin(open_working_node(node, HEAD_START, deadlines, sink.clone())));
-    }
-    select_ok(attempts).await.map(|(conn, _)| conn)
-}
-
-/// Connects to a cluster node after a delay. Fails if it's cut off from its cluster, or has been replaced by an empty
-/// node.
-async fn open_working_node(
-    node: &RedisUrl,
-    delay: Duration,
-    deadlines: Deadlines,
-    sink: Option<WakeSink>,
-) -> Result<ServerConnection, Fault> {
-    tokio::time::sleep(delay).await;
-    let conn = open_at(node, deadlines, sink).await?;
-
-    match conn.query::<String>(redis::cmd("CLUSTER").arg("INFO")).await {
-        Ok(info) if info.contains("cluster_state:fail") => Err(Fault::Unconnected(
-            format!("{node} reports that its cluster is down"),
-            None,
-        )),
-        Err(fault @ Fault::Lost(..)) => Err(fault),
-        // The user may not be allowed to ask.
-        Ok(_) | Err(_) => Ok(conn),
-    }
-}
-
-#[boxed]
-async fn open_at(url: &RedisUrl, deadlines: Deadlines, sink: Option<WakeSink>) -> Result<ServerConnection, Fault> {
+pub(crate) async fn open_at(url: &RedisUrl, deadlines: Deadlines, sink: Option<WakeSink>) -> Result<ServerConnection, Fault> {
     let addresses = socket::look_up(url, deadlines.lookup()).await?;
     let progress = Progress::new();
     let has_tls = url.certificates().is_some();
@@ -300,6 +179,7 @@ async fn log_in(
         is_broken,
         progress,
         _driver: Arc::new(JoinSet::from_iter([driver])),
+        _watcher: None,
     })
 }
 

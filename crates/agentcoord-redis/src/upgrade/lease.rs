@@ -9,7 +9,8 @@ use redis::{Cmd, Value};
 use crate::config::{Deadlines, RedisUrl};
 use crate::error::Fault;
 use crate::keys;
-use crate::wire::{ServerConnection, call_server};
+use crate::routing::call_server;
+use crate::wire::ServerConnection;
 
 /// If the lease isn't renewed for this long, another machine may assume that its holder was interrupted.
 const TTL: Duration = Duration::from_secs(10);

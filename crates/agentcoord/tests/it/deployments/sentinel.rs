@@ -29,6 +29,10 @@ async fn wait_for_replica(primary: &RedisServer, replica: &RedisServer) {
 /// Kills the primary, and lets its replica take its place.
 async fn promote(primary: &mut RedisServer, sentinel: &RedisServer) {
     primary.kill9();
+    start_failover(sentinel).await;
+}
+
+async fn start_failover(sentinel: &RedisServer) {
     wait::until_async("Sentinel to start a failover", async || {
         sentinel.command(&["SENTINEL", "FAILOVER", "main"]) == "+OK"
     })
@@ -147,16 +151,19 @@ async fn sentinel_can_require_the_servers_password() {
     lock_and_release(&open_session(&env, "one").await, "a.rs").await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn planned_failover_loses_nothing_if_writes_are_paused_first() {
+/// Starts a primary, its replica and a sentinel.
+async fn start_replicated() -> (RedisServer, RedisServer, RedisServer) {
     let primary = RedisServer::start();
     let replica = RedisServer::start();
     primary.command(&["CONFIG", "SET", "repl-diskless-sync-delay", "0"]);
     replica.command(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]);
     wait_for_replica(&primary, &replica).await;
     let sentinel = RedisServer::start_sentinel("main", &primary);
+    (primary, replica, sentinel)
+}
 
-    let env = TestEnv::shared_at(&format!("redis+sentinel://127.0.0.1:{}/main", sentinel.port()));
+/// Creates tasks before, during and after a failover, and checks that the new primary has them all.
+async fn assert_no_task_is_lost(env: &TestEnv, fail_over: impl Future<Output = ()>) {
     let client = env.session("api").patience(TEST_TIMEOUT).await.unwrap();
     let created = Cell::new(0);
     let create_tasks = wait::until_async("the client to use the new primary", async || {
@@ -165,8 +172,21 @@ async fn planned_failover_loses_nothing_if_writes_are_paused_first() {
         !restart_entries(&client).await.is_empty()
     });
 
-    let fail_over = async {
+    tokio::join!(create_tasks, async {
         wait::until_async("some tasks", async || created.get() >= 3).await;
+        fail_over.await;
+    });
+
+    let (counts, _) = client.store().await.unwrap().now().await.unwrap();
+    assert_eq!(counts.pending, created.get());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn planned_failover_loses_nothing_if_writes_are_paused_first() {
+    let (primary, _replica, sentinel) = start_replicated().await;
+    let env = TestEnv::shared_at(&format!("redis+sentinel://127.0.0.1:{}/main", sentinel.port()));
+
+    let fail_over = async {
         // These are the steps in docs/guides/redis.md.
         assert_eq!(primary.command(&["CLIENT", "PAUSE", "30000", "WRITE"]), "+OK");
         let mut admin = redis::Client::open(primary.url()).unwrap().get_connection().unwrap();
@@ -176,13 +196,37 @@ async fn planned_failover_loses_nothing_if_writes_are_paused_first() {
             replicas.first().is_some_and(|replica| replica[2] == sent.to_string())
         })
         .await;
-        wait::until_async("Sentinel to start a failover", async || {
-            sentinel.command(&["SENTINEL", "FAILOVER", "main"]) == "+OK"
-        })
-        .await;
+        start_failover(&sentinel).await;
     };
-    tokio::join!(create_tasks, fail_over);
+    assert_no_task_is_lost(&env, fail_over).await;
+}
 
-    let (counts, _) = client.store().await.unwrap().now().await.unwrap();
-    assert_eq!(counts.pending, created.get());
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn planned_failover_loses_nothing_without_a_pause_either() {
+    let (primary, _replica, sentinel) = start_replicated().await;
+    // This one announces nothing, and only hears of the promotion later.
+    let bystander = RedisServer::start_sentinel("main", &primary);
+
+    let sentinels = format!("127.0.0.1:{},127.0.0.1:{}", bystander.port(), sentinel.port());
+    let env = TestEnv::shared_at(&format!("redis+sentinel://{sentinels}/main"));
+    assert_no_task_is_lost(&env, start_failover(&sentinel)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn writes_continue_if_a_failover_hangs_or_the_sentinel_is_lost() {
+    let (_primary, replica, mut sentinel) = start_replicated().await;
+    let env = TestEnv::shared_at(&format!("redis+sentinel://127.0.0.1:{}/main", sentinel.port()));
+    let client = env.session("api").patience(TEST_TIMEOUT).await.unwrap();
+
+    // The replica refuses its promotion, which Sentinel keeps waiting for.
+    replica.command(&["ACL", "SETUSER", "default", "-slaveof", "-replicaof"]);
+    start_failover(&sentinel).await;
+    let latecomer = env.session("worker").patience(TEST_TIMEOUT).await.unwrap();
+    latecomer.create_task("during the failover").await.unwrap();
+    client.create_task("during the failover").await.unwrap();
+
+    sentinel.kill9();
+    client.create_task("without a sentinel").await.unwrap();
+    assert_eq!(client.store().await.unwrap().now().await.unwrap().0.pending, 3);
+    assert!(restart_entries(&client).await.is_empty());
 }
