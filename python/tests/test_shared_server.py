@@ -47,6 +47,8 @@ def test_inherited_url_does_not_mean_the_default_namespace(home, port, monkeypat
 
 def test_risky_server_is_reported_once(home, port, caplog):
     risky = ["maxmemory", "50mb", "maxmemory-policy", "allkeys-lru", "appendonly", "no"]
+    program = f"import agentcoord; agentcoord.CoordinationClient.session('first', redis_url='{remote_url(port)}')"
+    subprocess.run([sys.executable, "-c", program], cwd=home.parent, check=True)
     subprocess.run(["redis-cli", "-p", str(port), "config", "set", *risky], check=True)
 
     for _ in range(2):

@@ -18,8 +18,8 @@ use crate::error::{Fault, LOGIN_POLICY};
 use crate::keys::{Keys, STATE_FIELD};
 use crate::namespace::{Role, ServerInfo, inspect_server};
 use crate::risk::Risk;
-use crate::wakes::Channels;
 use crate::routing::{MAX_REDIRECTS, open};
+use crate::wakes::Channels;
 use crate::wire::{ServerConnection, convert_reply};
 
 /// What a server must match before any operation is sent to it.

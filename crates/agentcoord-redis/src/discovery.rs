@@ -9,8 +9,8 @@ use crate::error::Fault;
 use crate::keys::{self, Keys, META_FIELDS, STATE_FIELD};
 use crate::namespace::Meta;
 use crate::purge::count_sessions;
-use crate::snapshot::Cursor;
 use crate::routing::{call_server, with_server};
+use crate::snapshot::Cursor;
 use crate::wire::ServerConnection;
 
 /// The most pages of keys that are searched for namespaces. The server may hold millions of other keys.

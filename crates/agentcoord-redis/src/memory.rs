@@ -3,6 +3,8 @@
 use agentcoord_core::{Error, Result};
 use url::Url;
 
+use crate::risk::Risk;
+
 /// The URL parameter for a memory limit that the server doesn't report. It's named after Redis's setting.
 pub(crate) const BUDGET_PARAMETER: &str = "maxmemory";
 
@@ -13,6 +15,8 @@ pub struct Memory {
     pub used: Option<u64>,
     /// The server's `maxmemory` or the URL's, whichever is lower, or `None` if neither is set.
     pub limit: Option<u64>,
+    /// Whether the server deletes keys such as ours when it reaches its limit.
+    pub evicts: bool,
 }
 
 impl Memory {
@@ -27,6 +31,7 @@ impl Memory {
         Self {
             used: field("used_memory:").map(|used| used.saturating_sub(buffers)),
             limit: maxmemory.into_iter().chain(budget).min(),
+            evicts: Risk::find_in(info).contains(&Risk::Evicts),
         }
     }
 }
@@ -70,7 +75,8 @@ mod tests {
     fn lower_limit_applies() {
         for (maxmemory, budget, limit) in [(0, None, None), (0, Some(5), Some(5)), (4, Some(5), Some(4))] {
             let info = format!("used_memory:3\r\nmaxmemory:{maxmemory}\r\nmem_not_counted_for_evict:1\r\n");
-            assert_eq!(Memory::from_info(&info, budget), Memory { used: Some(2), limit });
+            let memory = Memory::from_info(&info, budget);
+            assert_eq!((memory.used, memory.limit), (Some(2), limit));
         }
     }
 }

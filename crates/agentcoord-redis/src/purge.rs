@@ -10,8 +10,8 @@ use crate::config::{Deadlines, RedisUrl};
 use crate::error::Fault;
 use crate::keys::{self, Keys, STATE_FIELD};
 use crate::namespace::Meta;
-use crate::snapshot::Cursor;
 use crate::routing::{call_server, with_server};
+use crate::snapshot::Cursor;
 use crate::wire::ServerConnection;
 
 /// The result of [`retire_namespace`].

@@ -121,7 +121,11 @@ pub(crate) fn convert_reply<T: FromRedisValue>(reply: Value) -> Result<T, Fault>
 
 /// Connects to exactly this address. Wake-ups go to `sink`.
 #[boxed]
-pub(crate) async fn open_at(url: &RedisUrl, deadlines: Deadlines, sink: Option<WakeSink>) -> Result<ServerConnection, Fault> {
+pub(crate) async fn open_at(
+    url: &RedisUrl,
+    deadlines: Deadlines,
+    sink: Option<WakeSink>,
+) -> Result<ServerConnection, Fault> {
     let addresses = socket::look_up(url, deadlines.lookup()).await?;
     let progress = Progress::new();
     let has_tls = url.certificates().is_some();

@@ -18,8 +18,8 @@ use crate::failback_writer::{FailbackWriter, new_generation};
 use crate::keys::{self, Keys, STATE_FIELD};
 use crate::namespace::{Meta, ServerInfo, close_namespace, reopen_namespace, server_info};
 use crate::purge::delete_matching;
-use crate::snapshot::read_snapshot;
 use crate::routing::call_server;
+use crate::snapshot::read_snapshot;
 
 const RECORDS_PER_PAGE: usize = 500;
 const BLOBS_PER_PAGE: usize = 16;

@@ -1,6 +1,7 @@
 //! Describes the backend's own trouble.
 
 use agentcoord::core::time::WallMs;
+use agentcoord::internal::Risk;
 
 use super::row::{IncidentRow, Topic};
 use crate::clock::Stamp;
@@ -21,6 +22,11 @@ pub(super) fn describe_full_redis() -> IncidentRow {
     // Pruning would also delete the failed tasks that other rows say to retry.
     let advice = "raise its `maxmemory`; `agentcoord doctor` has other options";
     build_row("redis-full", "full", "it's out of memory", advice)
+}
+
+pub(super) fn describe_eviction() -> IncidentRow {
+    let what = "it may delete tasks and locks if it runs out of memory";
+    build_row("redis-evicts", "evicting", what, &Risk::Evicts.advice("the server"))
 }
 
 pub(super) fn describe_refusal(code: &str) -> IncidentRow {

@@ -6,7 +6,7 @@ use agentcoord::monitoring::attention::{FailureGroup, Incident, NeedKind};
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
-use super::backend::{describe_data_loss, describe_full_redis, describe_refusal};
+use super::backend::{describe_data_loss, describe_eviction, describe_full_redis, describe_refusal};
 use super::overdue::{describe_schedule, describe_tasks, describe_unserved};
 use super::row::{IncidentRow, Topic};
 use super::runs::{describe_crashes, describe_failing, describe_skipping};
@@ -70,6 +70,7 @@ fn advise(need: &NeedView) -> String {
 pub(super) fn describe(incident: &Incident) -> Option<(IncidentRow, IncidentView)> {
     let (kind, agent, row) = match incident {
         Incident::RedisFull => ("redis_full", None, describe_full_redis()),
+        Incident::RedisEvicts => ("redis_evicts", None, describe_eviction()),
         Incident::NoWorker(tasks) => (
             "no_worker",
             Some(tasks.vacancy.worker.clone()),

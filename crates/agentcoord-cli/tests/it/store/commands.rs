@@ -75,6 +75,38 @@ fn redis_settings_that_can_lose_locks_get_a_warning() {
 }
 
 #[test]
+fn shared_workspace_is_not_created_on_a_server_that_evicts() {
+    let server = RedisServer::start_with(&RedisServer::binaries()[0], &["--maxmemory", "100mb"]);
+    let set_policy = |policy: &str| server.command(&["CONFIG", "SET", "maxmemory-policy", policy]);
+    let (fresh, local) = (Repository::new(), Repository::new());
+    local.bare().data(&["tasks", "add", "From SQLite"]);
+    let terminal = fresh.on_redis(&server.url());
+    let moving = local.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
+    let moving = moving.variable("AGENTCOORD_BACKEND", "redis");
+    let has_incident = || terminal.data(&["inbox"]).to_string().contains("redis_evicts");
+
+    set_policy("allkeys-lru");
+    for refused in [
+        terminal.run(&["tasks", "add", "Refused"]),
+        moving.run(&["store", "use", "redis"]),
+    ] {
+        let stderr = refused.stderr;
+        assert!(stderr.contains("can't create a shared workspace"), "{stderr}");
+        assert!(stderr.contains("`maxmemory-policy noeviction`"), "{stderr}");
+    }
+    assert_eq!(local.bare().data(&["tasks"])["items"][0]["title"], "From SQLite");
+
+    set_policy("volatile-lru");
+    terminal.data(&["tasks", "add", "First"]);
+    assert!(!has_incident());
+
+    set_policy("allkeys-lru");
+    terminal.data(&["tasks", "add", "Second"]);
+    assert_eq!(terminal.data(&["tasks"])["items"].as_array().unwrap().len(), 2);
+    assert!(has_incident());
+}
+
+#[test]
 fn asynchronous_replicas_get_a_warning() {
     let primary = RedisServer::start();
     let replica = RedisServer::start();

@@ -37,6 +37,14 @@ impl Opened {
         self.redis.as_ref()?.check_writable().await.err()
     }
 
+    /// Returns whether this backend is a shared Redis server that may evict the workspace's keys.
+    pub(crate) async fn may_be_evicted(&self) -> Result<bool> {
+        match &self.redis {
+            Some(redis) if !self.serving.protected => Ok(redis.memory().await?.evicts),
+            _ => Ok(false),
+        }
+    }
+
     /// Trims the event log and the streams if Redis is nearly full, and returns true if that wasn't enough.
     #[boxed]
     pub(crate) async fn make_room(&self, host: &Host, occasion: Occasion) -> bool {

@@ -28,6 +28,8 @@ const CRASH_WINDOWS: u64 = 5;
 pub enum Incident {
     /// The Redis server is out of memory.
     RedisFull,
+    /// The shared Redis server deletes keys when it runs out of memory, which would lose tasks and locks.
+    RedisEvicts,
     /// Tasks are ready, but their last worker has crashed, expired or been evicted.
     NoWorker(UnservedTasks),
     /// Tasks are ready, but no worker is taking them, for any other reason.
@@ -155,8 +157,11 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
 /// Finds the backend's own trouble.
 #[boxed]
 async fn check_backend(connection: &Connection, store: &Store, now: WallMs) -> Result<Health> {
-    let (write_error, loss) = tokio::try_join!(biased; connection.find_redis_write_error(), store.data_loss())?;
     let opened = connection.opened().await?;
+    // If Redis doesn't answer that, the other reads report why, or wait for it.
+    let may_be_evicted = async { Ok(opened.may_be_evicted().await.unwrap_or(false)) };
+    let (write_error, loss, may_be_evicted) =
+        tokio::try_join!(biased; connection.find_redis_write_error(), store.data_loss(), may_be_evicted)?;
     let mut health = Health::default();
 
     if write_error.as_ref().is_some_and(is_out_of_memory) {
@@ -164,6 +169,10 @@ async fn check_backend(connection: &Connection, store: &Store, now: WallMs) -> R
     } else if let Some(code) = write_error.as_ref().and_then(find_write_refusal) {
         health.incidents.push(Incident::RedisRefusesWrites(code.to_owned()));
         health.is_frozen = !opened.serving.degraded;
+    }
+
+    if may_be_evicted {
+        health.incidents.push(Incident::RedisEvicts);
     }
 
     if let Some(loss) = loss.filter(|loss| now < loss.at + DAY_MS) {

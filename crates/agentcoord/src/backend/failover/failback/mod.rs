@@ -51,9 +51,11 @@ async fn attempt(host: &Host, past_events: u64) -> Result<Switched> {
     }
 
     // Check before copying, so as not to fill a Redis that this workspace mustn't use.
-    if !may_fail_back(host, &row, &host.probe().await?.into_server_info()?) {
+    let server = host.probe().await?.into_server_info()?;
+    if !may_fail_back(host, &row, &server) {
         return Err(foreign_namespace_error(host));
     }
+    mode::ensure_safe_to_create(host, Some(&row), &server)?;
 
     let mut copy = StateCopy::begin(host, past_events).await?;
     let new_row = match copy_and_switch(host, row.epoch, &mut copy).await {

@@ -67,6 +67,10 @@ impl Decision<'_> {
     }
 
     async fn create_namespace(&mut self, epoch: Epoch) -> Result<()> {
+        if let Some(server) = &self.server {
+            errors::ensure_safe_to_create(self.host, self.known.row.as_ref(), server)?;
+        }
+
         let host_id = self.known.host.to_string();
         let owner = if self.known.engines == Engines::Redis {
             SHARED_OWNER

@@ -19,7 +19,7 @@ use agentcoord_core::replica::Gap;
 use agentcoord_core::{Error, Result, boxed, failpoint};
 use agentcoord_fs::ModeLock;
 use agentcoord_redis::{ProbeResult, ServerInfo};
-pub(crate) use errors::foreign_namespace_error;
+pub(crate) use errors::{ensure_safe_to_create, foreign_namespace_error};
 use futures_util::future::BoxFuture;
 use refusals::refusal_error;
 
