@@ -1,7 +1,7 @@
 //! Recognises coding agents and shells among this process's ancestors.
 
 use agentcoord::core::agent::ProcessIdentity;
-use agentcoord::internal::process;
+use agentcoord::internal::process::{self, Liveness};
 use agentcoord_system::programs;
 
 const CODING_AGENTS: [&str; 11] = [
@@ -49,15 +49,55 @@ pub fn nearest_coding_agent() -> Option<CodingAgent> {
 /// Lists the ancestors that are coding agents, closest first.
 pub(crate) fn ancestor_coding_agents() -> impl Iterator<Item = CodingAgent> {
     process::ancestors().filter_map(|(pid, command)| {
-        // The second word is the script, if the first is an interpreter.
-        let mut names = command.iter().take(2).map(|word| programs::name(word));
-        let name = names.find_map(|name| CODING_AGENTS.into_iter().find(|known| name == *known))?;
+        let name = name_coding_agent(&command)?;
         Some(CodingAgent {
             name,
             process: process::identify(pid)?,
             is_daemon: name == "codex" && command.iter().any(|word| word == "--managed-daemon"),
         })
     })
+}
+
+fn name_coding_agent(command: &[String]) -> Option<&'static str> {
+    // The second word is the script, if the first is an interpreter.
+    let mut names = command.iter().take(2).map(|word| programs::name(word));
+    names.find_map(|name| CODING_AGENTS.into_iter().find(|known| name == *known))
+}
+
+/// Whether a process is running, and has started this one, directly or indirectly.
+pub(crate) fn is_ancestor(candidate: &ProcessIdentity) -> bool {
+    process::is_alive(candidate) == Liveness::Alive && process::ancestors().any(|(pid, _)| pid == candidate.pid)
+}
+
+/// Lists the scripts that this command runs for, innermost first.
+///
+/// Those are the shells around it, up to the first other program. That program is a script too if it has run the
+/// command itself or with `sh -c`, as a Python script does, unless it's a coding agent.
+pub(crate) fn enclosing_scripts() -> Vec<ProcessIdentity> {
+    let mut scripts = Vec::new();
+    let mut has_script_file = false;
+
+    for (pid, command) in process::ancestors() {
+        let is_agentcoord = command.first().is_some_and(|word| programs::name(word) == "agentcoord");
+        if is_agentcoord || name_coding_agent(&command).is_some() {
+            break;
+        }
+
+        match classify(&command) {
+            ProcessKind::InteractiveShell => break,
+            ProcessKind::NonInteractiveShell => {
+                has_script_file |= !command.iter().skip(1).any(|word| is_command_option(word));
+                scripts.push(pid);
+            }
+            ProcessKind::Other if is_short_lived(&command) => {}
+            ProcessKind::Other if has_script_file => break,
+            ProcessKind::Other => {
+                scripts.push(pid);
+                break;
+            }
+        }
+    }
+    scripts.into_iter().filter_map(process::identify).collect()
 }
 
 /// Finds the process that will start the commands a hook is asked about: the coding agent, or else whatever ran the
@@ -76,7 +116,7 @@ pub fn session_id_from_process() -> Option<String> {
     process::identify(pid).map(|process| format!("process-{pid}-{}", process.started))
 }
 
-/// Finds the closest ancestor that will outlive this command, such as an interactive shell or a script.
+/// Finds the closest ancestor that isn't a shell script or a wrapper, such as an interactive shell or a Python program.
 pub(crate) fn nearest_long_lived() -> Option<ProcessIdentity> {
     let (pid, _) = process::ancestors().find(|(_, command)| !is_short_lived(command))?;
     process::identify(pid)
@@ -123,10 +163,12 @@ fn classify(command: &[String]) -> ProcessKind {
 /// A Unix shell is interactive unless it's given something to run: a script, or a command after `-c`.
 fn is_interactive_unix_shell(arguments: &[String]) -> bool {
     let is_script = |word: &String| !word.starts_with('-');
-    // Short options can be combined, as in `bash -lc make`. A long option such as `--norc` is something else.
-    let is_command_option = |word: &String| word.ends_with('c') && !word.starts_with("--");
-
     !arguments.iter().any(|word| is_script(word) || is_command_option(word))
+}
+
+/// Short options can be combined, as in `bash -lc make`. A long option such as `--norc` is something else.
+fn is_command_option(word: &str) -> bool {
+    word.starts_with('-') && word.ends_with('c') && !word.starts_with("--")
 }
 
 /// PowerShell and `cmd` count as interactive unless they're told to run one command and exit.

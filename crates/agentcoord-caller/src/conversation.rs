@@ -102,7 +102,8 @@ impl Conversation {
             .unwrap_or_else(Self::random)
     }
 
-    /// The fallback for a plain shell: all commands from one interactive shell, or from one script, belong together.
+    /// The fallback for a plain shell: all commands from one interactive shell or program belong together, including
+    /// the commands of its shell scripts.
     pub(crate) fn from_parent_shell() -> Option<Self> {
         nearest_long_lived().map(|process| Self::from_process(GENERIC_PREFIX, &process))
     }

@@ -3,8 +3,11 @@
 //! This isn't a security boundary, since any process of the same user can change its environment. It stops an agent
 //! from approving its own request by mistake or out of habit.
 
+use agentcoord::core::agent::SessionKind;
+use agentcoord::core::record::SessionRecord;
 use agentcoord::settings::Settings;
 
+use crate::ancestry::is_ancestor;
 use crate::conversation::Conversation;
 use crate::error::CallerError;
 
@@ -13,6 +16,14 @@ use crate::error::CallerError;
 #[must_use]
 pub fn is_agent(settings: &Settings) -> bool {
     settings.is_agent() || Conversation::detect(settings.environment()).is_some()
+}
+
+/// Whether this command descends from a session's process, as the shell tool of a service's agent does.
+///
+/// A shell agent's process doesn't count, because a coding agent may also open a terminal for a person.
+#[must_use]
+pub fn is_started_by(session: &SessionRecord) -> bool {
+    session.kind == SessionKind::Process && session.process.as_ref().is_some_and(is_ancestor)
 }
 
 /// Fails if the caller is an agent. `command` is what it tried to run, such as `approve`.

@@ -19,8 +19,8 @@ use crate::commands::demo::agent as demo_agent;
 use crate::commands::mcp;
 use crate::commands::{
     Running, agents, approvals, audit, board, commands, commit, completions, config, demo, doctor, export, help, hook,
-    hung, inbox, init, land, land_worker, locks, log, me, queue, report, restore, run, slot_keeper, status, store,
-    switch, tasks, team, tell, trust, r#try, version, watch,
+    hung, inbox, init, land, land_worker, lock_keeper, locks, log, me, queue, report, restore, run, slot_keeper,
+    status, store, switch, tasks, team, tell, trust, r#try, version, watch,
 };
 use crate::context::Context;
 use crate::error::CliError;
@@ -73,6 +73,9 @@ commands! {
         #[command(hide = true)]
         #[command(name = "turn-keeper")]
         SlotKeeper(slot_keeper),
+        /// Keep a command's lock after `locks run` has been killed
+        #[command(hide = true)]
+        LockKeeper(lock_keeper),
         /// Test your own changes in isolation
         Try(r#try),
         /// List, add, claim and complete tasks
@@ -130,7 +133,7 @@ commands! {
 impl Command {
     /// Returns true if an agent or a person reads the command's notes about the workspace.
     pub(crate) fn has_reader(&self) -> bool {
-        !self.is_standalone() && !matches!(self, Self::LandWorker(_) | Self::SlotKeeper(_))
+        !self.is_standalone() && !matches!(self, Self::LandWorker(_) | Self::SlotKeeper(_) | Self::LockKeeper(_))
     }
 
     /// Runs the command. If it fails because of a task, the error gets that task's title.

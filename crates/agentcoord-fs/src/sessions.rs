@@ -4,12 +4,15 @@
 //! The leader decides what to do when a process exits.
 
 use std::fs::remove_file;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use agentcoord_core::Result;
+use agentcoord_core::agent::ProcessIdentity;
 use agentcoord_core::ids::Id;
 use agentcoord_system::locks::LockFile;
 
+use crate::error::Fault;
 use crate::ipc::file_lock;
 use crate::ipc::process::Liveness;
 use crate::namespace::Namespace;
@@ -53,7 +56,7 @@ pub struct SessionLock {
 impl Drop for SessionLock {
     fn drop(&mut self) {
         // If the file is left behind, the next leader removes it.
-        drop(remove_file(&self.path));
+        remove_files(&self.path);
     }
 }
 
@@ -94,8 +97,44 @@ pub fn liveness(namespace: &Namespace, session: &Id) -> Liveness {
 
 /// Removes the lock file of a session that has ended.
 pub fn remove_lock_file(namespace: &Namespace, session: &Id) {
-    // The file may not exist.
-    drop(remove_file(session_lock_path(namespace, session)));
+    remove_files(&session_lock_path(namespace, session));
+}
+
+fn remove_files(lock_path: &Path) {
+    // They may not exist.
+    drop(remove_file(heir_path(lock_path)));
+    drop(remove_file(lock_path));
+}
+
+/// Records a session's *heir*: a command that still needs its locks if the session's own process is killed.
+pub fn record_heir(namespace: &Namespace, session: &Id, heir: &ProcessIdentity) -> Result<()> {
+    let path = heir_path(&session_lock_path(namespace, session));
+    // An earlier heir's line may be longer, but only the first one is read.
+    let line = format!(
+        "{} {} {} {}\n",
+        heir.pid, heir.started, heir.pid_namespace, heir.boot_id
+    );
+    Ok(open::file(&path)?
+        .write_all(line.as_bytes())
+        .map_err(Fault::io("write", &path))?)
+}
+
+/// Returns a session's heir, if it has one.
+#[must_use]
+pub fn find_heir(namespace: &Namespace, session: &Id) -> Option<ProcessIdentity> {
+    let text = open::read_text(&heir_path(&session_lock_path(namespace, session))).ok()??;
+    let mut fields = text.lines().next()?.splitn(4, ' ');
+
+    Some(ProcessIdentity {
+        pid: fields.next()?.parse().ok()?,
+        started: fields.next()?.parse().ok()?,
+        pid_namespace: fields.next()?.parse().ok()?,
+        boot_id: fields.next()?.to_owned(),
+    })
+}
+
+fn heir_path(lock_path: &Path) -> PathBuf {
+    lock_path.with_extension("heir")
 }
 
 fn session_lock_path(namespace: &Namespace, session: &Id) -> PathBuf {

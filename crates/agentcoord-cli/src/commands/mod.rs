@@ -22,6 +22,7 @@ pub(crate) mod inbox;
 pub(crate) mod init;
 pub(crate) mod land;
 pub(crate) mod land_worker;
+pub(crate) mod lock_keeper;
 pub(crate) mod locks;
 pub(crate) mod log;
 #[cfg(feature = "mcp")]

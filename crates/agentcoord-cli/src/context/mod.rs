@@ -8,6 +8,7 @@ pub(crate) mod progress;
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use agentcoord::backend::{Connection, Store};
@@ -35,6 +36,7 @@ pub(crate) struct Context {
     invocation: Invocation,
     options: Options,
     notes: Arc<Notes>,
+    has_user_interface: AtomicBool,
     /// Spares a live view from rereading every request and failure.
     pub(crate) backlog: BacklogReader,
     /// Builds the clap definition, for help and completions.
@@ -56,6 +58,7 @@ impl Context {
             invocation,
             options,
             notes,
+            has_user_interface: AtomicBool::new(false),
             backlog: BacklogReader::default(),
             command_line,
         }
@@ -76,6 +79,15 @@ impl Context {
     #[cfg(feature = "serve")]
     pub(crate) fn list_kept_notes(&self) -> Vec<String> {
         self.notes.list_kept()
+    }
+
+    /// Whether commands come from a person at a dashboard or a phone, whichever program has started this process.
+    pub(crate) fn has_user_interface(&self) -> bool {
+        self.has_user_interface.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn attach_user_interface(&self) {
+        self.has_user_interface.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn invocation(&self) -> &Invocation {

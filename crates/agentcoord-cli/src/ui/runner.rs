@@ -61,6 +61,7 @@ pub(super) struct CommandRunner<'a> {
 
 impl<'a> CommandRunner<'a> {
     pub(super) fn new(context: &'a Context, dispatch: Dispatch) -> Self {
+        context.attach_user_interface();
         Self { context, dispatch }
     }
 

@@ -19,7 +19,7 @@ impl GroupGuard {
     pub fn new(group: u32) -> Self {
         Self {
             group: Some(group),
-            _watchdog: Watchdog::start(&format!("kill -9 -{group}")),
+            _watchdog: Watchdog::start(&format!("kill -9 -{group}"), None),
         }
     }
 
@@ -44,9 +44,10 @@ pub struct OrphanGuard {
 }
 
 impl OrphanGuard {
-    /// Guards a command, which would get SIGTERM, and SIGKILL if it's still running after `grace_period`.
+    /// Guards a command, which would get SIGTERM, and SIGKILL if it's still running after `grace_period`. If
+    /// there's a `keeper`, that runs first, and the command is only stopped once it fails.
     #[must_use]
-    pub fn new(pid: u32, grace_period: Duration) -> Self {
+    pub fn new(pid: u32, grace_period: Duration, keeper: Option<&Command>) -> Self {
         let script = format!(
             "kill {pid}; seconds={}
             while [ $((seconds -= 1)) -ge 0 ]; do sleep 1; kill -0 {pid} || exit; done
@@ -54,7 +55,7 @@ impl OrphanGuard {
             grace_period.as_secs()
         );
         Self {
-            _watchdog: Watchdog::start(&script),
+            _watchdog: Watchdog::start(&script, keeper),
         }
     }
 }
@@ -64,10 +65,20 @@ impl OrphanGuard {
 struct Watchdog(Option<Child>);
 
 impl Watchdog {
-    fn start(script: &str) -> Self {
+    /// If there's a `keeper`, the shell runs it first, and skips the script if it succeeds.
+    fn start(script: &str, keeper: Option<&Command>) -> Self {
         // It reads from a pipe that only this process holds, so the read ends when this process does.
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", &format!("read -r line; {script}")]).current_dir("/");
+        let script = format!(r#"read -r line; [ $# -gt 0 ] && "$@" && exit; {script}"#);
+        shell.args(["-c", &script]).current_dir("/");
+
+        if let Some(keeper) = keeper {
+            shell.arg("sh").arg(keeper.get_program()).args(keeper.get_args());
+            shell.envs(keeper.get_envs().filter_map(|(name, value)| Some((name, value?))));
+            if let Some(dir) = keeper.get_current_dir() {
+                shell.current_dir(dir);
+            }
+        }
         in_new_group(&mut shell)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())

@@ -203,7 +203,7 @@ pub struct OrphanGuard;
 impl OrphanGuard {
     /// Returns a guard that has no effect.
     #[must_use]
-    pub fn new(_: u32, _: Duration) -> Self {
+    pub fn new(_: u32, _: Duration, _: Option<&std::process::Command>) -> Self {
         Self
     }
 }

@@ -7,7 +7,7 @@ use agentcoord::core::approval::{ApprovalDetail, ApprovalStatus, Verdict};
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::settings::keys::APPROVERS;
 use agentcoord::{Error, Noun};
-use agentcoord_caller::{person_name, require_person};
+use agentcoord_caller::{is_started_by, person_name, require_person};
 use serde::Serialize;
 
 use super::lookup::find_approval;
@@ -15,12 +15,13 @@ use super::signing::{SigningKey, Voter};
 use super::view::ApprovalView;
 use crate::context::{Context, input};
 use crate::error::CliError;
+use crate::exit::Exit;
 use crate::output::{Page, Render, items};
 
 /// Help text shared by both commands.
-pub(crate) const PEOPLE_ONLY: &str = "Only people can vote, so this command is refused in an agent's shell. However, \
-    any process running as you can get around this check by changing its environment. To prevent that, \
-    require signed votes.";
+pub(crate) const PEOPLE_ONLY: &str = "Only people can vote, so this command is refused in an agent's shell, and if \
+    the program that made the request has started it. However, any process running as you can get around these \
+    checks. To prevent that, require signed votes.";
 
 /// The approvals, the voter, and the signature.
 #[derive(Clone, Debug, clap::Args)]
@@ -85,8 +86,8 @@ impl Render for View {
 /// Casts a person's vote on each approval.
 ///
 /// # Errors
-/// `HUMANS_ONLY` in an agent's shell, `WRONG_STATE` if an approval is already decided, `NO_KEY` if no key belongs to an
-/// approver, or `REFUSED` for the voter's own request or a vote that wouldn't count.
+/// `HUMANS_ONLY` in an agent's shell or under the requester's process, `WRONG_STATE` if an approval is already decided,
+/// `NO_KEY` if no key belongs to an approver, or `REFUSED` for the voter's own request or a vote that wouldn't count.
 pub(crate) async fn cast_votes(
     context: &Context,
     verdict: Verdict,
@@ -115,6 +116,11 @@ pub(crate) async fn cast_votes(
         choose_signer(context, &voting, name, &approvals).await?
     };
 
+    let is_verified = has_approvers && (key.is_some() || given_signature.is_some());
+    if !is_verified && !context.has_user_interface() {
+        refuse_own_requests(context, verdict, &approvals).await?;
+    }
+
     let connection = context.connection().await?;
     let mut items = Vec::new();
     for detail in approvals {
@@ -138,6 +144,29 @@ pub(crate) async fn cast_votes(
         items,
         was_shown: false,
     })
+}
+
+/// Fails if the program that made one of the requests has started this command.
+async fn refuse_own_requests(
+    context: &Context,
+    verdict: Verdict,
+    approvals: &[ApprovalDetail],
+) -> Result<(), CliError> {
+    let store = context.store().await?;
+
+    for approval in approvals.iter().map(|detail| &detail.approval) {
+        let Some(session) = &approval.session else { continue };
+        if store.session(session).await?.as_ref().is_some_and(is_started_by) {
+            let message = format!(
+                "`{}` is for people only, and the program that made request {} has started this command; run it in a \
+                 terminal of your own",
+                to_command(verdict),
+                approval.key
+            );
+            return Err(CliError::new(Exit::Refused, "HUMANS_ONLY", message));
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn to_command(verdict: Verdict) -> &'static str {

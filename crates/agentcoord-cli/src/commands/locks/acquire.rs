@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use agentcoord::core::lock::{Acquire, AcquireLock, LockMode, LockPath};
-use agentcoord_caller::{IfUnknown, LockOwner};
+use agentcoord_caller::{IfUnknown, LockOwner, Reservation, ScriptLocks};
 use agentcoord_commit::to_repo_paths;
 use agentcoord_git::{Git, RecentCommit};
 use agentcoord_util::duration;
@@ -17,6 +17,7 @@ use crate::operations::locks::committed::{release_committed, release_committed_d
 use crate::operations::locks::conflicts::{
     ConflictView, Refusal, check_outcome, describe_blockers, quote_paths, view_conflicts,
 };
+use crate::operations::locks::scripts::wait_for_scripts;
 use crate::operations::locks::suggest::warn_about_typos;
 use crate::output::{Page, Render, Stamp, Taken, Tone, ago};
 
@@ -139,7 +140,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     let started = Instant::now();
     let paths = body.paths.clone();
-    let PartialAcquire { outcome, skipped } = send_request(context, &owner, body, &args).await?;
+    let PartialAcquire { outcome, skipped } = reserve_and_request(context, &owner, body, &args).await?;
     let granted = match check_outcome(context, &owner.owner.session, outcome).await? {
         Ok(granted) => granted,
         Err(refusal) => {
@@ -178,6 +179,31 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         commits: Vec::new(),
         conflicts,
     })
+}
+
+/// Requests the paths once the agent's other scripts aren't using them.
+async fn reserve_and_request(
+    context: &Context,
+    owner: &LockOwner,
+    mut body: AcquireLock,
+    args: &Args,
+) -> Result<PartialAcquire, CliError> {
+    let reservation = if args.any { Reservation::Any } else { Reservation::All };
+    let clearance = wait_for_scripts(context, owner, &mut body, reservation).await?;
+    let conflicts = clearance.conflicts;
+    if clearance.paths.is_empty() {
+        return Ok(Acquire::Contended { conflicts }.into());
+    }
+
+    body.paths = clearance.paths;
+    let mut acquired = send_request(context, owner, body, args).await?;
+    ScriptLocks::new(context.settings()).settle(match &acquired.outcome {
+        Acquire::Granted(grant) => &grant.paths,
+        _ => &[],
+    });
+
+    acquired.skipped.extend(conflicts);
+    Ok(acquired)
 }
 
 /// Sends the request, and waits if it has to.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use agentcoord::core::lock::{LockPath, ReleaseLock};
-use agentcoord_caller::is_agent;
+use agentcoord_caller::{ScriptLocks, is_agent};
 use agentcoord_hooks::CommittedLocks;
 use agentcoord_system::quote::shell_quote;
 
@@ -38,6 +38,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
 async fn release_selected(context: &Context, selector: &LockSelector) -> Result<Fact, CliError> {
     let mut selection = selector.resolve(context).await?;
     let kept = spare_uncommitted(&mut selection.locks, selector, &committed_locks(context).await?);
+    let scripts = ScriptLocks::new(context.settings());
+    let in_use = spare_other_scripts(&mut selection.locks, &scripts);
 
     let connection = context.connection().await?;
     let release = async |selected: &SelectedLock| {
@@ -45,7 +47,11 @@ async fn release_selected(context: &Context, selector: &LockSelector) -> Result<
             number: selected.number,
             paths: selected.paths.clone(),
         };
-        connection.run(&selected.actor, body).await
+        let released = connection.run(&selected.actor, body).await;
+        if let (Ok(released), None) = (&released, &selected.automatic) {
+            scripts.forget(&selected.actor, &released.paths);
+        }
+        released
     };
     let outcomes = selector.for_each_lock(context, selection, "released", release).await?;
 
@@ -59,12 +65,15 @@ async fn release_selected(context: &Context, selector: &LockSelector) -> Result<
     let still_locked = kept.iter().map(|path| {
         format!("kept the hooks' lock on {path}, which has uncommitted changes; it's released once they're committed")
     });
-    let lines = freed.chain(still_locked).collect();
+    let still_used = in_use
+        .iter()
+        .map(|path| format!("kept the lock on {path}, which another script is using"));
+    let lines = freed.chain(still_locked).chain(still_used).collect();
 
     let released = Vec::from_iter(released);
     let data = [
         ("released", released.clone().into()),
-        ("kept", Vec::from_iter(kept).into()),
+        ("kept", Vec::from_iter(&kept | &in_use).into()),
     ];
     Ok(Fact::from_lines(lines, data)
         .with_ids(released)
@@ -95,6 +104,24 @@ fn spare_uncommitted(
         !selected.paths.is_empty()
     });
     kept
+}
+
+/// Deselects the paths that the agent's other scripts are using, and returns them.
+fn spare_other_scripts(locks: &mut Vec<SelectedLock>, scripts: &ScriptLocks) -> BTreeSet<String> {
+    let mut in_use = BTreeSet::new();
+
+    locks.retain_mut(|selected| {
+        // A lock that's named by its ID is released in any case.
+        if selected.automatic.is_some() || selected.paths.is_empty() {
+            return true;
+        }
+        let spared = scripts.spare(&selected.actor, &selected.paths);
+
+        in_use.extend(spared.iter().map(ToString::to_string));
+        selected.paths.retain(|path| !spared.contains(path));
+        !selected.paths.is_empty()
+    });
+    in_use
 }
 
 /// A person who names an agent's lock wants to take it away.

@@ -36,9 +36,8 @@ pub(crate) struct Args {
     /// Why you need the files; shown to other agents that want them
     #[arg(short = 'm', long, value_name = "TEXT")]
     intent: Option<String>,
-    /// What to do if the lock is lost: `warn` prints a warning, and `kill` also kills the command. The same action is
-    /// taken if the backend stops responding, because the lock may have been lost. If `locks run` itself is killed,
-    /// the command loses its lock, unless it's a build slot, which the command keeps until it exits
+    /// What to do if the lock is lost. Only `kill` stops a command that loses a build slot. If `locks run` itself is
+    /// killed, the command keeps its lock until it exits
     #[arg(long, value_name = "ACTION", value_enum, default_value_t)]
     on_loss: OnLoss,
     /// The command to run, and its arguments

@@ -4,15 +4,16 @@ use std::time::Duration;
 
 use agentcoord::CoordinationClient;
 use agentcoord::core::ids::Id;
-use agentcoord::core::lock::{Acquire, LockPath, WaitLock};
+use agentcoord::core::lock::{Acquire, AcquireLock, LockPath, WaitLock};
 use agentcoord::core::op::Actor;
-use agentcoord_caller::IfUnknown;
+use agentcoord_caller::{IfUnknown, Reservation};
 use agentcoord_util::duration;
 
 use crate::context::Context;
 use crate::error::CliError;
 use crate::operations::locks::committed::{release_committed, release_committed_during};
 use crate::operations::locks::conflicts::{check_outcome, describe_blockers};
+use crate::operations::locks::scripts::wait_for_scripts;
 use crate::operations::session::close_session;
 use crate::output::Fact;
 
@@ -47,7 +48,20 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
             Some(owner) => {
                 owner.check_for_deadlock(&context.store().await?, &paths).await?;
                 body.lane = owner.owner.lane.clone();
-                wait_in_session(context, &owner.owner.session, body, &args.paths).await?;
+
+                let mut request = AcquireLock::from(body);
+                let clearance = wait_for_scripts(context, &owner, &mut request, Reservation::Nothing).await?;
+                let conflicts = clearance.conflicts;
+                if !conflicts.is_empty() {
+                    require_free(
+                        context,
+                        &owner.owner.session,
+                        Acquire::Contended { conflicts },
+                        &args.paths,
+                    )
+                    .await?;
+                }
+                wait_in_session(context, &owner.owner.session, request.into(), &args.paths).await?;
             }
             None => wait_anonymously(context, body, &args.paths).await?,
         }
@@ -95,7 +109,12 @@ async fn wait_in_session(context: &Context, session: &Id, body: WaitLock, words:
     let paths = body.paths.clone();
     let free = release_committed_during(context, &paths, connection.wait_free(&actor, body));
     let free = context.invocation().excusing_task(free);
-    match context.interruptible(&blockers, max_wait, free).await? {
+    let outcome = context.interruptible(&blockers, max_wait, free).await?;
+    require_free(context, session, outcome, words).await
+}
+
+async fn require_free(context: &Context, session: &Id, outcome: Acquire, words: &[String]) -> Result<(), CliError> {
+    match outcome {
         Acquire::Free => Ok(()),
         outcome => {
             let granted = check_outcome(context, session, outcome).await?;

@@ -1,24 +1,27 @@
 //! Holds locks while a command runs, as `locks run` and `commit` do.
 //!
-//! The locks belong to this process's own session, so they're released no matter how the process exits.
+//! The locks belong to this process's own session, so they're released no matter how the process exits. If it's killed
+//! while a command is running, they last until that command exits.
 
 use std::time::Duration;
 
 use agentcoord::backend::Connection;
-use agentcoord::core::lock::{AcquireLock, Grant, LockMode, LockPath, ReleaseLock};
+use agentcoord::core::lock::{Acquire, AcquireLock, Grant, LockMode, LockPath, ReleaseLock};
 use agentcoord::core::op::{Actor, Verb};
 use agentcoord::flow::Permit;
 use agentcoord::session::Standing;
+use agentcoord::settings::Settings;
 use agentcoord::{CoordinationClient, Error};
 use agentcoord_build_queue::BuildQueue;
-use agentcoord_caller::lock_variables;
 use agentcoord_caller::variables::PERMIT;
+use agentcoord_caller::{LockOwner, Reservation, ScriptLocks, lock_variables, workspace_variables};
 use agentcoord_system::signals::OrphanGuard;
 use agentcoord_util::duration;
 use tokio::process::Command;
 
 use super::committed::{release_committed, release_committed_during};
 use super::conflicts::{Refusal, check_outcome, describe_blockers};
+use super::scripts::wait_for_scripts;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -56,7 +59,7 @@ impl LockRequest {
             intent: None,
             max_wait: None,
             conflict_exit: Exit::Held,
-            on_loss: OnLoss::default(),
+            on_loss: OnLoss::Warn,
         }
     }
 
@@ -71,10 +74,12 @@ impl LockRequest {
 /// What happens to a command that has lost its lock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum OnLoss {
-    /// Print a warning.
-    #[default]
+    /// Only print a warning.
     Warn,
-    /// Also stop the command with SIGTERM, followed by SIGKILL after 10 seconds.
+    /// Stop the command once the lock is certainly gone, with SIGTERM, followed by SIGKILL after 10 seconds.
+    #[default]
+    Stop,
+    /// Also stop it if the lock may be gone, because the backend isn't responding or `locks run` has been killed.
     Kill,
 }
 
@@ -93,9 +98,9 @@ pub(crate) async fn with_locks<T>(
     };
     body.validate()?;
 
-    let client = open_session(context, &request, &body).await?;
+    let (client, parent) = open_session(context, &request, &body).await?;
     let result = async {
-        let mut guard = LockGuard::acquire(context, &client, &request, body).await?;
+        let mut guard = LockGuard::acquire(context, &client, parent.as_ref(), &request, body).await?;
         let result = work(&mut guard).await;
         guard.release().await;
         result
@@ -106,11 +111,12 @@ pub(crate) async fn with_locks<T>(
     result
 }
 
+/// Returns the session, and the owner that it's a child of.
 async fn open_session(
     context: &Context,
     request: &LockRequest,
     body: &AcquireLock,
-) -> Result<CoordinationClient, CliError> {
+) -> Result<(CoordinationClient, Option<LockOwner>), CliError> {
     context.allow_backend_wait(request.max_wait.unwrap_or(Duration::MAX));
     let connection = context.long_lived_connection().await?;
     let session = context
@@ -127,28 +133,69 @@ async fn open_session(
             .check_for_deadlock(&connection.store().await?, &body.paths)
             .await?;
     }
-    Ok(session.builder.on(connection.clone()).await?)
+    Ok((session.builder.on(connection.clone()).await?, session.parent))
+}
+
+/// Requests the lock. The backend ignores the parent's locks, so this also waits for those that other scripts took.
+async fn request_lock(
+    context: &Context,
+    client: &CoordinationClient,
+    parent: Option<&LockOwner>,
+    mut body: AcquireLock,
+) -> Result<Acquire, CliError> {
+    let connection = context.connection().await?;
+    let session = client.session_id();
+    let actor = Actor::Session(session.clone());
+    let max_wait = body.wait.map(Duration::from_millis);
+
+    loop {
+        if let Some(parent) = parent {
+            let conflicts = wait_for_scripts(context, parent, &mut body, Reservation::Nothing)
+                .await?
+                .conflicts;
+            if !conflicts.is_empty() {
+                return Ok(Acquire::Contended { conflicts });
+            }
+        }
+        release_committed(context, &body.paths).await?;
+
+        let blockers = describe_blockers(&connection.store().await?, &body.paths, session).await?;
+        let wait = release_committed_during(context, &body.paths, connection.acquire(&actor, body.clone()));
+        let wait = context.invocation().excusing_task(wait);
+        let outcome = context.interruptible(&blockers, max_wait, wait).await?;
+        let (Acquire::Granted(grant), Some(parent)) = (&outcome, parent) else {
+            return Ok(outcome);
+        };
+
+        // A script may have got in just ahead of us. From now on, our lock keeps them out.
+        let (scripts, store) = (ScriptLocks::new(context.settings()), connection.store().await?);
+        if scripts
+            .check(&store, parent, &body, Reservation::Nothing)
+            .await?
+            .conflicts
+            .is_empty()
+        {
+            return Ok(outcome);
+        }
+        let release = ReleaseLock {
+            number: grant.number,
+            paths: Vec::new(),
+        };
+        connection.run(&actor, release).await?;
+    }
 }
 
 async fn acquire_lock(
     context: &Context,
     client: &CoordinationClient,
+    parent: Option<&LockOwner>,
     request: &LockRequest,
     body: AcquireLock,
 ) -> Result<Grant, CliError> {
-    let connection = context.connection().await?;
-    let session = client.session_id();
-    let actor = Actor::Session(session.clone());
-
     let paths = body.paths.clone();
-    release_committed(context, &paths).await?;
+    let outcome = request_lock(context, client, parent, body).await?;
 
-    let blockers = describe_blockers(&connection.store().await?, &paths, session).await?;
-    let wait = release_committed_during(context, &paths, connection.acquire(&actor, body));
-    let wait = context.invocation().excusing_task(wait);
-    let outcome = context.interruptible(&blockers, request.max_wait, wait).await?;
-
-    let refusal = match check_outcome(context, session, outcome).await? {
+    let refusal = match check_outcome(context, client.session_id(), outcome).await? {
         Ok(grant) => return Ok(grant),
         Err(refusal) => refusal,
     };
@@ -201,6 +248,7 @@ async fn acquire_permit(
 
 /// The locks that this process holds during [`with_locks`].
 pub(crate) struct LockGuard<'a> {
+    settings: &'a Settings,
     lock: MonitoredLock<'a>,
     /// The permit's number, if the lock is a semaphore's permit.
     permit: Option<usize>,
@@ -211,6 +259,7 @@ impl<'a> LockGuard<'a> {
     async fn acquire(
         context: &'a Context,
         client: &'a CoordinationClient,
+        parent: Option<&LockOwner>,
         request: &LockRequest,
         body: AcquireLock,
     ) -> Result<Self, CliError> {
@@ -222,7 +271,7 @@ impl<'a> LockGuard<'a> {
         let build_queue = BuildQueue::new(context.settings());
         let loan = build_queue.lend_slots(build_queue.enclosing_tokens(), &body.paths);
         let (grant, permit) = match request.permits {
-            None => (acquire_lock(context, client, request, body).await?, None),
+            None => (acquire_lock(context, client, parent, request, body).await?, None),
             Some(permits) => {
                 let permit = acquire_permit(context, client, request, permits).await?;
                 let slot = permit.slot();
@@ -239,7 +288,12 @@ impl<'a> LockGuard<'a> {
             on_loss: request.on_loss,
             last_reported: Standing::Live,
         };
-        Ok(Self { lock, permit, signals })
+        Ok(Self {
+            settings: context.settings(),
+            lock,
+            permit,
+            signals,
+        })
     }
 
     pub(crate) fn namespace(&self) -> &str {
@@ -257,10 +311,31 @@ impl<'a> LockGuard<'a> {
     pub(crate) async fn supervise(&mut self, mut command: Command) -> Exit {
         command.envs(self.variables());
 
-        // The lock is also lost if this process is killed.
-        let is_guarded = self.lock.on_loss == OnLoss::Kill;
-        let on_start = |pid| is_guarded.then(|| OrphanGuard::new(pid, process::KILL_GRACE_PERIOD));
+        let client = self.lock.client;
+        let keeper = self.build_keeper();
+        let on_start = |pid| {
+            client.connection().name_heir(client.session_id(), pid);
+            OrphanGuard::new(pid, process::KILL_GRACE_PERIOD, keeper.as_ref())
+        };
         process::supervise_with_pid(command, &mut self.signals, self.lock.monitor(), on_start).await
+    }
+
+    /// Builds the command that keeps the lock if this process is killed. Without one, the lock's command is stopped.
+    fn build_keeper(&self) -> Option<std::process::Command> {
+        let options: &[&str] = match self.lock.on_loss {
+            OnLoss::Warn => &["--allow-loss"],
+            OnLoss::Stop => &[],
+            OnLoss::Kill => return None,
+        };
+
+        let mut keeper = std::process::Command::new(std::env::current_exe().ok()?);
+        keeper
+            .args(["lock-keeper", self.lock.client.session_id().as_str()])
+            .arg(self.lock.grant.number.to_string())
+            .args(options)
+            .envs(workspace_variables(self.settings, self.namespace()))
+            .current_dir(&self.settings.root);
+        Some(keeper)
     }
 
     /// Waits for a signal that asks us to stop, and returns its exit code. It warns if the lock is lost in the meantime.
@@ -293,7 +368,9 @@ impl MonitoredLock<'_> {
             self.last_reported = self.client.standing_of(&self.grant, self.last_reported).await;
             self.report(self.last_reported);
 
-            if self.on_loss == OnLoss::Kill && self.last_reported != Standing::Live {
+            if let (OnLoss::Stop | OnLoss::Kill, Standing::Ended) | (OnLoss::Kill, Standing::InDoubt) =
+                (self.on_loss, self.last_reported)
+            {
                 return;
             }
         }

@@ -4,4 +4,5 @@ pub(crate) mod any;
 pub(crate) mod committed;
 pub(crate) mod conflicts;
 pub(crate) mod guard;
+pub(crate) mod scripts;
 pub(crate) mod suggest;

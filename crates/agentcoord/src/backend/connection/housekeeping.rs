@@ -135,7 +135,7 @@ impl Connection {
                 continue;
             };
             match self.evict(&agent.session, pid).await {
-                Ok(()) => has_evicted = true,
+                Ok(is_over) => has_evicted |= is_over,
                 // It will still expire when its TTL runs out.
                 Err(error) => tracing::debug!(%error, "could not evict a dead process's session"),
             }
@@ -155,8 +155,16 @@ impl Connection {
         (liveness == Liveness::Dead).then_some(process.pid)
     }
 
+    /// Ends the session of a process that has exited. Returns `false` if it continues, because its heir may be running.
     #[boxed]
-    pub(crate) async fn evict(&self, session: &Id, pid: u32) -> Result<()> {
+    pub(crate) async fn evict(&self, session: &Id, pid: u32) -> Result<bool> {
+        if let Some(heir) = sessions::find_heir(self.host().namespace(), session) {
+            wait_if_dying(&heir).await;
+            if process::is_alive(&heir) != Liveness::Dead {
+                return Ok(false);
+            }
+        }
+
         let reason = format!("its process {pid} has ended");
         let audit = Entry::new("system", "eviction", format!("session {session}"), &reason).encode()?;
         let body = EvictAgent {
@@ -175,7 +183,7 @@ impl Connection {
 
         // Do this last, because other processes need the file to tell that the process has exited.
         sessions::remove_lock_file(self.host().namespace(), session);
-        Ok(())
+        Ok(true)
     }
 }
 
@@ -192,8 +200,9 @@ async fn evict_blocking(connection: &Connection, blockers: &Blockers) -> Result<
         if let Some(process) = &record.process {
             wait_if_dying(process).await;
         }
-        if let Some(pid) = connection.pid_if_dead(&session, record.process.as_ref()) {
-            connection.evict(&session, pid).await?;
+        if let Some(pid) = connection.pid_if_dead(&session, record.process.as_ref())
+            && connection.evict(&session, pid).await?
+        {
             evicted += 1;
         }
     }

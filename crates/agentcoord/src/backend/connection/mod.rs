@@ -12,6 +12,7 @@ mod cancellations;
 mod claims;
 mod consumer;
 mod first_write;
+mod heirs;
 mod housekeeping;
 mod in_doubt;
 mod link;

@@ -197,8 +197,15 @@ impl Leader<'_> {
     }
 
     async fn evict(&mut self, session: &Id, process: &ProcessIdentity) {
-        if let Err(error) = self.connection.evict(session, process.pid).await {
-            tracing::warn!(%error, "could not evict a session");
+        let is_over = self
+            .connection
+            .evict(session, process.pid)
+            .await
+            .unwrap_or_else(|error| {
+                tracing::warn!(%error, "could not evict a session");
+                false
+            });
+        if !is_over {
             self.poll_later(session, process);
         }
     }
