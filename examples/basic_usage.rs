@@ -10,15 +10,13 @@
 use agentcoord::approval::{Ballot, Decision};
 use agentcoord::messaging::ThreadPriority;
 use agentcoord::session::SessionBuilder;
-use agentcoord::{CoordinationClient, NewTask, Result};
+use agentcoord::testing::TempWorkspace;
+use agentcoord::{NewTask, Result};
 use serde_json::json;
 
 /// Builds a session in a temporary workspace, so that the example leaves nothing behind.
-fn session(dir: &std::path::Path, role: &str, name: &str) -> SessionBuilder {
-    let builder = CoordinationClient::session(name)
-        .role(role)
-        .dir(dir)
-        .state_dir(dir.join("state"));
+fn session(workspace: &TempWorkspace, role: &str, name: &str) -> SessionBuilder {
+    let builder = workspace.session(name).role(role);
     match std::env::args().nth(1) {
         Some(url) => builder.redis_url(url),
         None => builder,
@@ -28,11 +26,11 @@ fn session(dir: &std::path::Path, role: &str, name: &str) -> SessionBuilder {
 #[tokio::main]
 #[allow(clippy::print_stdout, reason = "an example prints its results")]
 async fn main() -> Result<()> {
-    let scratch = tempfile::tempdir().map_err(|e| agentcoord::Error::backend("could not create a directory", e))?;
-    let coord = session(scratch.path(), "Engineer", "Agent-1")
+    let workspace = TempWorkspace::new()?;
+    let coord = session(&workspace, "Engineer", "Agent-1")
         .working_on("Building features")
         .await?;
-    let other = session(scratch.path(), "Reviewer", "Agent-2").await?;
+    let other = session(&workspace, "Reviewer", "Agent-2").await?;
     println!("backend: {}", coord.store().await?.kind().word());
 
     // Lock a file. The lock is exclusive and comes with a fencing token.

@@ -37,7 +37,7 @@ async fn main() -> Result<()> {
 }
 
 pub(crate) async fn run(role: &str) -> Result<()> {
-    let session = CoordinationClient::session(role).use_settings();
+    let session = CoordinationClient::session(role);
     match role {
         "planner" => plan(session.await?).await,
         "worker" => work(session.await?).await,

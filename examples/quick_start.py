@@ -12,7 +12,7 @@ def plan(task: Task, goal: str) -> None:
     print("Approved!", draft)
 
 
-with CoordinationClient.session("heron", use_settings=True) as coord:
+with CoordinationClient.session("heron") as coord:
     goal = "Add a /health endpoint"
     coord.create_task(plan.new(goal, key=goal, rerun=True))  # Reuses this goal's task if it's unfinished.
     print("To approve the plan, run `agentcoord approve` in another terminal.")

@@ -14,7 +14,7 @@ async fn review(task: Arc<Task>, pull: u32) -> Result<String, Failure> {
 
 #[tokio::main]
 async fn main() -> agentcoord::Result<()> {
-    let coord = CoordinationClient::session("amber").use_settings().await?;
+    let coord = CoordinationClient::session("amber").await?;
     let task = coord.create_task(REVIEW.task(7)?).await?;
 
     let routes = Routes::new().route(REVIEW, review);
@@ -45,6 +45,7 @@ fn quick_start_completes_its_task() -> Result<(), Box<dyn std::error::Error>> {
     assert!(quick_start.env("AGENTCOORD_STATE_DIR", "state").status()?.success());
 
     let session = CoordinationClient::session("test")
+        .isolated()
         .dir(project.path())
         .state_dir(project.path().join("state"));
     let read_counts = async { session.await?.store().await?.now().await };

@@ -4,7 +4,7 @@ use agentcoord::{CoordinationClient, NewTask, Result};
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    let coord = CoordinationClient::session("triager").use_settings().await?;
+    let coord = CoordinationClient::session("triager").await?;
     schedule_triage(&coord, "* * * * *").await?;
 
     // The schedule runs in the background for as long as the client is open.

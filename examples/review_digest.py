@@ -62,7 +62,7 @@ async def combine(task: aio.Task) -> dict[str, str]:
 
 async def run_worker(name: str) -> None:
     """Works on ratings and digests until the process is stopped."""
-    async with aio.CoordinationClient.session(name, role="worker", use_settings=True) as coord:
+    async with aio.CoordinationClient.session(name, role="worker") as coord:
         await coord.work([rate, combine], concurrency=2)
 
 
@@ -77,7 +77,7 @@ async def make_digest(coord: aio.CoordinationClient) -> dict[str, str]:
 
 async def run_planner() -> None:
     """Starts the workers, has them make the digest, and publishes it once a person agrees."""
-    async with aio.CoordinationClient.session("planner", role="planner", use_settings=True) as coord:
+    async with aio.CoordinationClient.session("planner", role="planner") as coord:
         workers = [subprocess.Popen([sys.executable, __file__, f"worker-{n + 1}"]) for n in range(WORKERS)]
         print("Worker processes:", *(worker.pid for worker in workers), flush=True)
         try:

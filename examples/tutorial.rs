@@ -26,7 +26,7 @@ async fn reply(task: Arc<Task>, question: String) -> Result<String, Failure> {
 
 #[tokio::main]
 async fn main() -> agentcoord::Result<()> {
-    let coord = CoordinationClient::session("support").use_settings().await?;
+    let coord = CoordinationClient::session("support").await?;
     let routes = Routes::new().route(REPLY, reply);
     coord.worker([]).strict().run_routes(routes).await?;
     coord.close().await

@@ -38,7 +38,7 @@ struct Review {
 
 #[tokio::main]
 pub(crate) async fn main() -> anyhow::Result<()> {
-    let coord = ReopeningClient::new(CoordinationClient::session("shop").use_settings().await?);
+    let coord = ReopeningClient::new(CoordinationClient::session("shop").await?);
     let app = Router::new()
         .route("/orders", post(place_order))
         .route("/orders/{id}", get(show_order))

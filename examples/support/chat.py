@@ -58,7 +58,7 @@ def talk(coord: CoordinationClient, chat_id: str) -> None:
 
 def main() -> None:
     stop = Event()
-    with CoordinationClient.session("support", use_settings=True) as coord, ThreadPoolExecutor() as pool:
+    with CoordinationClient.session("support") as coord, ThreadPoolExecutor() as pool:
         worker = pool.submit(coord.work, support, "support", until=stop, strict=True)
         try:
             talk(coord, open_chat(coord))

@@ -93,7 +93,7 @@ class Handler(BaseHTTPRequestHandler):
 
 def main() -> None:
     port = int(sys.argv[1]) if len(sys.argv) > 1 else 8000
-    with CoordinationClient.session("support", use_settings=True) as coord, suppress(KeyboardInterrupt):
+    with CoordinationClient.session("support") as coord, suppress(KeyboardInterrupt):
         server = ThreadingHTTPServer(("127.0.0.1", port), partial(Handler, coord))
         Thread(target=server.serve_forever, daemon=True).start()
         print(f"Open http://127.0.0.1:{port}", flush=True)

@@ -1,4 +1,4 @@
-"""What both clients share: settings of a session, and its end with the process."""
+"""What both clients share: temporary workspaces, and the end of a session with the process."""
 
 from __future__ import annotations
 
@@ -11,28 +11,6 @@ from . import _native
 from ._bridge.calls import logger, run
 from ._worker.exits import fail_exiting_handlers
 from .errors import AgentCoordError
-
-
-def variable(*names: str) -> str | None:
-    """Returns the first of some variables of the environment that is set and not empty."""
-    return next((value for name in names if (value := os.environ.get(name))), None)
-
-
-def no_variable(*names: str) -> str | None:
-    """Stands in for `variable` when the native module reads the environment itself."""
-    return None
-
-
-def inherit_backend(name: str | None) -> str | None:
-    """A running process of the previous release passes SQLite's stored word to its children."""
-    return "sqlite" if name == "files" else name
-
-
-def state_home() -> str | None:
-    """Returns the parent of the state directories of workspaces without git, as the command does."""
-    home = os.environ.get("USERPROFILE" if os.name == "nt" else "HOME", "")
-    places = (os.environ.get("XDG_STATE_HOME", ""), os.path.join(home, ".local/state") if home else "")
-    return next((place for place in places if os.path.isabs(place)), None)
 
 
 # The temporary workspaces that still exist, and the processes that created them.

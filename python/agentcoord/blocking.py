@@ -28,16 +28,7 @@ from ._definition import Definition, define
 from ._locks.unused import WarnsIfUnused
 from ._native import Ending, Message
 from ._new_task import NewTask, encode, warn_about_other_classes
-from ._session import (
-    absolute,
-    create_temporary,
-    delete_temporary,
-    inherit_backend,
-    name_crash,
-    no_variable,
-    state_home,
-    variable,
-)
+from ._session import absolute, create_temporary, delete_temporary, name_crash
 from ._worker import sigterm as _sigterm
 from ._worker.around import check_around, warn_about_shared_context
 from ._worker.thread_pool import (
@@ -139,42 +130,35 @@ class CoordinationClient:
         """Opens a session.
 
         ```python
-        with CoordinationClient.session("reviewer", use_settings=True) as coord:
+        with CoordinationClient.session("reviewer") as coord:
             coord.working_on("Reading the new pull requests")
         ```
 
-        Without Redis, the agents on this machine share a SQLite database. If you omit `redis_url`, `backend`,
-        `durability`, `namespace` or `state_dir`, it's read from the corresponding environment variable, such as
-        `AGENTCOORD_REDIS_URL`. The `agentcoord` command uses the same variables.
+        The session follows the same settings as the CLI and hooks. They come from environment variables, such as
+        `AGENTCOORD_REDIS_URL`, from your user config file, and from `.agentcoord/config.toml` once it's approved with
+        `agentcoord trust`. Explicit arguments take precedence, and `use_settings=False` ignores the two files. Without
+        Redis, the agents on this machine share a SQLite database.
 
         With `durability="power"`, each write to SQLite waits for the disk, so that it also survives a power failure.
 
         `directory` selects the workspace, and relative paths start from it. If you omit it, the current directory
         selects the workspace, and relative paths follow the current directory for as long as it's in the same worktree.
 
-        With `use_settings=True`, the session uses the same settings as the CLI and hooks. These settings come from your
-        user config file, and from `.agentcoord/config.toml` once it's approved with `agentcoord trust`. Explicit
-        arguments take precedence.
-
         `approvers` is the path of an SSH `allowed_signers` file. If you pass it, `Approval.wait` only counts votes that
         are signed with a key in that file. It ignores votes signed with a key in the `revoked_approvers` file.
         """
-        # The settings include these variables, so they're only read here for a session that doesn't use them.
-        use_settings = parse.optional(parse.flag, "use_settings", use_settings)
-        default = no_variable if use_settings else variable
         call = _native.open(
             name=parse.text("name", name),
             role=parse.text("role", role),
             working_on=parse.optional(parse.text, "working_on", working_on),
             capabilities=parse.words("capabilities", capabilities),
-            redis_url=parse.optional(parse.text, "redis_url", redis_url) or default("AGENTCOORD_REDIS_URL"),
-            backend=parse.optional(parse.text, "backend", backend) or inherit_backend(default("AGENTCOORD_BACKEND")),
-            durability=parse.optional(parse.text, "durability", durability) or default("AGENTCOORD_DURABILITY"),
-            namespace=parse.optional(parse.text, "namespace", namespace) or default("AGENTCOORD_NAMESPACE"),
+            redis_url=parse.optional(parse.text, "redis_url", redis_url) or None,
+            backend=parse.optional(parse.text, "backend", backend) or None,
+            durability=parse.optional(parse.text, "durability", durability) or None,
+            namespace=parse.optional(parse.text, "namespace", namespace) or None,
             directory=parse.optional(parse.local_path, "directory", directory),
-            state_dir=parse.optional(parse.local_path, "state_dir", state_dir) or default("AGENTCOORD_STATE_DIR"),
-            state_home=state_home(),
-            use_settings=use_settings,
+            state_dir=parse.optional(parse.local_path, "state_dir", state_dir) or None,
+            ignores_files=parse.optional(parse.flag, "use_settings", use_settings) is False,
             approvers=absolute(parse.optional(parse.local_path, "approvers", approvers)),
             revoked_approvers=absolute(parse.optional(parse.local_path, "revoked_approvers", revoked_approvers)),
         )
@@ -745,7 +729,7 @@ class CoordinationClient:
 
 
 class TempWorkspace:
-    """An empty workspace in a temporary directory, for tests. It always uses SQLite.
+    """An empty workspace in a temporary directory, for tests. It uses SQLite, and ignores all settings.
 
     The directory is deleted when the process exits, or at the end of the block if you use it as a context manager.
     """
@@ -762,10 +746,15 @@ class TempWorkspace:
             assert coord.claim_task() is None
         ```
         """
-        state_dir = f"{self.path}/.state"
-        return CoordinationClient.session(
-            name, role, backend="sqlite", directory=self.path, state_dir=state_dir, capabilities=capabilities
+        call = _native.open(
+            name=parse.text("name", name),
+            role=parse.text("role", role),
+            capabilities=parse.words("capabilities", capabilities),
+            directory=self.path,
+            state_dir=f"{self.path}/.state",
+            is_isolated=True,
         )
+        return CoordinationClient(run(call))
 
     def __enter__(self) -> TempWorkspace:
         return self

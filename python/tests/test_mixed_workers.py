@@ -104,7 +104,7 @@ class Crew:
             worker.wait()
 
 
-@pytest.fixture(params=["sqlite", "redis", "auto"])
+@pytest.fixture(params=["sqlite", "redis", "fallback"])
 def repository(home, request, monkeypatch):
     """A git repository on SQLite, on Redis, and on Redis with SQLite as its fallback."""
     subprocess.run(["git", "init", "--quiet", "--template="], check=True)

@@ -97,19 +97,17 @@ def test_agent_keeps_its_lock_when_redis_is_killed_and_the_log_tells_it(
             amber.lock_file("a").release()
 
 
-@pytest.mark.parametrize("use_settings", [None, True])
 def test_first_session_that_adopts_the_generic_redis_url_logs_it(
     home: Path,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     caplog: pytest.LogCaptureFixture,
-    use_settings: bool | None,
 ) -> None:
     server, port = start_redis(tmp_path)
     monkeypatch.setenv("REDIS_URL", f"redis://127.0.0.1:{port}")
     try:
         for name in ("amber", "heron"):
-            CoordinationClient.session(name=name, use_settings=use_settings).close()
+            CoordinationClient.session(name=name).close()
     finally:
         server.kill()
         server.wait()

@@ -1,4 +1,4 @@
-"""Sessions that follow the repository's settings, and the warning for ones that don't."""
+"""Sessions follow the same settings as the CLI, except in a temporary workspace."""
 
 import asyncio
 import json
@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 import pytest
-from agentcoord import CoordinationClient, Denied, InvalidInput, Refused, aio
+from agentcoord import CoordinationClient, Denied, InvalidInput, Refused, TempWorkspace, aio
 
 
 @pytest.fixture
@@ -32,7 +32,7 @@ def configure(repository, settings, *, approve=True):
 def test_session_shares_the_workspace_of_the_cli(repository, agentcoord, caplog, settings):
     configure(repository, settings)
 
-    with CoordinationClient.session(name="heron", use_settings=True) as coord, coord.lock_file("api.py"):
+    with CoordinationClient.session(name="heron") as coord, coord.lock_file("api.py"):
         assert "heron" in agentcoord("locks")
 
     # An earlier test's background work may still report that its Redis has gone.
@@ -43,7 +43,7 @@ def test_asyncio_session_uses_the_redis_from_the_settings(repository, agentcoord
     configure(repository, f'redis_url = "redis://127.0.0.1:{redis}"')
 
     async def main():
-        async with aio.CoordinationClient.session(name="heron", use_settings=True):
+        async with aio.CoordinationClient.session(name="heron"):
             return json.loads(agentcoord("--json", "agents"))
 
     agents = asyncio.run(main())
@@ -55,7 +55,7 @@ def test_explicit_argument_wins(repository, agentcoord, monkeypatch):
     configure(repository, 'namespace = "team"')
     monkeypatch.setenv("AGENTCOORD_NAMESPACE", "variable")
 
-    with CoordinationClient.session(name="heron", namespace="mine", use_settings=True):
+    with CoordinationClient.session(name="heron", namespace="mine"):
         assert "heron" in agentcoord("--namespace", "mine", "agents")
         assert "heron" not in agentcoord("agents")
 
@@ -63,15 +63,15 @@ def test_explicit_argument_wins(repository, agentcoord, monkeypatch):
 def test_unapproved_or_invalid_settings_are_refused(repository):
     configure(repository, 'namespace = "team"', approve=False)
     with pytest.raises(Refused, match="agentcoord trust") as refusal:
-        CoordinationClient.session(name="heron", use_settings=True)
+        CoordinationClient.session(name="heron")
     assert refusal.value.rule == "not_trusted"
 
     configure(repository, "namespace = ", approve=False)
     with pytest.raises(InvalidInput, match=r"config\.toml"):
-        CoordinationClient.session(name="heron", use_settings=True)
+        CoordinationClient.session(name="heron")
 
-    # A session that hasn't opted in doesn't depend on the file.
-    CoordinationClient.session(name="heron").close()
+    # A session that has opted out doesn't depend on the file.
+    CoordinationClient.session(name="heron", use_settings=False).close()
 
 
 def test_only_a_signed_vote_counts(repository, agentcoord, monkeypatch):
@@ -79,7 +79,7 @@ def test_only_a_signed_vote_counts(repository, agentcoord, monkeypatch):
     (repository / "approvers").write_text("ada " + (repository / "ada.pub").read_text())
     configure(repository, 'approvers = "approvers"')
 
-    with CoordinationClient.session(name="heron", use_settings=True) as coord:
+    with CoordinationClient.session(name="heron") as coord:
         approval = coord.request_approval("deployment", "Deploy")
 
         # Without the settings file, the command would cast an unsigned vote.
@@ -94,51 +94,50 @@ def test_only_a_signed_vote_counts(repository, agentcoord, monkeypatch):
         approval.wait()
 
 
-@pytest.mark.parametrize(
-    "key, value",
-    [
-        ("namespace", "team"),
-        ("state_dir", ".git/elsewhere"),
-        ("redis_url", "redis://:secret@127.0.0.1:1"),
-        ("approvers", "keys"),
-    ],
-)
-def test_session_that_ignores_the_settings_warns_once(repository, caplog, key, value):
-    configure(repository, f'{key} = "{value}"', approve=False)
+@pytest.mark.parametrize("use_settings", [True, False])
+def test_variables_apply_whatever_use_settings_says(home, agentcoord, monkeypatch, use_settings):
+    monkeypatch.setenv("AGENTCOORD_NAMESPACE", "team")
 
-    for _ in range(2):
-        CoordinationClient.session(name="heron").close()
-
-    [warning] = caplog.messages
-    assert f"`{key}`" in warning
-    assert "use_settings=True" in warning
-    assert "secret" not in warning
+    with CoordinationClient.session(name="heron", use_settings=use_settings):
+        assert "heron" in agentcoord("agents")
 
 
-def test_no_warning_about_retention_because_every_session_honours_it(repository, caplog):
-    configure(repository, 'retention = "365d"')
+def test_temporary_workspace_ignores_all_settings(repository, tmp_path, monkeypatch):
+    configure(repository, 'namespace = "team"', approve=False)
+    (tmp_path / "agentcoord").mkdir()
+    (tmp_path / "agentcoord/config.toml").write_text("approvers = ")
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    monkeypatch.setenv("AGENTCOORD_APPROVERS", "missing")
+    monkeypatch.setenv("AGENTCOORD_BACKEND", "redis")
+    monkeypatch.setenv("REDIS_URL", "not a URL")
+    monkeypatch.setattr("tempfile.tempdir", str(repository))
 
-    CoordinationClient.session(name="heron").close()
-
-    assert not caplog.records
-
-
-def test_no_warning_when_the_settings_make_no_difference(repository, agentcoord, caplog):
-    configure(repository, 'namespace = "team"\ncheck = "make"\nstate_dir = ".git/agentcoord"')
-    CoordinationClient.session(name="heron", namespace="mine").close()
-    CoordinationClient.session(name="heron", namespace="team").close()
-
-    configure(repository, 'namespace = "other"')
-    CoordinationClient.session(name="heron", use_settings=False).close()
-
-    assert not caplog.records
+    with TempWorkspace() as workspace, workspace.session("heron") as coord:
+        approval = coord.request_approval("deployment", "Deploy")
+        coord.approvals.vote(approval.id, "approve", by="ada")
+        approval.wait(0)
 
 
-def test_durability_is_checked_and_never_silently_ignored(repository, caplog, monkeypatch):
-    configure(repository, 'durability = "power"')
-    with CoordinationClient.session("heron"):
-        assert "ignores `durability`" in caplog.text
+def test_creating_a_workspace_in_the_home_directory_is_logged(home, tmp_path, monkeypatch, caplog, redis):
+    def count_warnings(**options):
+        caplog.clear()
+        CoordinationClient.session("cron", **options).close()
+        return caplog.text.count("creating a workspace")
 
+    assert count_warnings() == 0
+
+    (tmp_path / "home/.cache").mkdir(parents=True)
+    monkeypatch.chdir(tmp_path / "home")
+    assert count_warnings(state_dir="state") == 0
+    assert count_warnings(redis_url=f"redis://127.0.0.1:{redis}", namespace="cron") == 0
+    assert count_warnings() == 1
+    assert str(tmp_path / "home/.local/state/agentcoord") in caplog.text
+    assert count_warnings() == 0
+
+    assert count_warnings(directory="/") == 1
+
+
+def test_durability_is_checked(home, monkeypatch):
     with pytest.raises(InvalidInput, match="process, power"):
         CoordinationClient.session("heron", durability="full")
     monkeypatch.setenv("AGENTCOORD_DURABILITY", "full")

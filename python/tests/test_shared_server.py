@@ -35,14 +35,13 @@ def test_url_is_enough_without_a_usable_home(home, port, monkeypatch, home_dir):
         two.lock_file("main.py")
 
 
-@pytest.mark.parametrize("use_settings", [None, True])
-def test_inherited_url_does_not_mean_the_default_namespace(home, port, monkeypatch, use_settings):
+def test_inherited_url_does_not_mean_the_default_namespace(home, port, monkeypatch):
     monkeypatch.setenv("REDIS_URL", remote_url(port))
 
     with pytest.raises(Refused, match="AGENTCOORD_REDIS_URL"):
-        CoordinationClient.session("api", use_settings=use_settings)
+        CoordinationClient.session("api")
 
-    CoordinationClient.session("api", redis_url=os.environ["REDIS_URL"], use_settings=use_settings).close()
+    CoordinationClient.session("api", redis_url=os.environ["REDIS_URL"]).close()
 
 
 def test_risky_server_is_reported_once(home, port, caplog):
@@ -66,11 +65,11 @@ def test_second_directory_on_a_local_server_is_told_how_to_share(home, port):
         second = subprocess.run([sys.executable, "-c", program], cwd=home.parent, capture_output=True, text=True)
 
     assert second.returncode == 0
-    assert "AGENTCOORD_NAMESPACE=shared AGENTCOORD_BACKEND=redis" in second.stderr
+    assert "AGENTCOORD_NAMESPACE=shared" in second.stderr
 
 
 @pytest.mark.parametrize(("variable", "high", "low"), [("RETENTION", "30d", "0s"), ("RETAINED", "200000", "0")])
-def test_lower_retention_applies_without_use_settings(home, monkeypatch, agentcoord, variable, high, low):
+def test_lower_retention_applies_to_a_session(home, monkeypatch, agentcoord, variable, high, low):
     monkeypatch.setenv(f"AGENTCOORD_{variable}", high)
     task = agentcoord("-o", "id", "tasks", "add", "Old").strip()
     agentcoord("tasks", "cancel", task)

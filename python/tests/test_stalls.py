@@ -43,7 +43,7 @@ def service(home, monkeypatch):
 
 @pytest.fixture
 def web(service):
-    with CoordinationClient.session("web", use_settings=True) as coord:
+    with CoordinationClient.session("web") as coord:
         yield coord
 
 

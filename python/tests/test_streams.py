@@ -126,7 +126,7 @@ def test_a_reader_that_never_waits_still_gets_every_chunk(coord):
 
 
 def test_a_read_times_out_during_an_outage(home, monkeypatch):
-    with Service(home, monkeypatch.setenv) as service, CoordinationClient.session("reader", use_settings=True) as coord:
+    with Service(home, monkeypatch.setenv) as service, CoordinationClient.session("reader") as coord:
         stream = coord.stream(coord.create_task("reply"))
         server = int(re.search(r"process_id:(\d+)", service.redis("info", "server"))[1])
         os.kill(server, signal.SIGSTOP)
@@ -234,7 +234,7 @@ def test_the_cli_follows_a_stream(coord, agentcoord):
 
 def test_purging_a_namespace_removes_its_streams(home, agentcoord, monkeypatch):
     with Service(home, monkeypatch.setenv) as service:
-        with CoordinationClient.session("writer", use_settings=True) as coord:
+        with CoordinationClient.session("writer") as coord:
             coord.create_task("reply")
             coord.work(lambda task: task.step("write", task.emit, "Hello"), until_empty=True)
         assert "stream" in service.redis("keys", "*")

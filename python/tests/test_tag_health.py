@@ -21,7 +21,7 @@ def service(home, monkeypatch):
 
 @pytest.fixture
 def web(service):
-    with CoordinationClient.session("web", use_settings=True) as coord:
+    with CoordinationClient.session("web") as coord:
         yield coord
 
 
@@ -127,7 +127,7 @@ def test_restarts_do_not_reset_a_failing_tag(service, web, agentcoord):
         raise PermissionError("the key was revoked")
 
     def run_once(handler):
-        with CoordinationClient.session("cron", use_settings=True) as coord:
+        with CoordinationClient.session("cron") as coord:
             coord.work(handler, "sync", limit=1)
 
     notifications = service.start_notify()
@@ -177,7 +177,7 @@ def test_lost_data_is_an_incident_that_hides_nothing(service, agentcoord):
     service.redis("flushall")
     assert list_incidents() == ["data-lost"]
 
-    with CoordinationClient.session("worker", use_settings=True) as coord:
+    with CoordinationClient.session("worker") as coord:
         task = coord.create_task("Send the invoice")
         coord.claim_task().fail("refused", retry=False)
     assert list_incidents() == [task, "data-lost"]

@@ -6,7 +6,7 @@ use agentcoord::core::ids::Token;
 use agentcoord::core::owner::Owner;
 use agentcoord::session::SessionBuilder;
 use agentcoord::settings::Settings;
-use agentcoord::settings::keys::{BACKEND, REDIS_URL};
+use agentcoord::settings::keys::REDIS_URL;
 
 use crate::agent::IfUnknown;
 use crate::error::CallerError;
@@ -60,8 +60,11 @@ pub fn workspace_variables(settings: &Settings, namespace: &str) -> Vec<(&'stati
         ("AGENTCOORD_STATE_DIR", settings.state_dir.display().to_string()),
     ];
 
-    for (key, name) in [(REDIS_URL, "AGENTCOORD_REDIS_URL"), (BACKEND, "AGENTCOORD_BACKEND")] {
-        if let Some(value) = settings.value(key) {
+    for (name, value) in [
+        ("AGENTCOORD_REDIS_URL", settings.value(REDIS_URL)),
+        ("AGENTCOORD_BACKEND", settings.backend_for_commands()),
+    ] {
+        if let Some(value) = value {
             variables.push((name, value.to_owned()));
         }
     }

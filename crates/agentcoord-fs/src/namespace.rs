@@ -147,6 +147,15 @@ impl Namespace {
         Ok(self.database().reader()?.state()?.csn)
     }
 
+    /// Returns whether the namespace has been written to, on either backend, rather than only looked at.
+    pub fn is_used(&self) -> Result<bool> {
+        Ok(match self.mode_row()? {
+            Some(row) => row.instance.is_some() || self.csn()? > Csn(0),
+            // The database has been lost, which must be reported.
+            None => self.mode_word().is_some(),
+        })
+    }
+
     /// Reads up to `limit` events after `after` from the database, whichever backend is active.
     pub fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
         self.database().reader()?.events(after, limit)

@@ -55,6 +55,12 @@ impl StateDir {
         Ok(Self { path, host })
     }
 
+    /// Returns whether a state directory has ever been opened at this path.
+    #[must_use]
+    pub fn exists(path: &Path) -> bool {
+        layout::host_id_file(path).exists()
+    }
+
     /// Returns whether this path could hold a state directory, which means that it's writable and on a local disk.
     /// Nothing is changed on disk.
     #[must_use]

@@ -29,7 +29,6 @@ mod record;
 mod runtime;
 mod schedule;
 mod session;
-mod settings;
 mod stream;
 mod task;
 mod testing;

@@ -9,11 +9,9 @@ use agentcoord::backend::{BackendChoice, Durability};
 use agentcoord::core::board::{Mail, ThreadPriority};
 use agentcoord::core::{json, limits};
 use agentcoord::session::SessionBuilder;
-use agentcoord::settings::{AdoptedRedis, GENERIC_REDIS_VARIABLE, keys};
 use agentcoord::task::NewTask;
 use agentcoord::{CoordinationClient, Error};
 use agentcoord_system::files::real;
-use agentcoord_util::environment::Environment;
 use pyo3::prelude::*;
 
 use crate::approval::{Approval, read_approvers};
@@ -28,29 +26,28 @@ use crate::new_task::{TaskOptions, to_new_tasks};
 use crate::outcome;
 use crate::permit::Permit;
 use crate::runtime::Owned;
-use crate::settings::warn_about_ignored_settings;
 use crate::task::Task;
 use crate::writer::Writer;
 
-/// Opens a session. `use_settings` is `None` if the program hasn't said whether it wants the settings.
+/// Opens a session. An isolated one ignores the variables as well as the settings files.
 #[pyfunction]
 #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
-#[pyo3(signature = (*, name, role, working_on, capabilities, redis_url, backend, durability, namespace, directory, state_dir, state_home, use_settings, approvers, revoked_approvers))]
+#[pyo3(signature = (*, name, role, capabilities, directory, state_dir, working_on = None, redis_url = None, backend = None, durability = None, namespace = None, approvers = None, revoked_approvers = None, ignores_files = false, is_isolated = false))]
 pub(crate) fn open(
     name: String,
     role: String,
-    working_on: Option<String>,
     #[pyo3(from_py_with = from_list)] capabilities: Vec<String>,
+    directory: Option<PathBuf>,
+    state_dir: Option<PathBuf>,
+    working_on: Option<String>,
     redis_url: Option<String>,
     backend: Option<String>,
     durability: Option<String>,
     namespace: Option<String>,
-    directory: Option<PathBuf>,
-    state_dir: Option<PathBuf>,
-    state_home: Option<PathBuf>,
-    use_settings: Option<bool>,
     approvers: Option<PathBuf>,
     revoked_approvers: Option<PathBuf>,
+    ignores_files: bool,
+    is_isolated: bool,
 ) -> Call {
     let follows_current_directory = directory.is_none();
     // If there's no current directory, opening the session will say so.
@@ -64,59 +61,35 @@ pub(crate) fn open(
         if let Some(what) = working_on {
             builder = builder.working_on(what);
         }
-        if let Some(dir) = state_home {
-            builder = builder.state_home(dir);
+        if ignores_files {
+            builder = builder.without_settings_files();
         }
-        if use_settings == Some(true) {
-            builder = builder.use_settings();
+        if is_isolated {
+            builder = builder.isolated();
         }
-
-        // The settings that the program has overridden, and so needs no warning about.
-        let mut explicit = Vec::new();
         if let Some(name) = backend {
             let invalid = || Error::invalid("backend", &name, "one of auto, sqlite, redis, fallback");
             builder = builder.backend(BackendChoice::from_name(&name).ok_or_else(invalid)?);
-            explicit.push(keys::BACKEND);
         }
         if let Some(name) = durability {
             let invalid = || Error::invalid("durability", &name, "one of process, power");
             builder = builder.durability(Durability::from_name(&name).ok_or_else(invalid)?);
-            explicit.push(keys::DURABILITY);
         }
-        // The generic variable only applies if the program has neither passed a URL nor asked for the settings.
-        let adopted_url = if redis_url.is_none() && use_settings != Some(true) {
-            Environment::process().variable(GENERIC_REDIS_VARIABLE)
-        } else {
-            None
-        };
         if let Some(url) = redis_url {
             builder = builder.redis_url(url);
-            explicit.push(keys::REDIS_URL);
-        } else if let Some(url) = adopted_url.clone() {
-            builder = builder.inherited_redis_url(url);
-            explicit.push(keys::REDIS_URL);
         }
         if let Some(namespace) = namespace {
             builder = builder.namespace(namespace);
-            explicit.push(keys::NAMESPACE);
         }
         if let Some(dir) = state_dir {
             builder = builder.state_dir(dir);
-            explicit.push(keys::STATE_DIR);
         }
         if let Some(approvers) = read_approvers(approvers, revoked_approvers)? {
             builder = builder.approvers(approvers);
-            explicit.push(keys::APPROVERS);
         }
 
         let client = builder.await?;
         let config = client.connection().config();
-        if let Some(adopted) = adopted_url.and_then(|url| AdoptedRedis::new(&url, config.backend, &config.state_dir)) {
-            adopted.log_once();
-        }
-        if use_settings.is_none() {
-            warn_about_ignored_settings(client.connection(), &directory, &explicit).await;
-        }
         Ok(Session {
             current_directory: follows_current_directory.then(|| CurrentDirectory::new(directory, &config.root)),
             first_name: client.name().to_owned(),

@@ -30,7 +30,7 @@ def handle(task):
         task.step("download", download)
 
 
-with CoordinationClient.session(TAG, use_settings=True) as coord:
+with CoordinationClient.session(TAG) as coord:
     # A worker would back off long before this many failures.
     while TAG == "summary" and not Path("fixed").exists() and (task := coord.claim_task(TAG)):
         try:

@@ -12,5 +12,5 @@ def collect(task):
     return messages
 
 
-with CoordinationClient.session("listener", use_settings=True) as coord:
+with CoordinationClient.session("listener") as coord:
     coord.work(collect, concurrency=3)

@@ -48,7 +48,7 @@ def handle(task):
         time.sleep(0.5)
 
 
-with CoordinationClient.session(TAG, use_settings=True) as coord:
+with CoordinationClient.session(TAG) as coord:
     if FAULT == "schedule":
         coord.schedule(TAG, "* * * * * *", NewTask("tick", tags=TAG))
     if FAULT == "skipping":

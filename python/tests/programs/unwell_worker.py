@@ -42,5 +42,5 @@ def run(task, _):
             task.approval("send", "Send the report")
 
 
-with CoordinationClient.session(sys.argv[1], use_settings=True) as coord:
+with CoordinationClient.session(sys.argv[1]) as coord:
     coord.work([define(name=tag, timeout=1 if tag == "slow" else None)(run) for tag in sys.argv[2:]])

@@ -88,7 +88,6 @@ pub(crate) async fn protected(place: &Place) -> Outcome<Rounds> {
     let alone = place.on_redis(&server, "ann").await?;
     let protected = session(place.workspace("protected")?, "ann")
         .redis_url(server.url())
-        .namespace("protected")
         .await?;
     require_fallback(&protected).await?;
     let run = async |client: &CoordinationClient| {

@@ -131,7 +131,10 @@ pub(crate) fn read_statistic(server: &RedisServer, name: &str) -> Outcome<f64> {
 
 /// Describes a session in a directory.
 pub(crate) fn session(dir: PathBuf, agent: &str) -> SessionBuilder {
-    CoordinationClient::session(agent).state_dir(dir.join("state")).dir(dir)
+    CoordinationClient::session(agent)
+        .isolated()
+        .state_dir(dir.join("state"))
+        .dir(dir)
 }
 
 /// Lets this thread, and the processes and threads that it starts from now on, use only these cores.

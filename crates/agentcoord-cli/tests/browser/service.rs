@@ -121,7 +121,7 @@ fn decisions_get_a_tab_and_are_found_by_their_reason() {
 #[tokio::test(flavor = "multi_thread")]
 async fn task_page_shows_what_a_running_step_emits() {
     let repository = Repository::new();
-    let session = CoordinationClient::session("writer").dir(repository.root());
+    let session = CoordinationClient::session("writer").isolated().dir(repository.root());
     let coord = session.backend(BackendChoice::Sqlite).await.unwrap();
     coord.create_task("Reply").await.unwrap();
     let task = coord.claim_task([]).await.unwrap().unwrap();

@@ -16,7 +16,7 @@ use crate::{SCREENS, assert_nothing_is_wider_than_the_screen, expect_outcome, pr
 const EMAIL: Definition<Value, ()> = Definition::new("email");
 
 async fn connect(repository: &Repository) -> CoordinationClient {
-    let session = CoordinationClient::session("mailer").dir(repository.root());
+    let session = CoordinationClient::session("mailer").isolated().dir(repository.root());
     session.backend(BackendChoice::Sqlite).await.unwrap()
 }
 

@@ -61,7 +61,7 @@ fn filters_go_into_the_url_and_a_group_can_be_paused_and_resumed() {
 async fn paused_limiter_can_be_resumed() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let session = CoordinationClient::session("writer").dir(repository.root());
+    let session = CoordinationClient::session("writer").isolated().dir(repository.root());
     let coord = session.backend(BackendChoice::Sqlite).await.unwrap();
     let limiter = coord.limiter("sonnet", Duration::from_secs(60)).requests(1);
     limiter.pause(Duration::from_secs(600)).await.unwrap();

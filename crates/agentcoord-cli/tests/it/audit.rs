@@ -107,6 +107,7 @@ async fn search_by_agent_skips_runs_without_its_entries() -> agentcoord::Result<
     let repository = Repository::new();
     let session = |name| {
         CoordinationClient::session(name)
+            .isolated()
             .dir(repository.root())
             .backend(BackendChoice::Sqlite)
     };

@@ -193,5 +193,5 @@ fn fake_repository_in_a_parent_directory_is_ignored() {
 
     std::fs::remove_dir_all(shared.join(".git")).unwrap();
     std::fs::write(shared.join(".git"), "gitdir: nowhere\n").unwrap();
-    assert_eq!(terminal.data(&["tasks"])["items"][0]["title"], "secret");
+    terminal.run(&["tasks"]).assert_exit(5, "this directory has used");
 }

@@ -33,6 +33,7 @@ fn column<'a>(list: &'a Value, field: &str) -> Vec<&'a str> {
 /// Records one outcome of every kind, with `text` in every field.
 async fn record_outcomes(repository: &Repository, who: &str, task: &str, text: impl Fn(&str) -> String) {
     let session = CoordinationClient::session("recorder")
+        .isolated()
         .dir(repository.root())
         .backend(BackendChoice::Sqlite)
         .await
@@ -176,7 +177,7 @@ async fn hostile_text_is_only_ever_shown_as_text() {
 #[tokio::test]
 async fn long_lists_are_only_truncated_in_text() {
     let repository = Repository::new();
-    let builder = CoordinationClient::session("ada").dir(repository.root());
+    let builder = CoordinationClient::session("ada").isolated().dir(repository.root());
     let ada = builder.backend(BackendChoice::Sqlite).await.unwrap();
     for number in 0..13 {
         ada.create_task(format!("Job {number}").as_str()).await.unwrap();
@@ -213,7 +214,7 @@ fn report_says_when_its_range_has_been_pruned() {
 
 /// Logs more events than a failback copies to Redis.
 async fn overflow_copied_log(repository: &Repository, url: &str) {
-    let builder = CoordinationClient::session("builder").dir(repository.root());
+    let builder = CoordinationClient::session("builder").isolated().dir(repository.root());
     let session = builder.redis_url(url).namespace("shared").await.unwrap();
 
     for _ in 0..5_100 {

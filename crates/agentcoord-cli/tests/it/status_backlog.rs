@@ -13,6 +13,7 @@ const TASKS: usize = 450;
 
 async fn open_session(server: &RedisServer, dir: &Path) -> CoordinationClient {
     let session = CoordinationClient::session("worker")
+        .isolated()
         .dir(dir)
         .state_dir(dir.join("state"));
     let session = session.backend(BackendChoice::Redis).namespace("shared");

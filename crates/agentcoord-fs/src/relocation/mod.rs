@@ -10,6 +10,8 @@
 //! overwrite each other's entries. The state directory links back to the repository, which distinguishes the original
 //! from a copy.
 //!
+//! A repository refers in the same way to the state that its directory had before `git init`.
+//!
 //! Throughout this module, `default_dir` is where the state directory would normally be: inside the git directory.
 
 mod adoption;
@@ -23,6 +25,7 @@ use agentcoord_system::files::{read_pointer, replace, write_pointer};
 
 use crate::error::Fault;
 use crate::ipc::file_lock;
+use crate::namespace::Namespace;
 use crate::state_dir::{StateDir, host_id};
 use crate::{layout, open};
 
@@ -99,6 +102,31 @@ pub fn prepare_state_dir(default_dir: &Path, home: &Path) -> Result<PathBuf> {
     record_name(default_dir, &dir)?;
     write_repository_link(&dir, default_dir)?;
     Ok(dir)
+}
+
+/// Returns whether `dir` is a state directory that has been written to, and doesn't belong to another repository.
+#[must_use]
+pub fn is_available_to(dir: &Path, default_dir: &Path) -> bool {
+    if !StateDir::exists(dir) || default_location(dir).is_some_and(|linked| linked != default_dir) {
+        return false;
+    }
+    let Ok(state_dir) = StateDir::open(dir) else {
+        return false;
+    };
+
+    // Data that can't be read mustn't be hidden. The caller will get the error when it opens it.
+    let is_used = |name: &String| Namespace::open(&state_dir, name).and_then(|namespace| namespace.is_used());
+    let names = state_dir.namespaces().unwrap_or_default();
+    names.iter().any(|name| is_used(name).unwrap_or(true))
+}
+
+/// Makes `dir`, which is under the user's state home, the repository's state directory.
+pub fn link_state_dir(default_dir: &Path, dir: &Path) -> Result<()> {
+    // Two threads would write to the same temporary file.
+    let _lock = file_lock::lock_directory(dir)?;
+    open::ensure_private_directory(default_dir)?;
+    record_name(default_dir, dir)?;
+    Ok(write_repository_link(dir, default_dir)?)
 }
 
 /// Returns whether the state directory `dir` can be used as it is.

@@ -332,11 +332,7 @@ mod tests {
         // Removal also deletes the directories that it leaves empty.
         fs::write(root.join("README"), "").expect("a file");
 
-        let workspace = Workspace {
-            state_dir: root.join("state"),
-            git_dir: None,
-            root,
-        };
+        let workspace = Workspace::new(&root, None, root.join("state"));
         (dir, workspace)
     }
 

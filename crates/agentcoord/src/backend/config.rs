@@ -19,7 +19,7 @@ const DEFAULT_PATIENCE: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum BackendChoice {
     /// Choose based on the Redis URL: SQLite if there isn't one, [`Fallback`](Self::Fallback) if the server is on this
-    /// machine, and [`Redis`](Self::Redis) otherwise.
+    /// machine and the namespace isn't named, and [`Redis`](Self::Redis) otherwise.
     #[default]
     Auto,
     /// Redis, shared by any number of machines. During an outage, ordinary calls fail and waiting calls keep waiting.

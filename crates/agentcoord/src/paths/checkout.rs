@@ -45,7 +45,7 @@ fn private_directory(root: &Path) -> Option<PathBuf> {
     if dot_git.is_dir() {
         return Some(dot_git);
     }
-    if let Some(git_dir) = follow_gitfile(&dot_git) {
+    if let Some(git_dir) = follow_gitfile(&dot_git).filter(|dir| dir.is_dir()) {
         return Some(git_dir);
     }
 

@@ -25,9 +25,25 @@ pub struct Workspace {
     pub git_dir: Option<PathBuf>,
     /// The state directory, which all of the repository's worktrees share.
     pub state_dir: PathBuf,
+    /// Whether the state is from before `git init`, and the repository has yet to record where it is.
+    pub(crate) has_earlier_state: bool,
+    /// A `.git` file on the way to the root that points to a repository that isn't there.
+    pub(crate) broken_gitfile: Option<PathBuf>,
 }
 
 impl Workspace {
+    /// Describes a workspace whose directories are already known.
+    #[must_use]
+    pub fn new(root: &Path, git_dir: Option<PathBuf>, state_dir: PathBuf) -> Self {
+        Self {
+            root: root.to_owned(),
+            git_dir,
+            state_dir,
+            has_earlier_state: false,
+            broken_gitfile: None,
+        }
+    }
+
     /// Finds the workspace that a directory belongs to.
     ///
     /// Inside a git worktree, the root is the worktree's root, and state is stored in the repository's common directory
@@ -35,7 +51,7 @@ impl Workspace {
     /// directory itself is the root.
     ///
     /// `state_home` is the user's state directory. Outside git, state is stored there under a hash of the directory's
-    /// path. It's also used for repositories that aren't on a local disk.
+    /// path, and it stays there after `git init`. It's also used for repositories that aren't on a local disk.
     ///
     /// # Errors
     /// - `Invalid` if the directory doesn't exist, or if it isn't in a git worktree and there's no `state_home`.
@@ -46,44 +62,92 @@ impl Workspace {
             let allowed = format!("a directory that exists ({error})");
             Error::invalid("dir", dir.display().to_string(), allowed)
         })?;
+        Self::discover_from(&start, state_home)
+    }
+
+    /// Like [`Workspace::discover`], for a directory whose path is canonical.
+    pub(crate) fn discover_from(start: &Path, state_home: Option<&Path>) -> Result<Self> {
+        let mut broken_root = None;
+        let mut in_repository = None;
 
         for dir in start.ancestors() {
-            if let Some(nearest) = Worktree::at(dir) {
-                let Worktree { root, git_dir } = nearest.climb_out_of_submodules()?;
-                return Self::new(root, Some(git_dir), root, state_home);
+            let dot_git = dir.join(".git");
+            if let Some(private) = git_private_dir(&dot_git) {
+                if let Some(git_dir) = common_dir_of(&private) {
+                    let Worktree { root, git_dir } = Worktree { root: dir, git_dir }.climb_out_of_submodules()?;
+                    in_repository = Some(Self::in_git(root, git_dir, start, state_home));
+                    break;
+                }
+                if private != dot_git {
+                    broken_root.get_or_insert(dir);
+                }
             }
 
             if let Some(first) = first_jj_workspace(dir) {
                 let git_dir = git_common_dir(&first.join(".git"));
                 check_owner(dir, [dir, &dir.join(JJ_DIR_NAME), git_dir.as_deref().unwrap_or(&first)])?;
-                return Self::new(dir, git_dir, &first, state_home);
+                in_repository = Some(match git_dir {
+                    Some(git_dir) => Self::in_git(dir, git_dir, start, state_home),
+                    None => Self::outside_git(dir, &first, state_home)?,
+                });
+                break;
             }
         }
-        Self::new(&start, None, &start, state_home)
+
+        // A worktree that's cut off from its repository still has to give its files the same names as the others do.
+        let is_own = |root: &&Path| check_owner(root, [*root, &root.join(".git")]).is_ok();
+        let workspace = match in_repository {
+            Some(workspace) => workspace,
+            None => Self::outside_git(broken_root.filter(is_own).unwrap_or(start), start, state_home)?,
+        };
+        Ok(Self {
+            broken_gitfile: broken_root.map(|root| root.join(".git")),
+            ..workspace
+        })
     }
 
-    /// Builds a workspace whose state belongs to the repository if there is one, and to `directory` otherwise.
-    fn new(root: &Path, git_dir: Option<PathBuf>, directory: &Path, state_home: Option<&Path>) -> Result<Self> {
-        let state_dir = match (&git_dir, state_home) {
-            (Some(git), home) => match home.filter(|home| home.is_absolute()) {
-                Some(home) => relocation::locate_state_dir(&git.join(STATE_DIR_NAME), &home.join(STATE_DIR_NAME)),
-                None => git.join(STATE_DIR_NAME),
-            },
-            (None, Some(home)) => {
-                let hash = agentcoord_core::op::sha256(directory.as_os_str().as_encoded_bytes());
-                home.join(STATE_DIR_NAME).join(&hash[..16])
-            }
-            (None, None) => {
-                let allowed = "a directory, because this is not a git worktree";
-                return Err(Error::missing("state-dir", allowed));
-            }
+    /// Builds a workspace whose state belongs to `directory`.
+    fn outside_git(root: &Path, directory: &Path, state_home: Option<&Path>) -> Result<Self> {
+        let Some(home) = state_home else {
+            let allowed = "a directory, because this is not a git worktree";
+            return Err(Error::missing("state-dir", allowed));
+        };
+        Ok(Self::new(root, None, state_dir_outside_git(directory, home)))
+    }
+
+    /// Builds a workspace whose state belongs to its repository. `start` is the directory that it was found from.
+    fn in_git(root: &Path, git_dir: PathBuf, start: &Path, state_home: Option<&Path>) -> Self {
+        let default_dir = git_dir.join(STATE_DIR_NAME);
+        let Some(home) = state_home.filter(|home| home.is_absolute()) else {
+            return Self::new(root, Some(git_dir), default_dir);
         };
 
-        Ok(Self {
-            root: root.to_owned(),
-            git_dir,
-            state_dir,
-        })
+        let located = relocation::locate_state_dir(&default_dir, &home.join(STATE_DIR_NAME));
+        if StateDir::exists(&located) || StateDir::exists(&default_dir) {
+            return Self::new(root, Some(git_dir), located);
+        }
+
+        // The repository has no workspace yet, so it keeps the one that its directory had before `git init`.
+        let main_root = git_dir.parent().filter(|_| git_dir.ends_with(".git"));
+        let directories = main_root
+            .into_iter()
+            .chain(start.ancestors().take_while(|dir| dir.starts_with(root)));
+        let earlier = directories
+            .map(|dir| state_dir_outside_git(dir, home))
+            .find(|dir| relocation::is_available_to(dir, &default_dir));
+
+        Self {
+            has_earlier_state: earlier.is_some(),
+            ..Self::new(root, Some(git_dir), earlier.unwrap_or(located))
+        }
+    }
+
+    /// Records in the repository where its state is, so that it's still found once the repository has moved.
+    pub(crate) fn record_state_dir(&self) -> Result<()> {
+        match &self.git_dir {
+            Some(git_dir) => relocation::link_state_dir(&git_dir.join(STATE_DIR_NAME), &self.state_dir),
+            None => Ok(()),
+        }
     }
 
     /// Returns whether the state directory is writable, or can be created.
@@ -101,6 +165,11 @@ impl Workspace {
 
         (resolved.starts_with(&self.root) || is_in_git_dir).then_some(resolved)
     }
+}
+
+fn state_dir_outside_git(directory: &Path, state_home: &Path) -> PathBuf {
+    let hash = agentcoord_core::op::sha256(directory.as_os_str().as_encoded_bytes());
+    state_home.join(STATE_DIR_NAME).join(&hash[..16])
 }
 
 /// A git worktree, and the common directory of its repository.
@@ -186,16 +255,22 @@ fn first_jj_workspace(root: &Path) -> Option<PathBuf> {
 
 /// Returns the common directory of the repository that a `.git` entry belongs to, or `None` if it doesn't lead to one.
 fn git_common_dir(dot_git: &Path) -> Option<PathBuf> {
-    let private = if dot_git.is_dir() {
-        dot_git.to_owned()
-    } else {
-        follow_gitfile(dot_git)?
-    };
+    common_dir_of(&git_private_dir(dot_git)?)
+}
 
+/// Returns the directory that a `.git` entry is, or points to. The latter may not exist.
+fn git_private_dir(dot_git: &Path) -> Option<PathBuf> {
+    if dot_git.is_dir() {
+        return Some(dot_git.to_owned());
+    }
+    follow_gitfile(dot_git)
+}
+
+fn common_dir_of(private: &Path) -> Option<PathBuf> {
     // A linked worktree's private directory points to the common one.
     let common = match read_small_file(&private.join("commondir")) {
         Some(link) => private.join(link.trim()),
-        None => private.clone(),
+        None => private.to_owned(),
     };
 
     // Git checks for the same entries. HEAD can be a symlink to a branch that doesn't exist yet.
@@ -207,7 +282,7 @@ fn git_common_dir(dot_git: &Path) -> Option<PathBuf> {
 
 /// Refuses a repository if another user owns any part of it, since that user would control its configuration and state
 /// (CVE-2022-24765).
-fn check_owner(root: &Path, parts: [&Path; 3]) -> Result<()> {
+fn check_owner<const N: usize>(root: &Path, parts: [&Path; N]) -> Result<()> {
     for part in parts {
         let owner = foreign_owner(part).map_err(|error| {
             let allowed = format!("a readable repository ({error})");

@@ -27,9 +27,13 @@ use crate::approval::approver::Approvers;
 use crate::backend::config::{BackendChoice, Durability};
 use crate::backend::connection::Connection;
 use crate::backend::host::machine_name;
-use crate::settings::Settings;
 
 /// Builds a session. Await it to open the session.
+///
+/// A session follows the same settings as the `agentcoord` command, which come from `AGENTCOORD_*` variables,
+/// `REDIS_URL`, the repository's `.agentcoord/config.toml` and the user's own file. Options set on this builder take
+/// precedence. Opening the session fails with [`Error::Refused`] if it would use a value from the repository's file that
+/// no person has approved with `agentcoord trust`.
 ///
 /// # Cancel safety
 /// Opening a session isn't cancel safe. If you drop the future, the agent may stay registered until its TTL expires.
@@ -42,7 +46,6 @@ pub struct SessionBuilder {
     capabilities: Vec<String>,
     parent: Option<Owner>,
     options: ConnectionOptions,
-    uses_settings: bool,
     connection: Option<Connection>,
     /// Until when its registration waits out an outage, or `None` for no limit.
     deadline: Option<Instant>,
@@ -68,27 +71,39 @@ impl SessionBuilder {
             parent: None,
             options: ConnectionOptions {
                 dir: PathBuf::from("."),
+                environment: Environment::process(),
                 ..ConnectionOptions::default()
             },
-            uses_settings: false,
             connection: None,
             deadline: Some(Instant::now()),
             temporary: None,
         }
     }
 
-    /// Follows the same settings as the `agentcoord` command and the hooks, so that they all share one workspace and
-    /// the same approvers.
-    ///
-    /// Settings come from `AGENTCOORD_*` variables, the repository's `.agentcoord/config.toml` and the user's own file.
-    /// Options set on this builder take precedence. Without this call, a session ignores them, except for `retention`
-    /// and `retained`.
-    ///
-    /// Opening the session fails with [`Error::Refused`] if it would use a value from the repository's file that no
-    /// person has approved with `agentcoord trust`.
-    pub fn use_settings(mut self) -> Self {
-        self.uses_settings = true;
+    /// Does nothing, because every session follows the settings.
+    #[doc(hidden)]
+    pub fn use_settings(self) -> Self {
         self
+    }
+
+    /// Ignores the settings files. Variables still apply.
+    #[doc(hidden)]
+    pub fn without_settings_files(mut self) -> Self {
+        self.options.ignores_files = true;
+        self
+    }
+
+    /// Uses these variables instead of the process's.
+    #[doc(hidden)]
+    pub fn environment(mut self, environment: Environment) -> Self {
+        self.options.environment = environment;
+        self
+    }
+
+    /// Ignores both the settings files and the variables, as a test should.
+    #[doc(hidden)]
+    pub fn isolated(self) -> Self {
+        self.without_settings_files().environment(Environment::default())
     }
 
     /// Sets the agent's role, which others can address messages to. Defaults to `agent`.
@@ -125,13 +140,6 @@ impl SessionBuilder {
         self
     }
 
-    /// Sets a Redis URL that comes from `REDIS_URL`, which never implies the namespace `default`.
-    #[doc(hidden)]
-    pub fn inherited_redis_url(mut self, url: String) -> Self {
-        self.options.is_url_inherited = true;
-        self.redis_url(url)
-    }
-
     /// Sets which backends may be used. Defaults to [`BackendChoice::Auto`].
     pub fn backend(mut self, backend: BackendChoice) -> Self {
         self.options.backend = Some(backend);
@@ -158,15 +166,8 @@ impl SessionBuilder {
         self
     }
 
-    /// Sets where to create the state directory for a workspace that isn't in a git worktree.
-    #[doc(hidden)]
-    pub fn state_home(mut self, dir: impl Into<PathBuf>) -> Self {
-        self.options.state_home = Some(dir.into());
-        self
-    }
-
     /// Sets the namespace. Defaults to a random one that's recorded in the state directory, unless
-    /// [the URL](Self::redis_url) implies one.
+    /// [the URL](Self::redis_url) implies one. Naming one means that the Redis server is shared.
     pub fn namespace(mut self, namespace: impl Into<String>) -> Self {
         self.options.namespace = Some(namespace.into());
         self
@@ -227,37 +228,34 @@ impl SessionBuilder {
         self
     }
 
-    async fn open_connection(&self, cwd: &Path) -> Result<Connection> {
-        let environment = Environment::process();
-        let mut config = if self.uses_settings {
-            self.options.over_settings(&environment)?
-        } else {
-            self.options.over_defaults(&environment)?
-        };
-
-        // Any session may end up pruning for everyone, so it follows these settings even if it ignores the rest.
-        let settings = Settings::read_approved_retention(cwd, &environment).unwrap_or_else(|error| {
-            tracing::warn!("old records won't be pruned: {error}");
-            Settings::default()
-        });
-        config.retention = settings.retention();
-
+    async fn open_connection(&self) -> Result<Connection> {
+        let (config, settings) = self.options.over_settings()?;
         let connection = Connection::for_session(config).await?;
         connection.record_retention(&settings);
+
+        // A program that cron starts here would queue tasks that its application's workers never see.
+        if settings.is_in_home_or_root()
+            && !connection.opened().await?.serving.is_redis_only()
+            && !connection.host().namespace().is_used()?
+        {
+            tracing::warn!(
+                "creating a workspace for {} in {}; programs that start in other directories won't see its tasks or \
+                 locks, so if it's meant to share theirs, start this one in their directory, or set the same \
+                 AGENTCOORD_STATE_DIR for all of them",
+                settings.cwd.display(),
+                settings.state_dir.display()
+            );
+        }
         Ok(connection)
     }
 
     /// Opens a connection, or checks that the supplied one is compatible with the builder's options.
-    async fn connect(&self, cwd: &Path) -> Result<Connection> {
+    async fn connect(&self) -> Result<Connection> {
         let Some(connection) = &self.connection else {
-            return self.open_connection(cwd).await;
+            return self.open_connection().await;
         };
 
-        // In either of these cases, votes could count without the signatures that the caller expects.
-        if self.uses_settings {
-            let allowed = "either `use_settings` or `on`, because an open connection is already configured";
-            return Err(Error::invalid("use_settings", "combined with a connection", allowed));
-        }
+        // Votes would count without the signatures that the caller expects.
         if self.options.approvers.is_some() && connection.config().approvers.is_none() {
             let allowed = "the connection's own approvers; set them in its `Config`";
             return Err(Error::invalid(
@@ -280,7 +278,7 @@ impl SessionBuilder {
             Error::invalid("dir", dir.display().to_string(), allowed)
         })?;
 
-        let connection = self.connect(&cwd).await?;
+        let connection = self.connect().await?;
         if let Some(original) = connection.copied_from() {
             tracing::warn!(original = %original.display(), "the state directory is a copy, so it becomes a separate \
                             workspace");

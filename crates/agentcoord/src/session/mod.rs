@@ -132,8 +132,8 @@ struct Session {
 impl CoordinationClient {
     /// Starts a session for the agent called `name`. Await the builder to open it.
     ///
-    /// The session joins the workspace of the git repository that it runs in. Add [`SessionBuilder::use_settings`] to
-    /// follow the same settings as the `agentcoord` command, such as which Redis server to use.
+    /// The session joins the workspace of the directory that it runs in, and follows the same
+    /// [settings](SessionBuilder) as the `agentcoord` command, such as which Redis server to use.
     ///
     /// ```
     /// use agentcoord::CoordinationClient;
@@ -145,7 +145,7 @@ impl CoordinationClient {
     /// let coord = CoordinationClient::session("amber")
     ///     .role("reviewer")
     ///     .dir(project)
-    /// #   .state_dir(project.join(".state"))
+    /// #   .state_dir(project.join(".state")).isolated()
     ///     .await?;
     /// assert_eq!(coord.name(), "amber");
     /// coord.close().await?;

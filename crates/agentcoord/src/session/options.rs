@@ -8,20 +8,32 @@ use agentcoord_util::environment::Environment;
 
 use crate::approval::approver::Approvers;
 use crate::backend::config::{BackendChoice, Config, Durability};
-use crate::backend::host::naming::refuse_inherited_default;
-use crate::paths::workspace::Workspace;
-use crate::settings::{Overrides, Settings, find_temporary_state_dir, keys};
+use crate::settings::{Key, Overrides, Settings, keys};
+
+/// The settings that a session uses. The others can't keep it from opening, even if they're invalid or unapproved.
+const SESSION_KEYS: &[Key] = &[
+    keys::APPROVERS,
+    keys::BACKEND,
+    keys::DETECTION,
+    keys::DURABILITY,
+    keys::NAMESPACE,
+    keys::REDIS_URL,
+    keys::RETAINED,
+    keys::RETENTION,
+    keys::RETURN_AFTER,
+    keys::REVOKED_APPROVERS,
+    keys::STATE_DIR,
+];
 
 /// The options that a program has set explicitly. They always take precedence.
 #[derive(Clone, Default)]
 pub(super) struct ConnectionOptions {
     pub(super) dir: PathBuf,
+    pub(super) environment: Environment,
+    pub(super) ignores_files: bool,
     pub(super) state_dir: Option<PathBuf>,
-    pub(super) state_home: Option<PathBuf>,
     pub(super) namespace: Option<String>,
     pub(super) redis_url: Option<String>,
-    /// Whether `redis_url` comes from `REDIS_URL`.
-    pub(super) is_url_inherited: bool,
     pub(super) backend: Option<BackendChoice>,
     pub(super) durability: Option<Durability>,
     pub(super) approvers: Option<Approvers>,
@@ -32,45 +44,9 @@ pub(super) struct ConnectionOptions {
 }
 
 impl ConnectionOptions {
-    /// Fills in the remaining options with the library's defaults.
-    pub(super) fn over_defaults(&self, environment: &Environment) -> Result<Config> {
-        let config = self.apply_to(self.choose_storage(environment)?);
-        if self.is_url_inherited {
-            refuse_inherited_default(&config)?;
-        }
-        Ok(config)
-    }
-
-    /// Finds the worktree, and chooses the backend and the state directory.
-    fn choose_storage(&self, environment: &Environment) -> Result<Config> {
-        let backend = self.backend.unwrap_or_default();
-        // With an explicit state directory, there's no need for a state home.
-        let mut state_home = self.state_home.clone().or_else(|| self.state_dir.clone());
-
-        // A URL has to be enough, so keep the state wherever the CLI would.
-        if self.redis_url.is_some() && self.state_dir.is_none() {
-            state_home = state_home.or_else(|| environment.state_home());
-
-            let workspace = Workspace::discover(&self.dir, Some(&state_home.clone().unwrap_or_default()))?;
-            if let Some(temporary) = find_temporary_state_dir(&workspace, state_home.as_deref(), backend, environment)?
-            {
-                return Ok(Config {
-                    backend: BackendChoice::Redis,
-                    ..Config::new(workspace.root, temporary)
-                });
-            }
-        }
-
-        let workspace = Workspace::discover(&self.dir, state_home.as_deref())?;
-        Ok(Config {
-            backend,
-            ..Config::new(workspace.root, workspace.state_dir)
-        })
-    }
-
     /// Fills in the remaining options from the same settings that the CLI uses.
-    pub(super) fn over_settings(&self, environment: &Environment) -> Result<Config> {
-        let settings = Settings::resolve(&self.to_overrides(), environment)?;
+    pub(super) fn over_settings(&self) -> Result<(Config, Settings)> {
+        let settings = Settings::resolve(&self.to_overrides(), &self.environment)?;
         let mut config = self.apply_to(settings.connection_config()?);
 
         if let Some(adopted) = settings.adopted_redis() {
@@ -83,7 +59,7 @@ impl ConnectionOptions {
         {
             approvers.revoked_keys = settings.key_list(keys::REVOKED_APPROVERS);
         }
-        Ok(config)
+        Ok((config, settings))
     }
 
     /// A setting that's overridden doesn't need approval, just as with a command-line flag.
@@ -92,11 +68,17 @@ impl ConnectionOptions {
         let backend = self.backend.map(|backend| backend.word().to_owned());
 
         let mut overrides = Overrides::in_dir(&self.dir)
-            .with_state_home(self.state_home.clone())
             .with(keys::STATE_DIR, state_dir, "state_dir")
             .with(keys::NAMESPACE, self.namespace.clone(), "namespace")
             .with(keys::REDIS_URL, self.redis_url.clone(), "redis_url")
             .with(keys::BACKEND, backend, "backend");
+
+        if self.ignores_files {
+            overrides = overrides.without_files();
+        }
+        for &key in keys::ALL.iter().filter(|key| !SESSION_KEYS.contains(key)) {
+            overrides = overrides.without(key);
+        }
 
         // `apply_to` sets these afterwards, which saves converting them to text.
         for (key, is_given) in [
@@ -115,8 +97,6 @@ impl ConnectionOptions {
     fn apply_to(&self, base: Config) -> Config {
         Config {
             state_dir: self.state_dir.clone().unwrap_or(base.state_dir),
-            namespace: self.namespace.clone().or(base.namespace),
-            redis_url: self.redis_url.clone().or(base.redis_url),
             approvers: self.approvers.clone().or(base.approvers),
             durability: self.durability.unwrap_or(base.durability),
             session_ttl: self.session_ttl.unwrap_or(base.session_ttl),
@@ -139,33 +119,41 @@ mod tests {
     fn options(project: &Project) -> ConnectionOptions {
         ConnectionOptions {
             dir: project.root.clone(),
+            environment: project.environment(&[]),
             ..ConnectionOptions::default()
         }
     }
 
     #[test]
-    fn approved_settings_apply_only_to_a_session_that_opts_in() -> Result<()> {
+    fn approved_settings_apply_to_a_session() -> Result<()> {
         let project = Project::new("namespace = 'team'\napprovers = 'keys'\ndetection = '3s'\ndurability = 'power'");
         project.write("keys", "");
         project.approve();
 
-        let config = options(&project).over_settings(&project.environment(&[]))?;
+        let (config, _) = options(&project).over_settings()?;
         assert_eq!(config.namespace.as_deref(), Some("team"));
         assert_eq!(config.detection, Duration::from_secs(3));
         assert_eq!(config.durability, Durability::Power);
         assert!(config.approvers.is_some());
+        Ok(())
+    }
 
-        let config = options(&project).over_defaults(&project.environment(&[]))?;
-        assert_eq!((config.namespace, config.approvers), (None, None));
+    #[test]
+    fn settings_that_a_session_does_not_use_need_no_approval() -> Result<()> {
+        let project = Project::new("stuck_after = 'soon'\n[hooks]\nwake = '5m'\n[team]\nprompt = 'Be brief'");
+        options(&project).over_settings()?;
         Ok(())
     }
 
     #[test]
     fn unapproved_setting_is_refused_unless_an_option_replaces_it() -> Result<()> {
         let project = Project::new("namespace = 'team'\ndetection = '3s'\ndurability = 'process'");
-        let environment = project.environment(&[("AGENTCOORD_NAMESPACE", "from-variable")]);
+        let with_variable = ConnectionOptions {
+            environment: project.environment(&[("AGENTCOORD_NAMESPACE", "from-variable")]),
+            ..options(&project)
+        };
 
-        let refused = options(&project).over_settings(&environment);
+        let refused = with_variable.over_settings();
         assert!(
             matches!(
                 refused,
@@ -182,9 +170,9 @@ mod tests {
             namespace: Some("mine".to_owned()),
             detection: Some(Duration::from_millis(5)),
             durability: Some(Durability::Power),
-            ..options(&project)
+            ..with_variable
         };
-        let config = explicit.over_settings(&environment)?;
+        let (config, _) = explicit.over_settings()?;
         assert_eq!(config.namespace.as_deref(), Some("mine"));
         assert_eq!(config.detection, Duration::from_millis(5));
         assert_eq!(config.durability, Durability::Power);
@@ -209,7 +197,7 @@ mod tests {
         };
 
         let revoked_keys = Some(KeyList::Read(project.root.join("revoked"), b"a key".to_vec()));
-        let config = explicit.over_settings(&project.environment(&[]))?;
+        let (config, _) = explicit.over_settings()?;
         assert_eq!(
             config.approvers,
             Some(Approvers {

@@ -44,7 +44,7 @@ pub struct AdoptedRedis {
 impl AdoptedRedis {
     /// Takes the value of `REDIS_URL`. Returns `None` if a workspace with this backend won't connect to it.
     #[must_use]
-    pub fn new(url: &str, backend: BackendChoice, state_dir: &Path) -> Option<Self> {
+    pub(super) fn new(url: &str, backend: BackendChoice, state_dir: &Path) -> Option<Self> {
         if backend == BackendChoice::Sqlite {
             return None;
         }
@@ -75,7 +75,7 @@ impl AdoptedRedis {
     }
 
     /// Logs the notice as a warning, unless it has already appeared.
-    pub fn log_once(&self) {
+    pub(crate) fn log_once(&self) {
         self.announce_once(Channel::Log, || {
             tracing::warn!("{self}");
             true

@@ -1,4 +1,4 @@
-//! Resolves settings for the CLI, the hooks, and Rust and Python sessions that opt in.
+//! Resolves settings for the CLI, the hooks, and Rust and Python sessions.
 //!
 //! The first source that sets a value wins: an explicit argument, the environment, the repository's file, the user's
 //! file, and then the default.
@@ -10,7 +10,6 @@ mod adopted_redis;
 mod commands;
 mod error;
 mod file;
-mod ignored;
 pub mod keys;
 mod kind;
 mod resolved;
@@ -25,11 +24,9 @@ pub use self::adopted_redis::{AdoptedRedis, Channel, GENERIC_REDIS_VARIABLE};
 pub use self::commands::CommittedSettings;
 pub use self::error::{NotApproved, SettingsError, TRUST_VARIABLE};
 pub use self::file::{REPOSITORY_FILE, UnknownKey, user_file_path};
-pub use self::ignored::find_ignored_settings;
 pub use self::keys::{Key, Scope};
 pub use self::kind::Kind;
 pub use self::resolved::{HookMode, Settings};
 pub use self::setting::{Origin, Setting};
 pub use self::sources::Overrides;
-pub(crate) use self::temporary_state::find_temporary_state_dir;
 pub use self::trust::{KeyFile, Trust, approve_shown_commands};

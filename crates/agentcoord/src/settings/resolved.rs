@@ -8,6 +8,7 @@ use std::time::Duration;
 use agentcoord_core::Error;
 use agentcoord_core::history::PruneHistory;
 use agentcoord_fs::file_owner::accept_caller;
+use agentcoord_redis::RedisUrl;
 use agentcoord_system::files::real;
 use agentcoord_util::duration::{self, millis};
 use agentcoord_util::environment::Environment;
@@ -23,7 +24,7 @@ use super::temporary_state::find_temporary_state_dir;
 use super::trust::Trust;
 use crate::approval::approver::{Approvers, KeyList};
 use crate::backend::config::{BackendChoice, Config, Durability};
-use crate::backend::host::naming::refuse_inherited_default;
+use crate::backend::host::naming;
 use crate::paths::workspace::Workspace;
 
 /// What hooks do about an edit to a file that another agent has locked.
@@ -48,6 +49,8 @@ pub struct Settings {
     pub state_dir: PathBuf,
     /// Which backends may be used.
     pub backend: BackendChoice,
+    /// The workspace that the directory belongs to, unless a setting names the state directory.
+    discovered: Option<Workspace>,
     values: Vec<Setting>,
     /// Lists combine both files, rather than one replacing the other.
     lists: BTreeMap<&'static str, Vec<String>>,
@@ -64,19 +67,15 @@ impl Settings {
         if let Some(user) = environment.variable("SUDO_UID").and_then(|uid| uid.parse().ok()) {
             accept_caller(user);
         }
-        Self::read(overrides, environment)
-    }
 
-    /// Like [`Settings::resolve`], but has no effect on the process.
-    pub(super) fn read(overrides: &Overrides, environment: &Environment) -> Result<Self, SettingsError> {
         let cwd = real(&overrides.directory).map_err(|cause| SettingsError::Directory {
             path: overrides.directory.clone(),
             cause: Arc::new(cause),
         })?;
 
         // A missing home directory isn't an error yet, because a setting may name the state directory.
-        let state_home = overrides.state_home.clone().or_else(|| environment.state_home());
-        let workspace = Workspace::discover(&cwd, Some(&state_home.clone().unwrap_or_default()))?;
+        let state_home = environment.state_home();
+        let workspace = Workspace::discover_from(&cwd, Some(&state_home.clone().unwrap_or_default()))?;
         let sources = Sources::read(overrides, environment, &cwd, &workspace)?;
 
         let list_keys = keys::ALL.iter().filter(|key| key.kind.is_list());
@@ -87,6 +86,7 @@ impl Settings {
             cwd,
             state_dir: workspace.state_dir.clone(),
             backend: BackendChoice::Auto,
+            discovered: None,
             values: keys::ALL
                 .iter()
                 .map(|&key| sources.resolve(key))
@@ -133,6 +133,10 @@ impl Settings {
             return Err(Error::missing("state-dir", allowed).into());
         }
 
+        if !self.is_configured(keys::STATE_DIR) {
+            self.discovered = Some(workspace.clone());
+        }
+
         // `agentcoord config` shows the directory that's actually used.
         let setting = self.values.iter_mut().find(|setting| setting.key == keys::STATE_DIR);
         if let Some(setting) = setting.filter(|setting| setting.is_approved) {
@@ -165,6 +169,7 @@ impl Settings {
             cwd: dir.clone(),
             state_dir: dir,
             backend: BackendChoice::Sqlite,
+            discovered: None,
             values: Vec::new(),
             trust: None,
             ..self.clone()
@@ -334,35 +339,38 @@ impl Settings {
         config: &Config,
         environment: &Environment,
     ) -> Result<Option<PruneHistory>, SettingsError> {
-        let workspace = Workspace {
-            root: config.root.clone(),
-            git_dir: None,
-            state_dir: config.state_dir.clone(),
-        };
-        let mut settings = Self::read_retention_in(&config.root, &workspace, environment)?;
-        for setting in &mut settings.values {
+        let workspace = Workspace::new(&config.root, None, config.state_dir.clone());
+        let overrides = Overrides::in_dir(&config.root);
+        let sources = Sources::read(&overrides, environment, &config.root, &workspace)?;
+
+        let mut values = vec![sources.resolve(keys::RETENTION)?, sources.resolve(keys::RETAINED)?];
+        for setting in &mut values {
             setting.is_approved = true;
         }
+        let settings = Self {
+            values,
+            ..Self::default()
+        };
         Ok(settings.configured_retention())
     }
 
-    /// Reads the approved retention settings that apply in `dir`, and leaves all others unset.
-    pub(crate) fn read_approved_retention(dir: &Path, environment: &Environment) -> Result<Self, SettingsError> {
-        let workspace = Workspace::discover(dir, Some(&environment.state_home().unwrap_or_default()))?;
-
-        let mut settings = Self::read_retention_in(dir, &workspace, environment)?;
-        settings.values.retain(|setting| setting.is_approved);
-        Ok(settings)
+    /// Whether the workspace was chosen by a directory that cron and service managers start programs in.
+    pub(crate) fn is_in_home_or_root(&self) -> bool {
+        let is_home = || self.environment.home().and_then(|home| real(&home).ok()).as_ref() == Some(&self.cwd);
+        self.discovered.is_some() && (self.cwd.parent().is_none() || is_home())
     }
 
-    fn read_retention_in(dir: &Path, workspace: &Workspace, environment: &Environment) -> Result<Self, SettingsError> {
-        let overrides = Overrides::in_dir(dir);
-        let sources = Sources::read(&overrides, environment, dir, workspace)?;
+    /// The backend to pass to a command that's given this workspace's namespace. A name alone would make a private
+    /// server look like a shared one.
+    #[must_use]
+    pub fn backend_for_commands(&self) -> Option<&str> {
+        let url = self.value(keys::REDIS_URL).and_then(|url| RedisUrl::parse(url).ok());
+        let implied = url.map(|url| naming::implied_backend(self.backend, self.value(keys::NAMESPACE), &url));
 
-        Ok(Self {
-            values: vec![sources.resolve(keys::RETENTION)?, sources.resolve(keys::RETAINED)?],
-            ..Self::default()
-        })
+        match implied {
+            Some(BackendChoice::Fallback) => Some(BackendChoice::Fallback.word()),
+            _ => self.value(keys::BACKEND),
+        }
     }
 
     /// Builds the configuration for a connection.
@@ -392,7 +400,10 @@ impl Settings {
             ..Config::new(&self.root, &self.state_dir)
         };
         if self.adopted_redis().is_some() {
-            refuse_inherited_default(&config)?;
+            naming::refuse_inherited_default(&config)?;
+        }
+        if let Some(workspace) = &self.discovered {
+            naming::settle_discovered(workspace, &config)?;
         }
         Ok(config)
     }

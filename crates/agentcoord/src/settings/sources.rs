@@ -17,7 +17,7 @@ use crate::paths::workspace::Workspace;
 #[derive(Clone, Debug)]
 pub struct Overrides {
     pub(super) directory: PathBuf,
-    pub(super) state_home: Option<PathBuf>,
+    ignores_files: bool,
     values: Vec<Setting>,
 }
 
@@ -26,7 +26,7 @@ impl Overrides {
     pub fn in_dir(directory: impl Into<PathBuf>) -> Self {
         Self {
             directory: directory.into(),
-            state_home: None,
+            ignores_files: false,
             values: Vec::new(),
         }
     }
@@ -47,10 +47,10 @@ impl Overrides {
         self
     }
 
-    /// Overrides the parent of the state directories for workspaces outside git.
+    /// Leaves both settings files unread.
     #[must_use]
-    pub(crate) fn with_state_home(mut self, state_home: Option<PathBuf>) -> Self {
-        self.state_home = state_home;
+    pub(crate) fn without_files(mut self) -> Self {
+        self.ignores_files = true;
         self
     }
 }
@@ -71,11 +71,17 @@ impl<'a> Sources<'a> {
         cwd: &Path,
         workspace: &Workspace,
     ) -> Result<Self, SettingsError> {
-        let repository_file = SettingsFile::read_repository_file(cwd, &workspace.root, environment)?;
+        let (repository_file, user_file) = if overrides.ignores_files {
+            (None, None)
+        } else {
+            (
+                SettingsFile::read_repository_file(cwd, &workspace.root, environment)?,
+                SettingsFile::read_user_file(environment)?,
+            )
+        };
         let trust = repository_file
             .as_ref()
             .and_then(|file| Trust::load(file, workspace, environment));
-        let user_file = SettingsFile::read_user_file(environment)?;
 
         Ok(Self {
             overrides,

@@ -18,7 +18,7 @@ const SHARED_MEMORY_DIR: &str = "/dev/shm";
 
 /// For a workspace that has a Redis URL, returns a temporary state directory if the usual one can't be used. The caller
 /// must then use [`BackendChoice::Redis`], so that it never fails over to a temporary database.
-pub(crate) fn find_temporary_state_dir(
+pub(super) fn find_temporary_state_dir(
     workspace: &Workspace,
     state_home: Option<&Path>,
     backend: BackendChoice,

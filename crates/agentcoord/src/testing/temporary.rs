@@ -41,9 +41,11 @@ impl TempWorkspace {
         self.dir.path()
     }
 
-    /// Starts a session in this workspace, like [`CoordinationClient::session`].
+    /// Starts a session in this workspace, like [`CoordinationClient::session`]. It ignores the settings files and
+    /// environment variables.
     pub fn session(&self, name: impl Into<String>) -> SessionBuilder {
         CoordinationClient::session(name)
+            .isolated()
             .dir(self.path())
             .state_dir(self.path().join(".state"))
             .with_temp_dir(Arc::clone(&self.dir))

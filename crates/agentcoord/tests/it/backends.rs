@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use agentcoord::backend::BackendChoice;
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::board::Board;
 use agentcoord::core::engine::EngineKind;
@@ -133,7 +134,12 @@ async fn second_state_directory_is_refused() {
     let server = RedisServer::start();
     let one = TestEnv::with_redis_at(&server.url());
     let two = TestEnv::with_redis_at(&server.url());
-    let owner = one.session("one").namespace("shop").await.unwrap();
+    let owner = one
+        .session("one")
+        .backend(BackendChoice::Fallback)
+        .namespace("shop")
+        .await
+        .unwrap();
 
     let refused = two.session("two").namespace("shop").await;
     assert!(
@@ -151,10 +157,10 @@ async fn second_state_directory_is_refused() {
 }
 
 #[tokio::test]
-async fn shared_namespace_serves_several_state_directories() {
+async fn named_namespace_serves_several_state_directories_even_at_localhost() {
     let server = RedisServer::start();
-    let one = TestEnv::shared_at(&server.url());
-    let two = TestEnv::shared_at(&server.url());
+    let one = TestEnv::with_redis_at(&server.url());
+    let two = TestEnv::with_redis_at(&server.url());
     let first = one.session("one").namespace("shop").await.unwrap();
     let second = two.session("two").namespace("shop").await.unwrap();
 

@@ -105,6 +105,7 @@ async fn child_process_runs_commands() {
     let dir = std::path::PathBuf::from(var(STATE_VAR).unwrap());
     let ttl = Duration::from_millis(var(TTL_VAR).unwrap().parse().unwrap());
     let mut session = CoordinationClient::session(name)
+        .isolated()
         .role("Engineer")
         .dir(&dir)
         .state_dir(dir.join("state"))

@@ -83,6 +83,7 @@ impl TestEnv {
 
     pub(crate) fn session(&self, name: &str) -> SessionBuilder {
         let mut builder = CoordinationClient::session(name)
+            .isolated()
             .role("Engineer")
             .dir(self.dir.path())
             .state_dir(self.dir.path().join("state"))

@@ -5,7 +5,7 @@ use agentcoord::CoordinationClient;
 #[tokio::main]
 async fn main() -> agentcoord::Result<()> {
     let mode = std::env::args().nth(1).unwrap_or_default();
-    let session = CoordinationClient::session("batch").use_settings().await?;
+    let session = CoordinationClient::session("batch").await?;
     if mode == "lock" {
         session.lock_file("a.py").await?.release().await?;
     }

@@ -20,7 +20,7 @@ async fn main() -> agentcoord::Result<()> {
     let log = std::fs::File::options().append(true).open(log).unwrap();
     let record = Arc::new(move |line: String| (&log).write_all(format!("{line}\n").as_bytes()).unwrap());
 
-    let session = CoordinationClient::session(&name).use_settings().await?;
+    let session = CoordinationClient::session(&name).await?;
     disturbance::start(&std::env::current_dir().unwrap(), seed);
 
     let worker = session.worker("work").concurrency(2);

@@ -56,6 +56,7 @@ pub(super) fn parse_edits(text: &str) -> Option<Vec<(usize, String)>> {
 /// Opens a session in the demo's directory, on SQLite. The user's settings do not apply.
 pub(super) async fn session(dir: &Path, name: &str) -> Result<CoordinationClient, CliError> {
     let session = CoordinationClient::session(name)
+        .isolated()
         .role("Editor")
         .dir(dir)
         .state_dir(dir.join(STATE));

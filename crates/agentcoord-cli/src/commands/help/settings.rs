@@ -48,9 +48,9 @@ config file are relative to that file's directory. Unknown keys are ignored, wit
 
 ## In Rust and Python
 
-To use these settings in your own program, call `use_settings()` on the builder in Rust, or pass \
-`use_settings=True` in Python. Arguments that you pass explicitly take precedence, as flags do on the command line. If \
-the session needs a setting that you haven't approved with `agentcoord trust`, you get a `Refused` error.
+Sessions follow these settings too, except in a `TempWorkspace` or a `WorkflowTest`. Arguments that you pass \
+explicitly take precedence, as flags do on the command line. If the session needs a setting that you haven't approved \
+with `agentcoord trust`, you get a `Refused` error.
 
 ## Other variables
 

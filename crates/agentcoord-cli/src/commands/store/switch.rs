@@ -50,7 +50,10 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
     let by = shell_principal(context.environment());
     let moved = Progress::during(context, "moving the workspace", connection.switch(args.to, &by));
     let outcome = moved.await.map_err(|error| match error {
-        Error::Refused { .. } => CliError::from(error).next("list the agents", "agentcoord status"),
+        Error::Refused {
+            policy: "sessions_live",
+            ..
+        } => CliError::from(error).next("list the agents", "agentcoord status"),
         _ => error.into(),
     })?;
 

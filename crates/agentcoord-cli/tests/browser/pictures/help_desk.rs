@@ -34,7 +34,7 @@ async fn email(task: Arc<Task>, _: u32) -> Result<(), Failure> {
 }
 
 async fn connect(root: &Path, name: &str) -> CoordinationClient {
-    let session = CoordinationClient::session(name).dir(root);
+    let session = CoordinationClient::session(name).isolated().dir(root);
     session.backend(BackendChoice::Sqlite).await.unwrap()
 }
 

@@ -39,6 +39,7 @@ async fn expired_process_only_fails_the_check_while_it_is_known_to_run() {
     let terminal = repository.terminal();
     let session = |name: &str| {
         CoordinationClient::session(name)
+            .isolated()
             .dir(repository.root())
             .backend(BackendChoice::Sqlite)
     };

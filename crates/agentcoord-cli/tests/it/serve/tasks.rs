@@ -14,7 +14,7 @@ use crate::http::Server;
 use crate::terminal::{Repository, Terminal};
 
 async fn connect(repository: &Repository) -> CoordinationClient {
-    let session = CoordinationClient::session("desk").dir(repository.root());
+    let session = CoordinationClient::session("desk").isolated().dir(repository.root());
     session.backend(BackendChoice::Sqlite).await.unwrap()
 }
 

@@ -132,7 +132,7 @@ async fn fill_with_finished_tasks(server: &RedisServer, session: SessionBuilder,
 async fn pruning_events_frees_a_shared_server_from_a_new_machine() {
     let server = RedisServer::start();
     let service = Repository::new();
-    let session = CoordinationClient::session("worker").dir(service.root());
+    let session = CoordinationClient::session("worker").isolated().dir(service.root());
     // Redis 8 counts Lua's memory too, and the scripts that stand in for the flushed functions take up to 1 MB.
     fill_with_finished_tasks(&server, session.backend(BackendChoice::Redis), 2_000_000).await;
     server.command(&["FUNCTION", "FLUSH"]);
@@ -156,7 +156,7 @@ async fn pruning_events_frees_a_shared_server_from_a_new_machine() {
 async fn pruning_events_makes_room_to_return_to_a_private_server() {
     let server = RedisServer::start();
     let repository = Repository::new();
-    let session = CoordinationClient::session("worker").dir(repository.root());
+    let session = CoordinationClient::session("worker").isolated().dir(repository.root());
     // The abandoned tasks take 2 MB. Redis 8 also counts Lua's garbage, which is anything up to 2 MB.
     fill_with_finished_tasks(&server, session.backend(BackendChoice::Fallback), 4_500_000).await;
 

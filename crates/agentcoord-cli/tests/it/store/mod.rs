@@ -8,6 +8,7 @@ mod copies;
 mod full_redis;
 mod looking;
 mod lost_database;
+mod one_workspace;
 mod outages;
 mod outside_git;
 mod round_trips;

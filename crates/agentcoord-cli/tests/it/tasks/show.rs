@@ -112,6 +112,7 @@ async fn history_is_whole_if_a_worker_was_waiting_for_the_task() {
     let project = Project::new("branch ann");
     let open = |name| {
         CoordinationClient::session(name)
+            .isolated()
             .dir(project.path("repo"))
             .backend(BackendChoice::Sqlite)
     };
@@ -142,7 +143,9 @@ async fn logs_and_diffs_are_bounded_and_cannot_expose_other_files() {
     let key = project.sh("ann", script);
     project.sh("repo", "git config diff.noprefix true");
 
-    let session = CoordinationClient::session("mallory").dir(project.path("repo"));
+    let session = CoordinationClient::session("mallory")
+        .isolated()
+        .dir(project.path("repo"));
     let client = session.backend(BackendChoice::Sqlite).await.unwrap();
     let secret = project.path("secret.log").display().to_string();
     for log in [

@@ -53,6 +53,7 @@ impl Service {
         let repository = Repository::new();
         let runtime = Runtime::new().unwrap();
         let session = CoordinationClient::session("writer")
+            .isolated()
             .dir(repository.root())
             .backend(BackendChoice::Sqlite);
         let client = runtime.block_on(async { session.await }).unwrap();

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 
 use super::Connection;
 use crate::backend::engine::Serving;
+use crate::backend::host::left_behind::{LeftBehind, find_left_behind};
 use crate::backend::host::naming::{DEFAULT_NAMESPACE, implies_default};
 use crate::backend::host::{Host, SHARED_OWNER, error_reason};
 use crate::backend::outage::describe_outage;
@@ -30,6 +31,8 @@ pub enum Advisory {
     KeepsOwn { namespace: String },
     /// Another workspace on the same server has agents.
     Neighbor { url: String, neighbor: ActiveNamespace },
+    /// The namespace is new here, and the directory has tasks in another one.
+    LeftBehind(LeftBehind),
     /// The server doesn't have a workspace that this machine has seen there.
     Lost { url: String, namespace: String },
 }
@@ -56,9 +59,9 @@ impl fmt::Display for Advisory {
             Self::Neighbor { url, .. } => write!(
                 f,
                 "agents in another directory also use {url}, but this is a separate workspace; to share locks and \
-                 tasks, give every program the same namespace and the backend `redis` (AGENTCOORD_NAMESPACE=shared \
-                 AGENTCOORD_BACKEND=redis)"
+                 tasks, give every program the same namespace (AGENTCOORD_NAMESPACE=shared)"
             ),
+            Self::LeftBehind(tasks) => tasks.fmt(f),
             Self::Lost { url, namespace } => write!(
                 f,
                 "the namespace `{namespace}` disappeared from {url}, so its earlier data was lost or deleted"
@@ -77,13 +80,21 @@ impl Connection {
         let Ok(opened) = self.opened().await else {
             return Vec::new();
         };
-        let Some(url) = opened.serving.redis.clone() else {
-            return Vec::new();
-        };
-
         let config = host.config();
         let namespace = self.namespace().to_owned();
         let mut advisories = Vec::new();
+
+        // Another namespace that can't be read mustn't keep this one from being used.
+        if host.is_new()
+            && config.namespace.is_some()
+            && let Ok(Some(tasks)) = find_left_behind(host).await
+        {
+            advisories.push(Advisory::LeftBehind(tasks));
+        }
+
+        let Some(url) = opened.serving.redis.clone() else {
+            return advisories;
+        };
 
         if host.url().is_ok_and(|url| implies_default(config, &url)) {
             if namespace != DEFAULT_NAMESPACE && config.redis_url.is_some() {

@@ -6,12 +6,14 @@ use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::op::Actor;
 use agentcoord_core::{Error, Result, boxed};
+use agentcoord_fs::ModeEngine;
 use agentcoord_redis::{ProbeResult, is_out_of_memory};
 
 use super::Connection;
 use crate::audit::entry::Entry;
 use crate::backend::engine::{self, Condition, Switched};
 use crate::backend::failover::{condition, failback};
+use crate::backend::host::left_behind::find_left_behind;
 use crate::backend::host::{clones, run_on_own_thread};
 
 const WRITE_PROBE_TIMEOUT: Duration = Duration::from_millis(250);
@@ -58,10 +60,27 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` if a backend is unreachable, in which case nothing has moved. `Refused` if Redis holds another
-    /// workspace's state, or if the workspace is Redis-only and has a live session.
+    /// workspace's state, if the workspace is Redis-only and has a live session, or if the directory's tasks are in
+    /// another namespace and would stay behind.
     pub async fn switch(&self, to: EngineKind, by: &str) -> Result<Switched> {
+        let namespace = self.host().namespace();
+        let row = namespace.mode_row()?;
+
+        let has_data_to_move =
+            row.as_ref().is_some_and(|row| row.engine == ModeEngine::Sqlite) && namespace.is_used()?;
+        if to == EngineKind::Redis
+            && !has_data_to_move
+            && self.config().namespace.is_some()
+            && let Some(tasks) = find_left_behind(self.host()).await?
+        {
+            return Err(Error::Refused {
+                policy: "other_namespace",
+                reason: format!("nothing was moved to `{}`, because {tasks}", namespace.name()),
+            });
+        }
+
         // A workspace that has never been used gets its first backend as usual, which may be the one that's wanted.
-        if self.host().namespace().mode_row()?.is_none() {
+        if row.is_none() {
             self.store().await?;
             self.begin_writing().await?;
         }

@@ -5,6 +5,7 @@
 mod clock;
 pub(crate) mod clones;
 mod detector;
+pub(crate) mod left_behind;
 pub(crate) mod naming;
 pub(crate) mod outage_report;
 mod own_thread;
@@ -232,8 +233,9 @@ impl Host {
             // The workspace is known to be shared, so a local address is a tunnel.
             (_, None) if self.namespace().is_additional() => BackendChoice::Redis,
             (BackendChoice::Auto, None) => match self.url() {
-                Ok(url) if url.is_local() => BackendChoice::Fallback,
-                Ok(_) => BackendChoice::Redis,
+                // SQLite has been standing in for a private server, which it keeps doing however the namespace is given.
+                Ok(url) if url.is_local() && row.is_some_and(|row| row.reason.is_some()) => BackendChoice::Fallback,
+                Ok(url) => naming::implied_backend(BackendChoice::Auto, self.config().namespace.as_deref(), &url),
                 Err(_) => BackendChoice::Sqlite,
             },
             (chosen, None) => chosen,
@@ -297,6 +299,10 @@ impl Host {
     }
 
     pub(crate) fn redis_engine(&self, row: &ModeRow) -> Result<RedisEngine> {
+        self.redis_engine_for(self.namespace(), row)
+    }
+
+    fn redis_engine_for(&self, namespace: &Namespace, row: &ModeRow) -> Result<RedisEngine> {
         let admission = Admission {
             run_id: row.run_id.clone().unwrap_or_default(),
             instance: row.instance.clone().unwrap_or_default(),
@@ -305,13 +311,7 @@ impl Host {
             owner: owner_name(row),
         };
 
-        RedisEngine::new(
-            self.url()?,
-            self.namespace().name(),
-            admission,
-            self.deadlines(),
-            self.clock(),
-        )
+        RedisEngine::new(self.url()?, namespace.name(), admission, self.deadlines(), self.clock())
     }
 }
 

@@ -1,16 +1,17 @@
-//! Chooses the namespace when the settings don't name one.
+//! Chooses the namespace and the backend when the settings don't name them.
 //!
 //! A state directory normally has a namespace of its own, with a random name. That would keep containers apart, since
 //! they have nothing in common but a URL. So outside git, a shared server's URL means the namespace `default`.
 
-use agentcoord_core::ids::Csn;
+use std::path::Path;
+
 use agentcoord_core::{Error, Result};
 use agentcoord_fs::{ModeEngine, Namespace, StateDir, upgrade};
 use agentcoord_redis::RedisUrl;
 
 use super::servers::remembers;
 use crate::backend::config::{BackendChoice, Config};
-use crate::paths::workspace::is_in_repository;
+use crate::paths::workspace::{Workspace, is_in_repository};
 
 /// The namespace that programs outside git share.
 pub(crate) const DEFAULT_NAMESPACE: &str = "default";
@@ -24,16 +25,80 @@ pub(super) fn choose_name(config: &Config, url: Option<&RedisUrl>, state_dir: &S
     }
 }
 
+/// Returns which backends a new workspace gets from these settings, which is never [`BackendChoice::Auto`].
+///
+/// A namespace is named so that others can use it, and they may reach the same server through a tunnel or a sidecar. So
+/// a server is only taken to be private if it's on this machine, and nobody has named the namespace.
+pub(crate) fn implied_backend(backend: BackendChoice, namespace: Option<&str>, url: &RedisUrl) -> BackendChoice {
+    let is_named = namespace.is_some() || url.namespace().is_some();
+    match backend {
+        BackendChoice::Auto if url.is_local() && !is_named => BackendChoice::Fallback,
+        BackendChoice::Auto => BackendChoice::Redis,
+        chosen => chosen,
+    }
+}
+
+fn is_named(config: &Config, url: &RedisUrl) -> bool {
+    config.namespace.is_some() || url.namespace().is_some()
+}
+
+fn is_shared(config: &Config, url: &RedisUrl) -> bool {
+    implied_backend(config.backend, config.namespace.as_deref(), url) == BackendChoice::Redis
+}
+
 /// Returns whether these settings would mean [`DEFAULT_NAMESPACE`] in a directory that has no workspace yet.
 pub(crate) fn implies_default(config: &Config, url: &RedisUrl) -> bool {
-    let is_shared = match config.backend {
-        BackendChoice::Redis => true,
-        BackendChoice::Auto => !url.is_local(),
-        BackendChoice::Fallback | BackendChoice::Sqlite => false,
-    };
-    let is_named = config.namespace.is_some() || url.namespace().is_some();
+    is_shared(config, url) && !is_named(config, url) && !is_in_repository(&config.root)
+}
 
-    is_shared && !is_named && !is_in_repository(&config.root)
+/// Prepares to use a workspace that was found from the directory alone, because no setting names a state directory.
+///
+/// # Errors
+/// `Refused` if the directory is a worktree whose repository is missing. It would get a workspace of its own, and grant
+/// locks that the repository's agents hold.
+pub(crate) fn settle_discovered(workspace: &Workspace, config: &Config) -> Result<()> {
+    if let Some(gitfile) = &workspace.broken_gitfile {
+        let url = config.redis_url.as_deref().and_then(|url| RedisUrl::parse(url).ok());
+        if !url.is_some_and(|url| is_shared(config, &url) && is_named(config, &url)) {
+            return Err(missing_repository_error(gitfile, &workspace.state_dir));
+        }
+    }
+
+    if workspace.has_earlier_state && workspace.state_dir == config.state_dir {
+        // Only a directory outside git would choose `default` by itself.
+        let state_dir = StateDir::open(&workspace.state_dir)?;
+        if open_default_if_written(&state_dir)?.is_some() && open_own_if_used(&state_dir)?.is_none() {
+            state_dir.set_default_namespace(DEFAULT_NAMESPACE)?;
+        }
+
+        if let Err(error) = workspace.record_state_dir() {
+            // The repository may be read-only. The next process will find the state in the same way as this one.
+            tracing::debug!(%error, "could not record the state directory in the repository");
+        }
+    }
+    Ok(())
+}
+
+fn missing_repository_error(gitfile: &Path, own_state_dir: &Path) -> Error {
+    let state_dir = if StateDir::exists(own_state_dir) {
+        format!(
+            "a state directory (this directory has used {})",
+            own_state_dir.display()
+        )
+    } else {
+        "a state directory".to_owned()
+    };
+
+    let reason = format!(
+        "{} points to a git repository that isn't there, so its workspace can't be found; mount the repository or run \
+         `git worktree repair`, set AGENTCOORD_STATE_DIR to {state_dir}, or set AGENTCOORD_REDIS_URL and \
+         AGENTCOORD_NAMESPACE to use a shared server",
+        gitfile.display()
+    );
+    Error::Refused {
+        policy: "missing_repository",
+        reason,
+    }
 }
 
 /// Fails if `config` would select [`DEFAULT_NAMESPACE`]. Call this if its URL comes from `REDIS_URL`, which unrelated
@@ -111,12 +176,7 @@ fn open_own_if_used(state_dir: &StateDir) -> Result<Option<Namespace>> {
     let own = Namespace::open(state_dir, &name)?;
     upgrade::upgrade(&own)?;
 
-    let is_used = match own.mode_row()? {
-        Some(row) => row.instance.is_some() || own.csn()? > Csn(0),
-        // The database has been lost, which must be reported.
-        None => own.mode_word().is_some(),
-    };
-    Ok(is_used.then_some(own))
+    Ok(own.is_used()?.then_some(own))
 }
 
 fn open_default_if_written(state_dir: &StateDir) -> Result<Option<Namespace>> {

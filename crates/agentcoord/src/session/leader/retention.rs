@@ -1,6 +1,6 @@
 //! Decides how much history a background prune keeps.
 //!
-//! Any process may end up pruning for everyone, including a library session that ignores the settings. Deleting can't be
+//! Any process may end up pruning for everyone, including one that has different settings. Deleting can't be
 //! undone, so the longest limits win: the process's own, those in the settings, and those recorded on this host.
 
 use agentcoord_core::history::PruneHistory;

@@ -108,7 +108,9 @@ async fn child_process_runs_its_workload() {
         .unwrap();
     let recorder = Recorder::create(&history_dir(&config.dir), config.process);
 
-    let session = CoordinationClient::session(format!("process-{}", config.process)).role("Engineer");
+    let session = CoordinationClient::session(format!("process-{}", config.process))
+        .isolated()
+        .role("Engineer");
     let session = session
         .dir(&config.dir)
         .state_dir(config.dir.join("state"))

@@ -6,6 +6,7 @@ use agentcoord::core::op::{Actor, Op};
 use agentcoord::core::task::CreateTasks;
 use agentcoord::{CoordinationClient, Error, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_util::environment::Environment;
 use tempfile::TempDir;
 
 async fn open_store(dir: &TempDir, server: &RedisServer) -> Store {
@@ -25,7 +26,8 @@ async fn sessions_share_a_workspace_and_an_earlier_reader_sees_it_at_once() {
 
     let open = |dir: &TempDir| {
         let session = CoordinationClient::session("worker").dir(dir.path());
-        session.state_home(dir.path()).redis_url(server.remote_url())
+        let environment = Environment::fixed([("XDG_STATE_HOME", dir.path())]);
+        session.environment(environment).redis_url(server.remote_url())
     };
     let one = open(&dirs[1]).await.unwrap();
     let two = open(&dirs[2]).await.unwrap();

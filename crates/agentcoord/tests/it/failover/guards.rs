@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use agentcoord::backend::BackendChoice;
 use agentcoord::backend::{Config, Connection, ProcessLifetime};
 use agentcoord::core::agent::ProcessIdentity;
 use agentcoord::core::engine::EngineKind;
@@ -134,7 +135,11 @@ async fn wait_until_protected(client: &CoordinationClient) {
 async fn another_hosts_namespace_is_never_overwritten() {
     let mut server = RedisServer::start();
     let env = TestEnv::with_redis_at(&server.url());
-    let one = with_quick_failback(env.session("one")).namespace("shop").await.unwrap();
+    let one = with_quick_failback(env.session("one"))
+        .backend(BackendChoice::Fallback)
+        .namespace("shop")
+        .await
+        .unwrap();
     one.create_task(NewTask::titled("ours")).await.unwrap();
 
     server.kill9();
@@ -143,7 +148,12 @@ async fn another_hosts_namespace_is_never_overwritten() {
 
     // Another state directory creates the namespace before this one fails back.
     let elsewhere = TestEnv::with_redis_at(&server.url());
-    let other = elsewhere.session("other").namespace("shop").await.unwrap();
+    let other = elsewhere
+        .session("other")
+        .backend(BackendChoice::Fallback)
+        .namespace("shop")
+        .await
+        .unwrap();
     other.create_task(NewTask::titled("theirs")).await.unwrap();
     assert_eq!(count_generations(&server, "shop"), 1);
 

@@ -114,6 +114,7 @@ impl Worker {
 
     async fn session(&self) -> CoordinationClient {
         let session = CoordinationClient::session(format!("worker-{}", self.slot))
+            .isolated()
             .role("Engineer")
             .dir(&self.dir)
             .state_dir(self.dir.join(self.state_dir_name()))

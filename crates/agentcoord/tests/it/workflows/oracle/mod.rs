@@ -214,7 +214,7 @@ impl Drop for Worker {
 }
 
 async fn work(directory: PathBuf) {
-    let session = CoordinationClient::session("worker").dir(&directory);
+    let session = CoordinationClient::session("worker").isolated().dir(&directory);
     let session = session.state_dir(directory.join("state"));
     let session = match std::env::var(REDIS_VAR) {
         Ok(url) => session.redis_url(url).detection(TEST_TIMEOUT).patience(TEST_TIMEOUT),
