@@ -139,7 +139,7 @@ class CoordinationClient:
         `agentcoord trust`. Explicit arguments take precedence, and `use_settings=False` ignores the two files. Without
         Redis, the agents on this machine share a SQLite database.
 
-        With `durability="power"`, each write to SQLite waits for the disk, so that it also survives a power failure.
+        With `durability="process"`, SQLite doesn't wait for the disk, so a power failure can lose acknowledged work.
 
         `directory` selects the workspace, and relative paths start from it. If you omit it, the current directory
         selects the workspace, and relative paths follow the current directory for as long as it's in the same worktree.

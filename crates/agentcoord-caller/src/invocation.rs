@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use agentcoord::backend::{Connection, ProcessLifetime, Store};
+use agentcoord::backend::{Connection, Durability, ProcessLifetime, Store};
 use agentcoord::core::boxed;
 use agentcoord::settings::Settings;
 use agentcoord_util::environment::Environment;
@@ -155,7 +155,12 @@ impl Invocation {
         // Connecting creates the directory, so check first.
         let is_new_workspace = !self.settings.state_dir.exists();
 
-        let connection = Connection::unopened(self.settings.connection_config()?, style)?;
+        let mut config = self.settings.connection_config()?;
+        // A hook holds up a tool call, and only writes on behalf of a conversation that a power failure would end.
+        if self.is_hook() {
+            config.durability = Durability::Process;
+        }
+        let connection = Connection::unopened(config, style)?;
         // This comes first, because it also explains a failure to connect.
         self.report_adopted_redis();
 

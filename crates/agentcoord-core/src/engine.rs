@@ -46,6 +46,12 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     /// Dropping the future leaves the outcome unknown.
     async fn step(&self, call: Call) -> Result<Vec<u8>>;
 
+    /// Waits until every change that has been read so far would survive a power failure, if this backend promises that.
+    /// A change can be read before then, so call this before acting on one.
+    async fn wait_for_disk(&self) -> Result<()> {
+        Ok(())
+    }
+
     /// Reads records by key, in the order given.
     async fn fetch(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>>;
 

@@ -2,15 +2,17 @@
 
 use std::sync::{Arc, OnceLock};
 
-use agentcoord_core::Result;
 use agentcoord_core::engine::{Engine, EngineKind};
 use agentcoord_core::ids::{Csn, Epoch};
 use agentcoord_core::memory::MemoryRows;
-use agentcoord_core::op::Call;
+use agentcoord_core::mode::ModeEngine;
+use agentcoord_core::op::{Answer, Call};
 use agentcoord_core::record::{Event, State};
 use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::time::{Clock, Reading};
+use agentcoord_core::{Error, Result};
 use async_trait::async_trait;
+use serde::de::IgnoredAny;
 
 use crate::error::add_disk_hint;
 use crate::ipc::signals::Signals;
@@ -19,6 +21,7 @@ use crate::sqlite::commit::Committer;
 use crate::sqlite::connection::Durability;
 use crate::sqlite::reads::Reader;
 use crate::sqlite::writer::Writer;
+use crate::syncer::Syncer;
 
 /// The SQLite backend for one namespace and one epoch.
 #[derive(Debug)]
@@ -26,7 +29,7 @@ pub struct FsEngine {
     namespace: Namespace,
     epoch: Epoch,
     clock: Arc<dyn Clock>,
-    durability: Durability,
+    syncer: Option<Syncer>,
     /// Opened by the first transaction, since a read-only command doesn't need a writer.
     writer: OnceLock<Writer>,
 }
@@ -40,15 +43,9 @@ impl FsEngine {
             namespace: namespace.clone(),
             epoch,
             clock,
-            durability,
+            syncer: Syncer::new(namespace, epoch, ModeEngine::Sqlite, durability),
             writer: OnceLock::new(),
         }
-    }
-
-    /// Returns the durability of an acknowledged write.
-    #[must_use]
-    pub fn durability(&self) -> Durability {
-        self.durability
     }
 
     /// Returns a consistent snapshot of everything in the database.
@@ -72,10 +69,19 @@ impl FsEngine {
 
         let clock = Arc::clone(&self.clock);
         let signals = Signals::open(self.namespace.files(), database.file_id())?;
-        let writer = Writer::new(Committer::new(database, clock, self.durability), signals);
+        let writer = Writer::new(Committer::new(database, clock), signals);
 
         // If another thread has opened a writer in the meantime, ours is dropped before it has committed anything.
         Ok(self.writer.get_or_init(|| writer))
+    }
+
+    /// Waits until the changes that a response depends on are on the disk.
+    async fn sync_response(&self, response: &[u8]) -> Result<()> {
+        match (&self.syncer, Answer::<IgnoredAny>::read(response, "response")?) {
+            (Some(syncer), (Answer::Done { csn, .. }, _)) => syncer.wait_for(csn).await,
+            // A refusal doesn't say which change it's based on.
+            _ => self.wait_for_disk().await,
+        }
     }
 }
 
@@ -90,11 +96,31 @@ impl Engine for FsEngine {
     }
 
     async fn step(&self, call: Call) -> Result<Vec<u8>> {
+        let request = call.request;
+        let needs_sync = self.syncer.is_some() && Syncer::is_needed_for(&call);
+
         let response = match self.writer() {
             Ok(writer) => writer.submit(call).await,
             Err(error) => Err(error),
         };
-        response.map_err(add_disk_hint(self.namespace.directory()))
+        let response = response.map_err(add_disk_hint(self.namespace.directory()))?;
+
+        if needs_sync && let Err(error) = self.sync_response(&response).await {
+            let source = Some(error.into());
+            return Err(Error::OutcomeUnknown { request, source });
+        }
+        Ok(response)
+    }
+
+    async fn wait_for_disk(&self) -> Result<()> {
+        match &self.syncer {
+            // Syncing a file takes the right to write to it.
+            Some(syncer) if self.read(Reader::can_write)? => {
+                let last = self.namespace.csn()?;
+                syncer.wait_for(last).await
+            }
+            _ => Ok(()),
+        }
     }
 
     async fn fetch(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>> {

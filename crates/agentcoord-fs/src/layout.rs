@@ -107,6 +107,8 @@ pub(crate) struct Files {
     pub(crate) queue_lock: PathBuf,
     /// The second half of the write lock, held by the process that's writing.
     pub(crate) writer_lock: PathBuf,
+    /// Locked by the process that's syncing.
+    pub(crate) sync_lock: PathBuf,
     /// Locked by the leader.
     pub(crate) leader_lock: PathBuf,
     /// A directory with one file per process-bound session, which stays locked while that process is alive.
@@ -121,7 +123,7 @@ pub(crate) struct Files {
     pub(crate) feed: PathBuf,
     /// The directory for the journals of Redis's replies. Each process has a slot with two files.
     pub(crate) journals: PathBuf,
-    /// The last events in the journals and the replica.
+    /// The last events in the journals, in the replica and on the disk.
     pub(crate) watermarks: PathBuf,
     /// When Redis became healthy, as observed by commands.
     pub(crate) redis_health: PathBuf,
@@ -147,6 +149,7 @@ impl Files {
             mode_lock: file("mode.lock"),
             queue_lock: file("queue.lock"),
             writer_lock: file("writer.lock"),
+            sync_lock: file("sync.lock"),
             leader_lock: file("leader.lock"),
             sessions: file("sessions"),
             wakes: file("wakes"),

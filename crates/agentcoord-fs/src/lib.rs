@@ -38,6 +38,7 @@ pub mod relocation;
 pub mod sessions;
 mod sqlite;
 mod state_dir;
+mod syncer;
 pub mod upgrade;
 mod wakes;
 
@@ -62,4 +63,6 @@ pub use purge::{purge, purge_closed};
 pub use sqlite::connection::Durability;
 pub use sqlite::reads::Reader;
 pub use state_dir::StateDir;
+#[doc(hidden)]
+pub use syncer::Syncer;
 pub use wakes::FsWakes;

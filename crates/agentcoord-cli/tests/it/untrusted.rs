@@ -225,6 +225,7 @@ const STATE_FILES: &[&str] = &[
     "namespaces/n/queue.lock",
     "namespaces/n/redis.health",
     "namespaces/n/sessions",
+    "namespaces/n/sync.lock",
     "namespaces/n/wakes",
     "namespaces/n/watermarks",
     "namespaces/n/writer.lock",

@@ -37,6 +37,16 @@ impl Store {
         self.resolve::<TaskRecord>(Noun::Task, id, |task| &task.id).await
     }
 
+    /// Like [`Store::resolve_task`], but never returns an outcome that a power failure could take back.
+    #[boxed]
+    async fn resolve_durably(&self, id: &IdPrefix) -> Result<Keyed<TaskRecord>> {
+        let task = self.resolve_task(id).await?;
+        if task.record.status.is_final() {
+            self.engine.wait_for_disk().await?;
+        }
+        Ok(task)
+    }
+
     /// Finds the index entries of tasks whose short IDs start with these digits, up to the number listed for an
     /// ambiguous ID.
     ///
@@ -360,14 +370,14 @@ impl TaskQueue for Store {
     }
 
     async fn find(&self, id: &IdPrefix) -> Result<Task> {
-        let (Keyed { key, record }, (_, clock)) = try_join(self.resolve_task(id), self.now()).await?;
+        let (Keyed { key, record }, (_, clock)) = try_join(self.resolve_durably(id), self.now()).await?;
         let mut found = build_task(key, record, &clock);
         self.mark_stranded(std::slice::from_mut(&mut found)).await?;
         Ok(found)
     }
 
     async fn show(&self, id: &IdPrefix) -> Result<TaskDetail> {
-        let (Keyed { key, record }, (_, clock)) = try_join(self.resolve_task(id), self.now()).await?;
+        let (Keyed { key, record }, (_, clock)) = try_join(self.resolve_durably(id), self.now()).await?;
         self.read_detail(key, record, &clock).await
     }
 

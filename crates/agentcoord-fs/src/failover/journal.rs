@@ -23,10 +23,8 @@ use parking_lot::Mutex;
 pub use self::records::InDoubtRequest;
 use self::records::{Answered, Record};
 use self::slot::Slot;
-use super::watermarks::{Watermark, Watermarks};
-use crate::error::Fault;
+use crate::ipc::watermarks::{Watermark, Watermarks};
 use crate::namespace::Namespace;
-use crate::sqlite::connection::Durability;
 
 /// A journal only grows beyond this many bytes if no process is updating the replica.
 const MAX_JOURNAL_BYTES: u64 = 8 << 20;
@@ -41,7 +39,6 @@ pub struct Journal {
 struct Inner {
     namespace: Namespace,
     watermarks: Watermarks,
-    durability: Durability,
     // A blocking mutex is fine here: appends are short, and it's never held across an await.
     writer: Mutex<WriterState>,
 }
@@ -54,8 +51,6 @@ struct WriterState {
     known: Csn,
     /// Events that arrived before their predecessors, keyed by the number of the event they follow.
     buffered: BTreeMap<Csn, Vec<Logged>>,
-    /// The number of records that have been synced to disk.
-    synced: u64,
 }
 
 /// The result of [`Journal::record_reply`].
@@ -101,7 +96,7 @@ impl OrphanedSlot {
 
 impl Journal {
     /// Opens a journal in a free slot.
-    pub fn open(namespace: &Namespace, durability: Durability) -> Result<Self> {
+    pub fn open(namespace: &Namespace) -> Result<Self> {
         let files = namespace.files();
         let watermarks = Watermarks::open(&files.watermarks)?;
         let slot = Slot::lock_first_free(files)?;
@@ -111,12 +106,10 @@ impl Journal {
             epoch: Epoch(0),
             known: Csn(0),
             buffered: BTreeMap::new(),
-            synced: 0,
         };
         let inner = Inner {
             namespace: namespace.clone(),
             watermarks,
-            durability,
             writer: Mutex::new(writer),
         };
         Ok(Self { inner: Arc::new(inner) })
@@ -287,47 +280,10 @@ impl Journal {
 
     /// Tells other processes that this host has every event up to `known`, unless the watermark is already that high.
     fn publish_known(&self, epoch: Epoch, known: Csn) {
-        // With stronger durability, `sync` sets the watermark once the events are on disk.
-        if self.inner.durability != Durability::Process {
-            return;
-        }
-
         let shared = self.inner.watermarks.get(Watermark::Known, epoch);
         if shared.is_none_or(|shared| shared < known) {
             self.inner.watermarks.set(Watermark::Known, epoch, known);
         }
-    }
-
-    /// Syncs the journal to disk, if acknowledged writes have to survive a power failure.
-    ///
-    /// # Errors
-    /// `Unavailable`, in which case you must not act on the reply.
-    pub fn sync(&self, epoch: Epoch) -> Result<()> {
-        if self.inner.durability == Durability::Process {
-            return Ok(());
-        }
-
-        let writer = self.inner.writer.lock();
-        let appended = writer.slot.appended();
-        if writer.synced == appended {
-            return Ok(());
-        }
-        let files = writer.slot.files();
-        let known = writer.known;
-        drop(writer);
-
-        // Sync without holding the mutex, so that other replies can be journaled in the meantime.
-        for (file, path) in files {
-            file.sync_data().map_err(Fault::io("write", &path))?;
-        }
-
-        let mut writer = self.inner.writer.lock();
-        writer.synced = writer.synced.max(appended);
-        drop(writer);
-
-        self.inner.watermarks.set(Watermark::Known, epoch, known);
-        fence(Ordering::SeqCst);
-        Ok(())
     }
 }
 

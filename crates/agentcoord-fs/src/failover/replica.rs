@@ -19,12 +19,13 @@ use agentcoord_core::{Error, Result, audit::AppendAudit, failpoint};
 use rusqlite::{Connection, Transaction};
 
 use super::journal::{self, JournalContents};
-use super::watermarks::{Watermark, Watermarks};
+use crate::ipc::watermarks::{Watermark, Watermarks};
 use crate::namespace::Namespace;
-use crate::sqlite::connection::Durability;
+use crate::sqlite::connection::{Durability, set_durability};
 use crate::sqlite::reads::read_blob;
 use crate::sqlite::rows::{SqliteRows, read_entries, read_state};
 use crate::sqlite::{mode_row, snapshot};
+use crate::syncer::must_survive;
 
 /// Applies events from Redis to the SQLite database.
 #[derive(Debug)]
@@ -78,6 +79,12 @@ impl Replica {
             let missing = |gap: Gap| Error::corrupt("journals", gap);
             events = replica::continuation(last, journaled.events).map_err(missing)?;
             blobs.extend(journaled.blobs);
+        }
+
+        // The journals are about to drop these events, which another process may have acknowledged as being on the disk.
+        let is_work = |logged: &Logged| logged.event().is_ok_and(|event| must_survive(&event.verb));
+        if events.iter().any(is_work) {
+            set_durability(&self.conn, Durability::Power)?;
         }
 
         let last = self.namespace.database().write(&mut self.conn, "apply events", |txn| {

@@ -4,7 +4,7 @@
 use agentcoord_core::Result;
 use agentcoord_core::ids::{Csn, Epoch};
 
-use super::watermarks::{Watermark, Watermarks};
+use crate::ipc::watermarks::{Watermark, Watermarks};
 use crate::namespace::Namespace;
 
 /// The last change that any process on this host has seen in one epoch.

@@ -14,7 +14,7 @@ use agentcoord_core::time::Clock;
 use agentcoord_core::{Error, Result};
 use rusqlite::Connection;
 
-use super::connection::{BUSY_TIMEOUT, Durability};
+use super::connection::BUSY_TIMEOUT;
 use super::database::Database;
 use super::log_flusher::LogFlusher;
 use super::mode_row;
@@ -42,7 +42,6 @@ pub(crate) struct Committed<T> {
 pub(crate) struct Committer {
     database: Arc<Database>,
     clock: Arc<dyn Clock>,
-    durability: Durability,
     /// A separate connection for commits that may block, so that they don't hold up this process's reads.
     blocking_conn: Option<Connection>,
     flusher: LogFlusher,
@@ -62,11 +61,10 @@ impl Drop for WriteTransaction<'_> {
 }
 
 impl Committer {
-    pub(crate) fn new(database: Arc<Database>, clock: Arc<dyn Clock>, durability: Durability) -> Self {
+    pub(crate) fn new(database: Arc<Database>, clock: Arc<dyn Clock>) -> Self {
         Self {
             database,
             clock,
-            durability,
             blocking_conn: None,
             flusher: LogFlusher::default(),
         }
@@ -76,12 +74,8 @@ impl Committer {
         &self.database
     }
 
-    /// Starts a transaction on the read connection, if that's possible without waiting for another process or the disk.
+    /// Starts a transaction on the read connection, if that's possible without waiting for another process.
     pub(crate) fn try_begin<'a>(&'a self, reader: &'a Reader) -> Option<WriteTransaction<'a>> {
-        // A commit that has to survive a power failure waits for the disk.
-        if self.durability != Durability::Process {
-            return None;
-        }
         // A connection that was opened on a full disk would start the transaction, and then fail without saying why.
         if !reader.can_write().unwrap_or(false) {
             return None;
@@ -95,7 +89,7 @@ impl Committer {
     /// Opens the connection for [`Committer::begin`].
     pub(crate) fn open(&mut self) -> Result<()> {
         if self.blocking_conn.is_none() {
-            self.blocking_conn = Some(self.database.connect_committer(self.durability)?);
+            self.blocking_conn = Some(self.database.connect_committer()?);
         }
         Ok(())
     }
@@ -142,9 +136,7 @@ impl Committer {
 
     /// Does part of the next checkpoint's work in the background.
     pub(crate) fn prepare_checkpoint(&mut self) {
-        if self.durability == Durability::Process {
-            self.flusher.keep_up(&self.database);
-        }
+        self.flusher.keep_up(&self.database);
     }
 
     /// Checkpoints the write-ahead log.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use agentcoord_core::{Error, Result};
 use agentcoord_system::sqlite::vfs;
 use rusqlite::config::DbConfig;
-use rusqlite::{Connection, OpenFlags, ToSql, ffi};
+use rusqlite::{Connection, OpenFlags, ffi};
 
 use super::reads::Reader;
 use crate::error::Fault;
@@ -30,9 +30,10 @@ const COMMON_FLAGS: OpenFlags = OpenFlags::SQLITE_OPEN_NO_MUTEX.union(OpenFlags:
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Durability {
     /// The write survives any process exiting, even from `kill -9`.
-    #[default]
     Process,
-    /// The write also survives a power failure, because every commit waits for the disk.
+    /// Tasks, steps, messages, votes and audit entries also survive a power failure, because they wait for the disk.
+    /// Locks, claims and heartbeats don't wait, since their holders die with the machine.
+    #[default]
     Power,
 }
 
@@ -49,21 +50,31 @@ impl Durability {
 }
 
 /// Opens a writable connection to an existing database. Only [`create`] creates one.
+///
+/// With [`Durability::Power`], every commit syncs while it holds the write lock, so that's only for rare writes.
 pub(super) fn connect(path: &Path, durability: Durability) -> Result<Connection> {
-    set_durability(open(path, OpenFlags::empty())?, durability)
+    let conn = open(path, OpenFlags::empty())?;
+    set_durability(&conn, durability)?;
+    Ok(conn)
 }
 
 /// Opens a database in order to create its tables, creating the file if necessary.
 pub(super) fn create(path: &Path) -> Result<Connection> {
-    set_durability(open(path, OpenFlags::SQLITE_OPEN_CREATE)?, Durability::Power)
+    let conn = open(path, OpenFlags::SQLITE_OPEN_CREATE)?;
+    set_durability(&conn, Durability::Power)?;
+    Ok(conn)
 }
 
-fn set_durability(conn: Connection, durability: Durability) -> Result<Connection> {
-    match durability {
-        Durability::Process => set_pragma(conn, "synchronous", "NORMAL"),
-        // macOS leaves data in the drive's cache unless `fullfsync` is set. Other systems ignore this pragma.
-        Durability::Power => set_pragma(set_pragma(conn, "fullfsync", true)?, "synchronous", "FULL"),
-    }
+pub(crate) fn set_durability(conn: &Connection, durability: Durability) -> Result<()> {
+    // macOS leaves data in the drive's cache without these `fullfsync` pragmas, and other systems ignore them. Any
+    // connection's checkpoint can move data that has been synced.
+    let pragmas = match durability {
+        Durability::Process => "PRAGMA synchronous = NORMAL; PRAGMA checkpoint_fullfsync = ON;",
+        Durability::Power => "PRAGMA synchronous = FULL; PRAGMA fullfsync = ON;",
+    };
+    Ok(conn
+        .execute_batch(pragmas)
+        .map_err(Fault::sqlite("set up the database"))?)
 }
 
 /// Opens a read connection. The process's quick commits use it too, because every new connection has to parse the whole
@@ -90,12 +101,6 @@ pub(super) fn connect_reader_without_space(path: &Path) -> Result<Reader> {
 
 pub(super) fn disk_full_fault() -> Fault {
     Fault::sqlite(OPEN_ACTION)(rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_FULL), None))
-}
-
-fn set_pragma(conn: Connection, pragma: &str, value: impl ToSql) -> Result<Connection> {
-    conn.pragma_update(None, pragma, value)
-        .map_err(Fault::sqlite("set up the database"))?;
-    Ok(conn)
 }
 
 fn open(path: &Path, extra_flags: OpenFlags) -> Result<Connection> {

@@ -170,8 +170,8 @@ impl Database {
 
     /// Like [`Database::connect`], but for commits that may block. The log grows until [`Database::checkpoint`] is
     /// called.
-    pub(crate) fn connect_committer(&self, durability: Durability) -> Result<Connection> {
-        let mut conn = self.connect(durability)?;
+    pub(crate) fn connect_committer(&self) -> Result<Connection> {
+        let mut conn = self.connect(Durability::Process)?;
         track_log_size(&mut conn, &self.log_pages)?;
         Ok(conn)
     }
@@ -188,9 +188,22 @@ impl Database {
         self.log_pages() >= CHECKPOINT_PAGES
     }
 
-    /// Checkpoints as much of the log as readers allow, without blocking other processes' writes.
+    /// Checkpoints as much of the log as readers allow. This holds the write lock, because the log only starts over if
+    /// nothing has been added to it since.
     pub(crate) fn checkpoint(&self, conn: &Connection) {
-        if let Err(error) = conn.query_row("PRAGMA wal_checkpoint(PASSIVE)", [], |_| Ok(())) {
+        let count_pages = |pragma: &str| {
+            conn.query_row(pragma, [], |row| row.get::<_, i32>(1))
+                .map_err(Fault::sqlite("checkpoint the write-ahead log"))
+        };
+        let checkpointed = self.lock_writes().and_then(|_write_guard| {
+            // Another process may have got here first.
+            if count_pages("PRAGMA wal_checkpoint(NOOP)")? >= CHECKPOINT_PAGES {
+                count_pages("PRAGMA wal_checkpoint(PASSIVE)")?;
+            }
+            Ok(())
+        });
+
+        if let Err(error) = checkpointed {
             tracing::debug!(%error, "could not checkpoint the write-ahead log; the next commit will retry");
         }
         self.log_pages.store(0, Ordering::Relaxed);

@@ -1,6 +1,6 @@
 //! Writes a busy log to disk while commits continue.
 //!
-//! A checkpoint starts by syncing the log, and holds up this process's commits meanwhile. This leaves it little to sync.
+//! A checkpoint starts by syncing the log, and holds up all commits meanwhile. This leaves it little to sync.
 //! Nothing relies on it for durability, so failures are left for the checkpoint to find.
 
 use std::thread::{Builder, JoinHandle};

@@ -29,7 +29,7 @@ pub(crate) struct Notifications {
 
 impl Reader {
     /// Returns whether this process's connections can write. They can't if the disk was full when this one was opened.
-    pub(super) fn can_write(&self) -> Result<bool> {
+    pub(crate) fn can_write(&self) -> Result<bool> {
         let is_read_only = self
             .conn
             .is_readonly("main")

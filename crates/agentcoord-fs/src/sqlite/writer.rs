@@ -1,7 +1,7 @@
 //! Queues a backend's requests and commits them.
 //!
 //! If it can be done quickly, a caller commits its own request along with any others in the queue. Anything slow is
-//! left to a background thread: waiting for other processes, waiting for the disk, and checkpointing the log.
+//! left to a background thread: waiting for other processes, and checkpointing the log.
 //!
 //! While requests keep overlapping, that thread commits them all. Its batches are larger, and don't block reads. Taking
 //! turns with the callers would also make each side's connection discard its page cache.

@@ -120,7 +120,7 @@ impl Config {
             namespace: None,
             redis_url: None,
             backend: BackendChoice::Auto,
-            durability: Durability::Process,
+            durability: Durability::default(),
             session_ttl: Duration::from_millis(limits::SESSION_TTL),
             retention: PruneHistory::default(),
             approvers: None,

@@ -146,7 +146,7 @@ impl SessionBuilder {
         self
     }
 
-    /// Sets what a write survives on SQLite, including its copy of a private Redis. Defaults to [`Durability::Process`].
+    /// Sets what a write survives on SQLite, including its copy of a private Redis. Defaults to [`Durability::Power`].
     /// On a shared Redis, that depends on the server's `appendfsync` instead.
     pub fn durability(mut self, durability: Durability) -> Self {
         self.options.durability = Some(durability);

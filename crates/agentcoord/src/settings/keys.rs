@@ -111,9 +111,9 @@ keys! {
         "the git trailer that records which agent made a commit";
     DETECTION = "detection", NeedsApproval, timeout(limits::DETECTION),
         "how long Redis can be unresponsive before the workspace fails over to SQLite";
-    DURABILITY = "durability", NeedsApproval, Choice(&["process", "power"]),
-        "how durable SQLite writes are: with `process` they survive a crash, and with `power` they wait for the disk, \
-         so they also survive a power failure";
+    DURABILITY = "durability", NeedsApproval, Choice(&["power", "process"]),
+        "what acknowledged work survives on SQLite: with `power` it waits for the disk, and with `process` it only \
+         survives a crash";
     HOOKS_HEAVY = "hooks.heavy", AnyFile, Commands,
         "additional commands that must wait for a build slot";
     HOOKS_MODE = "hooks.mode", AnyFile, Choice(&["auto", "warn", "off"]),

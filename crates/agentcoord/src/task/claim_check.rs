@@ -70,10 +70,23 @@ impl ClaimCheck {
         self.0.lock().vouches_for_claim(Instant::now(), possible_losses)
     }
 
-    /// Like [`require_claim`], unless a save has only just shown that the claim holds.
+    /// Like [`require_claim`], unless a save has only just shown that the claim holds. A step may start once this has
+    /// returned, so it also waits until everything that led to the claim is on the disk.
     pub(crate) async fn require(&self, client: &CoordinationClient, id: &str, token: Token) -> Result<()> {
         if self.is_vouched_for(client) {
             return Ok(());
+        }
+
+        // A save has already waited for that, and whatever else reaches the handler is saved first.
+        let has_saved = self.0.lock().save.is_some();
+        if !has_saved {
+            client
+                .retrying_forever()
+                .store()
+                .await?
+                .engine()
+                .wait_for_disk()
+                .await?;
         }
 
         let lease = read_lease(client, id, token).await?;

@@ -222,7 +222,12 @@ pub(crate) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)
             is_cut,
         }
     };
-    Ok(states.into_iter().map(to_outcome).collect())
+    let outcomes: Vec<_> = states.into_iter().map(to_outcome).collect();
+
+    if outcomes.iter().any(TaskOutcome::is_finished) {
+        store.engine().wait_for_disk().await?;
+    }
+    Ok(outcomes)
 }
 
 pub(super) fn kind_without_result(status: TaskStatus, reason: String) -> OutcomeKind {

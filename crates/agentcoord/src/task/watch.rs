@@ -217,6 +217,9 @@ impl Watcher {
             }
         }
 
+        if self.latest.task.status.is_final() {
+            self.connection.store().await?.engine().wait_for_disk().await?;
+        }
         self.is_reported = true;
         Ok(self.latest.task.clone())
     }

@@ -8,7 +8,6 @@ use std::collections::HashSet;
 use std::fs::File;
 use std::io::{ErrorKind, Read};
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use agentcoord_core::ids::{Csn, Epoch, Id, RequestNo};
 use agentcoord_core::{Error, Result};
@@ -36,8 +35,6 @@ pub(super) struct Slot {
     segments: [Segment; 2],
     /// The index of the segment that new records are appended to.
     active: usize,
-    /// The number of records appended since the slot was locked.
-    appended: u64,
     /// Requests that have neither a reply nor a waiting caller, because the process exited or the caller gave up.
     abandoned: HashSet<RequestKey>,
 }
@@ -45,7 +42,7 @@ pub(super) struct Slot {
 /// One of a slot's two files, with a summary of the records in it.
 #[derive(Debug)]
 struct Segment {
-    file: Arc<LockFile>,
+    file: LockFile,
     path: PathBuf,
     /// The offset just after its last valid record, which is where the next one goes.
     end: u64,
@@ -99,7 +96,6 @@ impl Slot {
             number,
             segments: [first, second],
             active: if is_second_active { 1 } else { 0 },
-            appended: 0,
             abandoned: HashSet::new(),
         };
 
@@ -121,19 +117,8 @@ impl Slot {
         self.number
     }
 
-    pub(super) fn appended(&self) -> u64 {
-        self.appended
-    }
-
     pub(super) fn bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.end).sum()
-    }
-
-    /// Returns both files with their paths. The handles stay open independently of the slot.
-    pub(super) fn files(&self) -> [(Arc<LockFile>, PathBuf); 2] {
-        self.segments
-            .each_ref()
-            .map(|segment| (Arc::clone(&segment.file), segment.path.clone()))
     }
 
     /// Returns an epoch's abandoned requests that have no reply, ordered by request number.
@@ -213,7 +198,6 @@ impl Slot {
 
         let segment = &mut self.segments[self.active];
         segment.append(record).map_err(Fault::io("write", &segment.path))?;
-        self.appended += 1;
 
         if let Record::Reply {
             answered: Some(answered),
@@ -243,7 +227,7 @@ impl Segment {
     fn load(file: LockFile, path: PathBuf) -> Result<(Self, Vec<Answered>)> {
         let (records, end) = read_records(&file).map_err(Fault::io("read", &path))?;
         let mut segment = Self {
-            file: Arc::new(file),
+            file,
             path,
             end,
             epoch: Epoch(0),

@@ -23,7 +23,7 @@ fn publish(namespace: &Namespace, row: &ModeRow) {
 
 /// Opens a journal as another process would, at the start of an epoch.
 fn open_journal(namespace: &Namespace, epoch: Epoch) -> Journal {
-    let journal = Journal::open(namespace, Durability::Process).expect("a slot");
+    let journal = Journal::open(namespace).expect("a slot");
     journal.begin_epoch(epoch, Csn(0));
     journal
 }
@@ -209,7 +209,7 @@ fn blobs_are_kept_until_their_event_is_replicated() {
     assert_eq!(count_blobs(), 1);
 
     drop(one);
-    let next = Journal::open(&namespace, Durability::Process).expect("a slot");
+    let next = Journal::open(&namespace).expect("a slot");
     assert_eq!(next.in_doubt_requests(), []);
     next.begin_epoch(EPOCH, Csn(0));
     assert_eq!(count_blobs(), 1, "the next process with this slot has kept them");
@@ -265,7 +265,7 @@ fn request_from_a_past_epoch_is_not_written() {
 #[test]
 fn known_events_are_not_written_again() {
     let (_dir, namespace) = redis_namespace();
-    let journal = Journal::open(&namespace, Durability::Power).expect("a slot");
+    let journal = Journal::open(&namespace).expect("a slot");
     journal.begin_epoch(EPOCH, Csn(0));
     journal
         .record_reply(EPOCH, None, reply_with_events(0, 2))

@@ -175,6 +175,10 @@ impl Engine for ActiveReads {
         self.connection.opened().await?.store.engine().step(call).await
     }
 
+    async fn wait_for_disk(&self) -> Result<()> {
+        self.read(|engine| async move { engine.wait_for_disk().await }).await
+    }
+
     async fn fetch(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
         self.read(|engine| async move { engine.fetch(table, keys).await }).await
     }

@@ -13,8 +13,8 @@ use agentcoord_core::replica::{Gap, Logged, WithLog};
 use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::time::Reading;
 use agentcoord_core::{Error, Result, boxed, failpoint};
-use agentcoord_fs::Journal;
 use agentcoord_fs::journal::RecordOutcome;
+use agentcoord_fs::{Journal, Syncer};
 use agentcoord_redis::{RedisEngine, RedisFeed, RedisFollower, StepOutcome};
 use async_trait::async_trait;
 use tokio::sync::{Mutex, Notify};
@@ -36,6 +36,7 @@ pub(crate) struct JournaledEngine {
     redis: Arc<RedisEngine>,
     host: Host,
     journal: Journal,
+    syncer: Option<Syncer>,
     /// Notified when the journal has advanced.
     advanced: Notify,
     /// Held by the task that advances the replica.
@@ -46,6 +47,12 @@ impl JournaledEngine {
     /// Creates the backend. The journal must already have begun its epoch.
     pub(crate) fn new(redis: Arc<RedisEngine>, host: Host, journal: Journal) -> Self {
         Self {
+            syncer: Syncer::new(
+                host.namespace(),
+                redis.epoch(),
+                ModeEngine::Redis,
+                host.config().durability,
+            ),
             redis,
             host,
             journal,
@@ -86,7 +93,6 @@ impl JournaledEngine {
             RecordOutcome::StaleEpoch => self.ensure_active()?,
         }
         failpoint::reached("request/noted");
-        self.journal.sync(epoch)?;
 
         // A failover changes the mode word before it reads the journals. So as long as the word still names Redis, no
         // failover can miss this reply.
@@ -250,7 +256,10 @@ impl Engine for JournaledEngine {
             match self.redis.step_with_log(&call, known).await? {
                 StepOutcome::Done(reply) => {
                     failpoint::reached("request/answered");
-                    let journaled = self.journal_reply(Some((&call.client, call.request)), reply).await;
+                    let mut journaled = self.journal_reply(Some((&call.client, call.request)), reply).await;
+                    if journaled.is_ok() && Syncer::is_needed_for(&call) {
+                        journaled = self.wait_for_disk().await.and(journaled);
+                    }
 
                     // The request has run. If journaling failed, a retry will find out its outcome.
                     return journaled.map_err(|error| Error::OutcomeUnknown {
@@ -263,6 +272,13 @@ impl Engine for JournaledEngine {
                 StepOutcome::Behind => self.catch_up_to(Csn(known.0 + 1)).await?,
                 StepOutcome::Lost => return Err(self.report_loss()),
             }
+        }
+    }
+
+    async fn wait_for_disk(&self) -> Result<()> {
+        match &self.syncer {
+            Some(syncer) => syncer.wait_for(self.last_journaled()).await,
+            None => Ok(()),
         }
     }
 

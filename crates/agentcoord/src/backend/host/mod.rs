@@ -176,7 +176,7 @@ impl Host {
             return Ok(journal.clone());
         }
 
-        let journal = Journal::open(self.namespace(), self.config().durability)?;
+        let journal = Journal::open(self.namespace())?;
         *cached = Some(journal.clone());
         Ok(journal)
     }

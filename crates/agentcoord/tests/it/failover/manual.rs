@@ -1,7 +1,7 @@
 //! Manually switching a workspace to SQLite, even after an incomplete failover.
 
 use agentcoord::Error;
-use agentcoord::backend::{Config, Connection, Durability, ProcessLifetime};
+use agentcoord::backend::{Config, Connection, ProcessLifetime};
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::Csn;
@@ -62,7 +62,7 @@ impl PowerFailure {
         namespace.write_snapshot(on_disk).unwrap();
         std::fs::remove_dir_all(namespace.directory().join("journals")).unwrap();
 
-        let journal = Journal::open(&namespace, Durability::Process).unwrap();
+        let journal = Journal::open(&namespace).unwrap();
         journal.begin_epoch(row.epoch, Csn(last.0 - 1));
         let events = vec![Logged {
             csn: last,

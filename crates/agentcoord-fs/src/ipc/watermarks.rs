@@ -1,5 +1,5 @@
-//! Watermarks that track how much of Redis's log this host has stored or seen. All its processes share them in one
-//! file.
+//! Watermarks that track how much of the event log this host has seen, stored or synced. All its processes share them
+//! in one file.
 //!
 //! A watermark can lag behind, but it never runs ahead. Concurrent writes may move it back, which only causes some
 //! events to be repeated.
@@ -30,6 +30,10 @@ pub(crate) enum Watermark {
     Replica = 1,
     /// The last event seen in a reply, if this host keeps no journals.
     Seen = 2,
+    /// The last event that's known to be on the disk.
+    Synced = 3,
+    /// The last event that a failed sync should have covered.
+    SyncFailed = 4,
 }
 
 impl Watermark {
