@@ -460,23 +460,30 @@ class CoordinationClient:
         with report_sending("send message") as trace_context:
             return run(self._session.send_to_task(parse.text("task_id", task_id), text, key, trace_context))
 
-    def retry_task(self, task_id: str, *, from_start: bool = False, from_step: str | None = None) -> None:
-        """Retries a task that failed, ran out of attempts or was cancelled. Its attempt count is reset.
+    def retry_task(
+        self, task_id: str, *, from_start: bool = False, from_step: str | None = None, resume: bool = False
+    ) -> None:
+        """Retries a task that failed, ran out of attempts, or was cancelled or parked. Its attempt count is reset.
 
         The task keeps its saved steps. If an approval was denied, the task asks for it again, and if subtasks failed,
         they're retried. `from_start=True` forgets the steps, and cancels the task's pending approval and unfinished
         subtasks. It also works on a waiting task. `from_step` does the same for the call with that name, and everything
         that was saved after it.
+
+        If a cleanup or a later step may have undone the saved steps, this raises `Refused`, unless you pass one of those
+        two, or `resume=True` to build on them anyway. A task whose key has passed to a newer one is always refused.
         """
         task_id, step = parse.text("task_id", task_id), parse.optional(parse.text, "from_step", from_step)
-        run(self._session.retry_task(task_id, parse.flag("from_start", from_start), step))
+        from_start, resume = parse.flag("from_start", from_start), parse.flag("resume", resume)
+        run(self._session.retry_task(task_id, from_start, step, resume))
 
     def retry_tasks(
         self, *, tag: str | None = None, group: str | None = None, error: str | None = None
     ) -> list[str]:
-        """Retries the failed and dead tasks that match, in the order in which they were created. Returns their IDs.
+        """Retries the failed, dead and parked tasks that match, oldest first. Returns their IDs.
 
         The arguments are the same as for `cancel_tasks`. Without `error`, it skips those that a person has rejected.
+        It also skips any that `retry_task` would refuse, and logs a warning for each.
         """
         tag, group = parse.optional(parse.text, "tag", tag), parse.optional(parse.text, "group", group)
         return run(_native.retry_tasks(self._session, tag, group, parse.optional(parse.text, "error", error)))

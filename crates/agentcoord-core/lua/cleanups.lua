@@ -80,9 +80,17 @@ function cleanups.follow_ending(key, record, member, stopping)
     local options = {}
     groups.choose_companion(member, cleanup, options)
     groups.enroll(new_key, cleanup, options)
+
+    -- What it cleans up may still be in use by the task that had the key before.
+    local earlier = kept.predecessor and get('task', kept.predecessor)
+    if earlier and earlier.key == record.key then
+        task.wait_for_ending(kept.predecessor, earlier, new_key, cleanup)
+    end
+    -- That task may need the group's place first.
+    local is_waiting = cleanup.waits_for
     task.enqueue(new_key, cleanup)
 
-    if member and member.limit == 1 then
+    if member and member.limit == 1 and not is_waiting then
         groups.wait_for_cleanup(member.group, new_key)
     end
 end

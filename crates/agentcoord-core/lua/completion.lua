@@ -27,6 +27,9 @@ function task.fail_task(actor, request)
     record = take('task', key)
     task.record_failure(key, record, request.reason, nil)
     record.error = request.reason
+    if request.is_refusal and task.would_start_cleanup(record) then
+        return {key = key, status = task.park(key, record)}
+    end
 
     local log = key_table.get(key_kinds.CallLog, record.id)
     local attempts = log and math.max(1, record.attempt - log.refunded_attempts) or record.attempt

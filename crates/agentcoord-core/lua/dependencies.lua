@@ -55,13 +55,51 @@ function task.drop_deleted_dependencies(key, record)
     local dropped = false
     for _, entry in ipairs(scan_under(limits.DEPENDENCIES, 'needs', key)) do
         local edge = get('dependency', entry[#entry])
-        if edge and edge.state == 'lost' and not get('task', edge.dependency) then
+        if edge and edge.state == 'lost' and (cleanups.cleanup_of(record) or not get('task', edge.dependency)) then
             delete('dependency', entry[#entry])
             count_dependency(record, 'lost', -1)
             dropped = true
         end
     end
     return dropped
+end
+
+-- Makes a successor's cleanup wait for an earlier task, or for that one's cleanup once it has finished. Changes the
+-- cleanup's record, but doesn't put it.
+function task.wait_for_ending(earlier_key, earlier, key, cleanup)
+    local awaited = earlier_key
+    if FINAL_STATUSES[earlier.status] then
+        awaited = task.get_extras(earlier).last_cleanup
+    end
+    if awaited and not groups.has_finished(awaited) then
+        cleanup.has_dependencies = true
+        task.add_dependency(key, cleanup, awaited, 'open')
+    end
+end
+
+-- Removes a dependency on a task that has finished in any way, if the dependent is a cleanup. Returns whether it is.
+function task.release_cleanup(ended_key, ended, edge)
+    local key = string.match(edge, '/(.*)$')
+    local dependent = get('task', key)
+    if not dependent or not cleanups.cleanup_of(dependent) then
+        return false
+    end
+
+    local cleanup = edit('task', key)
+    task.remove_dependency(key, cleanup, ended_key)
+    task.wait_for_ending(ended_key, ended, key, cleanup)
+    if cleanup.status ~= 'blocked' or cleanup.waits_for then
+        put('task', key, cleanup)
+        return true
+    end
+
+    -- It has a group of its own unless its task's runs in order.
+    local ending = key_table.get(key_kinds.Ending, cleanup.id)
+    if ending and ending.group and not groups.find_membership(cleanup) then
+        groups.wait_for_cleanup(ending.group, key)
+    end
+    task.enqueue(key, cleanup)
+    return true
 end
 
 -- Changes a dependency's state and updates the dependent task.
@@ -117,9 +155,11 @@ function task.update_dependents(key)
                 due = now
                 break
             end
-            change_dependency(entry[#entry], to)
-            if is_finished_cleanup then
-                delete('dependency', entry[#entry])
+            if not (FINAL_STATUSES[record.status] and task.release_cleanup(key, record, entry[#entry])) then
+                change_dependency(entry[#entry], to)
+                if is_finished_cleanup then
+                    delete('dependency', entry[#entry])
+                end
             end
         end
     end

@@ -40,3 +40,8 @@ function formats.check_oldest_place(group)
         formats.free_finished_places(group)
     end
 end
+
+-- Returns whether a step has followed the rejection that ended a task, if an earlier release has stored its call log.
+function formats.has_reacted_to_rejection(log)
+    return log.is_rejected and log.advice ~= '' and log.ended_by[1] ~= nil
+end

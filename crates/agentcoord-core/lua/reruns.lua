@@ -40,13 +40,24 @@ function reruns.free_key(name, queues, by)
     return holder
 end
 
-function reruns.has_new_dependency(key, new)
+function reruns.has_other_dependencies(key, new)
+    local requested = {}
     for _, id in ipairs(new.depends_on) do
-        if not get('dependency', resolve('task', id) .. '/' .. key) then
-            return true
+        requested[resolve('task', id)] = true
+    end
+
+    -- Besides those that it has asked for, it may be waiting for its predecessor and for cleanups.
+    for _, entry in ipairs(scan_under(2 * limits.DEPENDENCIES, 'needs', key)) do
+        local dependency = string.match(entry[#entry], '^[^/]*')
+        local other = get('task', dependency)
+        if not other or not (cleanups.cleanup_of(other) or task.get_extras(other).successor == key) then
+            if not requested[dependency] then
+                return true
+            end
+            requested[dependency] = nil
         end
     end
-    return false
+    return next(requested) ~= nil
 end
 
 -- Deletes the payload and the description that came with a request.
@@ -66,8 +77,8 @@ function reruns.merge(key, new, by)
     end
 
     new.not_before = record.not_before and math.min(record.not_before, new.not_before or wall)
-    -- Adding a dependency to an existing task could form a cycle, so a new task takes its place.
-    if reruns.has_new_dependency(key, new) then
+    -- Changing an existing task's dependencies could form a cycle, so a new task takes its place.
+    if reruns.has_other_dependencies(key, new) then
         reruns.supersede(key, by, 'its dependencies had changed')
         return false
     end
@@ -127,7 +138,13 @@ function reruns.follow(holder, key, record)
         local earlier = get('task', earlier_key)
         if not earlier or earlier.key ~= record.key then
             break
-        elseif not FINAL_STATUSES[earlier.status] then
+        end
+        if earlier.status ~= 'completed' then
+            local extras = task.get_extras(earlier)
+            extras.superseded_by = key
+            task.put_extras(earlier, extras)
+        end
+        if not FINAL_STATUSES[earlier.status] then
             reruns.link(earlier_key, earlier, key, record)
             break
         end

@@ -1,4 +1,4 @@
--- retries: failed and lost attempts. Mirrors src/machine/task/retry.rs.
+-- retries: failed and lost attempts. Mirrors src/machine/task/retry.rs, parked.rs and unsafe_retry.rs.
 
 task.DEFAULT_BACKOFF = {first = limits.BACKOFF_FIRST, most = limits.BACKOFF_MOST, jitter = limits.BACKOFF_JITTER}
 
@@ -68,7 +68,8 @@ function task.has_failed(record)
 end
 
 -- Returns an unclaimed task to the queue with a fresh set of attempts, and returns its status.
-function task.requeue(key, record)
+function task.requeue(key, record, resume)
+    task.unpark(key, record)
     cleanups.prepare_retry(key, record)
 
     task.end_claim(key, record)
@@ -81,7 +82,7 @@ function task.requeue(key, record)
 
     local status = task.enqueue(key, record)
     task.update_dependents(key)
-    workflow.cue(workflow.record_retry, key)
+    workflow.cue(resume and workflow.record_resume or workflow.record_retry, key)
     return status
 end
 
@@ -90,5 +91,171 @@ function task.delay_task(key, record, delay)
     record.retry_at = now + delay
     if delay > limits.SHORT_DELAY then
         key_table.put(key_kinds.Delay, key, {retry_at = record.retry_at, ends_at = wall + delay}, record.retry_at)
+    end
+end
+
+-- Lists a task's parent, that one's parent and so on.
+function task.list_ancestors(record)
+    local ancestors = {}
+    -- A pruned parent's short ID can be reused, so there could be a cycle.
+    while #ancestors < limits.WAIT_READS do
+        local key = workflow.origin_task(record)
+        record = key and get('task', key)
+        if not record then
+            break
+        end
+        ancestors[#ancestors + 1] = {key = key, record = record}
+    end
+    return ancestors
+end
+
+-- Parked tasks
+
+function task.is_parked(record)
+    return record.status == 'blocked' and not record.waits_for and not lines.find_hold(record)
+end
+
+-- Returns whether a task's failure would start a cleanup: its own, or that of a parent that then fails too.
+function task.would_start_cleanup(record)
+    if task.get_extras(record).cleanup then
+        return true
+    end
+    for _, parent in ipairs(task.list_ancestors(record)) do
+        if not FINAL_STATUSES[parent.record.status] and task.get_extras(parent.record).cleanup then
+            return true
+        end
+    end
+    return false
+end
+
+function task.park(key, record)
+    task.end_claim(key, record)
+    record.status = 'blocked'
+    task.set_note(record, nil)
+    put('key', key_kinds.Parked.prefix .. key, {key = '', digest = '', expires = limits.NEVER})
+    return task.wait_outside(key, record, groups.find_membership(record))
+end
+
+-- Takes a task off the list, if it's parked. The caller then changes its status.
+function task.unpark(key, record)
+    if task.is_parked(record) then
+        key_table.delete_if_stored(key_kinds.Parked.prefix .. key)
+    end
+end
+
+-- Unsafe retries. The block keeps its helpers from using up the library's locals.
+do
+    local function refuse_retry(id, obstacle, other, reaction)
+        refuse({unsafe_retry = {id = id, obstacle = obstacle, other = other, reaction = reaction}})
+    end
+
+    -- Refuses any retry of a finished task whose key has passed to a newer one.
+    function task.require_latest(key, record)
+        if not record.key or not FINAL_STATUSES[record.status] then
+            return
+        end
+
+        -- A key expires, and can also change hands without a rerun.
+        local used = get('key', key_kinds.TaskKey.prefix .. record.key)
+            or get('key', key_kinds.KeptTaskKey.prefix .. record.key)
+        local newer_key = used and used.key or task.get_extras(record).superseded_by
+        if not newer_key or newer_key == key then
+            return
+        end
+
+        -- A successor that was cancelled before it could run supersedes nothing.
+        local newer = get('task', newer_key)
+        local extras = newer and newer.status == 'cancelled' and task.get_extras(newer)
+        if not (extras and extras.is_unclaimed and extras.predecessor == key) then
+            refuse_retry(key, 'newer_task', newer_key)
+        end
+    end
+
+    local function get_log(record)
+        return key_table.get(key_kinds.CallLog, record.id) or {ended_by = {}}
+    end
+
+    local function has_undone_steps(record, log)
+        -- A parked task's last cleanup belongs to an earlier ending.
+        local has_cleanup = FINAL_STATUSES[record.status] and task.get_extras(record).last_cleanup
+        if not has_cleanup and not log.reaction and not formats.has_reacted_to_rejection(log) then
+            return false
+        end
+        -- The other waits do nothing that could be undone.
+        return workflow.list_steps(1, record.id, 'step')[1] or workflow.list_steps(1, record.id, 'subtasks')[1]
+    end
+
+    local function is_repeated(log, name, is_finished, is_last)
+        if log.ended_by[1] then
+            return not is_finished or contains(log.ended_by, name)
+        elseif log.refused_call then
+            return not is_finished and name == log.refused_call
+        end
+        return not is_finished or is_last
+    end
+
+    -- Lists the waits for subtasks that a retry would repeat.
+    local function list_repeated_subtasks(record, log)
+        if not workflow.list_steps(1, record.id, 'subtasks')[1] then
+            return {}
+        end
+
+        local waits, last_seq = {}, 0
+        for _, step_key in ipairs(workflow.list_steps(limits.SAVED_STEPS + 1, record.id)) do
+            local step = workflow.get_step(step_key)
+            local kind, name = string.match(step_key, '^[^/]*/[^/]*/([^/]*)/(.*)$')
+            if kind ~= 'retry' then
+                last_seq = math.max(last_seq, step.seq)
+            end
+            if kind == 'subtasks' then
+                step.name = name
+                waits[#waits + 1] = step
+            end
+        end
+
+        local repeated = {}
+        for _, step in ipairs(waits) do
+            if is_repeated(log, step.name, step.blob ~= '', step.seq == last_seq) then
+                repeated[#repeated + 1] = step
+            end
+        end
+        return repeated
+    end
+
+    -- Looks for undone steps in a task, and in the subtasks that retrying it would retry too. Returns that task's key,
+    -- and the step that has reacted, if any.
+    function task.find_undone(key, record)
+        local log = get_log(record)
+        if has_undone_steps(record, log) then
+            return key, log.reaction
+        end
+
+        for _, step in ipairs(list_repeated_subtasks(record, log)) do
+            local origin = workflow.origin_key(key, step.name)
+            for subtask_key in string.gmatch(step.targets, '[^,]+') do
+                local subtask = get('task', subtask_key)
+                if subtask and subtask.key == origin and task.is_retriable(subtask) then
+                    local undone, reaction = task.find_undone(subtask_key, subtask)
+                    if undone then
+                        return undone, reaction
+                    end
+                end
+            end
+        end
+    end
+
+    -- Refuses a plain retry if it would continue from steps that may have been undone.
+    function task.require_intact(key, record)
+        local undone, reaction = task.find_undone(key, record)
+        if undone then
+            refuse_retry(key, undone == key and 'own_steps' or 'subtask', undone, reaction)
+        end
+
+        for _, parent in ipairs(task.list_ancestors(record)) do
+            local log = get_log(parent.record)
+            if task.is_retriable(parent.record) and has_undone_steps(parent.record, log) then
+                refuse_retry(key, 'parent', parent.key, log.reaction)
+            end
+        end
     end
 end

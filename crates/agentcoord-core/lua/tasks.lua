@@ -98,6 +98,7 @@ function task.finish_task(key, record, status)
     local needs_cleanup = status ~= 'completed' and not FINAL_STATUSES[record.status]
     local stopping = status == 'cancelled' and record.token or nil
 
+    task.unpark(key, record)
     local name = record.name
     local agent = record.agent
     task.end_claim(key, record)
@@ -176,6 +177,11 @@ function task.enqueue(key, record)
         return task.make_ready(key, record)
     end
 
+    return task.wait_outside(key, record, member)
+end
+
+-- Stores a task that's blocked or scheduled, and returns its status.
+function task.wait_outside(key, record, member)
     local status = record.status
     put('task', key, record)
     if member and groups.may_wait_outside(record, member) then

@@ -131,9 +131,10 @@ end
 -- The call log
 
 -- Updates the log for a manual retry, which starts the count of attempts again.
-function workflow.reopen_calls(id)
-    local log = key_table.get(key_kinds.CallLog, id)
+function workflow.reopen_calls(id, resume)
+    local log = key_table.get(key_kinds.CallLog, id) or resume and {}
     if log then
+        log.continued_call, log.refused_call, log.is_resumed, log.reaction = log.refused_call, nil, resume, nil
         log.reopened, log.ended_by, log.refunded_attempts = log.ended_by, {}, 0
         key_table.put(key_kinds.CallLog, id, log, limits.NEVER)
     end
@@ -340,9 +341,10 @@ end
 function workflow.start_over(typed_id, keep)
     require_principal()
     local key, record = resolve('task', typed_id)
-    if not task.is_retriable(record) and not workflow.load_parking(key, record) then
+    if not task.is_retriable(record) and not task.is_parked(record) and not workflow.load_parking(key, record) then
         task.wrong_state(key, record, 'waiting, failed, cancelled or dead')
     end
+    task.require_latest(key, record)
 
     key_table.delete_if_stored(workflow.wait_key(key))
     workflow.cancel_outstanding(key, record.id, 'restarted', keep)
@@ -369,7 +371,7 @@ function workflow.abandon(key)
 end
 
 -- Records a manual retry among a task's steps, so that its handler repeats a wait that went badly.
-function workflow.record_retry(key)
+function workflow.record_retry(key, resume)
     local record = get('task', key)
     local parent = workflow.origin_task(record)
     if parent then
@@ -377,11 +379,15 @@ function workflow.record_retry(key)
     end
 
     local id = record.id
-    workflow.reopen_calls(id)
+    workflow.reopen_calls(id, resume)
     if workflow.list_steps(1, id)[1] then
         key_table.delete_if_stored(key_kinds.Cancellation.prefix .. key .. '/cancelled')
         workflow.put_step(id, workflow.step_key(id, 'retry', ''), {targets = '', ends = 0, total = 0, blob = ''})
     end
+end
+
+function workflow.record_resume(key)
+    workflow.record_retry(key, true)
 end
 
 -- Arranges for `handle` to be called with a task's key.

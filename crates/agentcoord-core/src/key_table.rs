@@ -90,6 +90,8 @@ key_kinds! {
     Sweep = "sweep/",
     /// `roster/ROSTER/GROUP/TASK` lists a task in one of a group's rosters. See `task/group.rs`.
     Roster = "roster/",
+    /// `parked/TASK` lists a parked task. An earlier release leaves it behind when it cancels the task.
+    Parked = "parked/",
 
     // Typed records. New kinds go here.
 

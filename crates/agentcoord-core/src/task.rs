@@ -38,7 +38,7 @@ pub(crate) use backoff::DelayRecord;
 pub use cancel_many::{CancelTasks, Cancelling};
 pub use claim::{Claim, ClaimRef, ClaimTask, ClaimedTask, ConfirmTask, WithdrawTask, Withdrawn};
 #[doc(hidden)]
-pub use cleanup::TaskEnding;
+pub use cleanup::{ParkedTask, TaskEnding};
 pub use create::{CreateTasks, NewTask};
 pub use created::{Created, CreatedTask};
 pub use dependency::{Blocker, Dependency, DependencyRecord, DependencyState, Dependent};

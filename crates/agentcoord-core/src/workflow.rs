@@ -299,7 +299,7 @@ impl Verb for ParkTask {
     }
 }
 
-/// Retries a waiting, failed, cancelled or dead task from the start.
+/// Retries a waiting, parked, failed, cancelled or dead task from the start.
 ///
 /// # Behavior
 /// - `restart_cancels_what_is_outstanding_and_forgets_the_steps`.

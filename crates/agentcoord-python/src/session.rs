@@ -313,21 +313,30 @@ impl Session {
         Ok(writer.call(move |client| async move { Ok(client.send_raw_to_task(&id, json, key, trace).await?) }))
     }
 
-    fn retry_task(&self, py: Python<'_>, id: String, from_start: bool, from_step: Option<String>) -> PyResult<Call> {
+    fn retry_task(
+        &self,
+        py: Python<'_>,
+        id: String,
+        from_start: bool,
+        from_step: Option<String>,
+        resume: bool,
+    ) -> PyResult<Call> {
         let writer = self.writer(py)?;
         Ok(writer.call(move |client| async move {
-            if let Some(step) = from_step {
-                if from_start {
-                    return Err(
-                        agentcoord::Error::invalid("from_step", step, "either `from_step` or `from_start`").into(),
-                    );
+            match (from_step, from_start, resume) {
+                (None, false, false) => client.retry_task(&id).await?,
+                (None, false, true) => client.resume_task(&id).await?,
+                (None, true, false) => client.restart_task(&id).await?,
+                (Some(step), false, false) => client.restart_task_from(&id, &step).await?,
+                (Some(step), true, _) => {
+                    let allowed = "either `from_step` or `from_start`";
+                    return Err(agentcoord::Error::invalid("from_step", step, allowed).into());
                 }
-                client.restart_task_from(&id, &step).await?;
-            } else if from_start {
-                client.restart_task(&id).await?;
-            } else {
-                client.retry_task(&id).await?;
-            }
+                (_, _, true) => {
+                    let allowed = "only one of `resume`, `from_step` and `from_start`";
+                    return Err(agentcoord::Error::invalid("resume", "True", allowed).into());
+                }
+            };
             Ok(())
         }))
     }

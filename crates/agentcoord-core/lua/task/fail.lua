@@ -1,5 +1,5 @@
 -- task/fail: reports a failed attempt. The task is retried after a delay if it has attempts left and a retry may help.
--- request {key, token, reason, retry, chance, audit}
+-- request {key, token, reason, retry, chance, audit, is_refusal}
 -- returns {key, status}
 
 return run_transaction(function(request)

@@ -1,5 +1,5 @@
--- task/redrive: requeues a failed, cancelled or dead task with a fresh set of attempts.
--- request {key}
+-- task/redrive: requeues a failed, cancelled, dead or parked task with a fresh set of attempts.
+-- request {key, resume}
 -- returns {key, status}
 
 return run_transaction(function(request)
@@ -9,8 +9,12 @@ return run_transaction(function(request)
         return {key = key, status = task.enqueue(key, record)}
     end
 
-    if not task.is_retriable(record) then
+    if not task.is_retriable(record) and not task.is_parked(record) then
         task.wrong_state(key, record, 'failed, cancelled or dead')
     end
-    return {key = key, status = task.requeue(key, record)}
+    task.require_latest(key, record)
+    if not request.resume then
+        task.require_intact(key, record)
+    end
+    return {key = key, status = task.requeue(key, record, request.resume)}
 end)

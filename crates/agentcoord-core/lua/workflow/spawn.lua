@@ -20,10 +20,14 @@ return run_transaction(function(request)
         })
     end
 
+    -- A subtask may have been cleaned up since its parent was retried.
+    local resume = (key_table.get(key_kinds.CallLog, record.id) or {}).is_resumed
     for _, subtask_key in ipairs(request.retry) do
         local subtask = edit('task', subtask_key)
-        if subtask and subtask.key == origin and task.is_retriable(subtask) then
-            task.requeue(subtask_key, subtask)
+        if subtask and subtask.key == origin and task.is_retriable(subtask)
+            and (resume or not task.find_undone(subtask_key, subtask))
+        then
+            task.requeue(subtask_key, subtask, resume)
         end
     end
 

@@ -2,11 +2,14 @@
 //! returned as values instead.
 
 mod noun;
+mod unsafe_retry;
 mod wording;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::noun::Noun;
+#[doc(hidden)]
+pub use self::unsafe_retry::{RetryObstacle, UnsafeRetry};
 use self::wording::{describe_invalid, describe_owner, describe_reused_key, describe_state};
 use crate::numbers::{Epoch, RequestNo, Token};
 use crate::string_enum::string_enum;
@@ -348,6 +351,8 @@ pub enum Refusal {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         about: Option<String>,
     },
+    /// An [`Error::Refused`] for a retry.
+    UnsafeRetry(UnsafeRetry),
     /// See [`Error::Stale`].
     Stale {
         /// The kind of record that the caller lost.
@@ -500,6 +505,7 @@ impl From<Refusal> for Error {
                     reason: format!("{}{about}", policy.reason()),
                 }
             }
+            Refusal::UnsafeRetry(retry) => retry.into(),
             Refusal::Stale {
                 noun,
                 id,

@@ -6,6 +6,7 @@ use crate::key_table::KeyKind;
 use crate::record::ApprovalRecord;
 use crate::task::{Group, HistoryStart};
 use crate::time::NEVER;
+use crate::workflow::CallLogRecord;
 
 /// Records that approvals follow the calendar from this new one on, unless that has been recorded before.
 pub(super) fn start_calendar(txn: &mut Transaction<'_>, seq: u64) -> TransactionResult<()> {
@@ -48,4 +49,10 @@ pub(super) fn check_oldest_place(txn: &mut Transaction<'_>, group: &mut Group) -
         Some(oldest) if txn.has_finished(oldest)? => free_finished_places(txn, group),
         _ => Ok(()),
     }
+}
+
+/// Returns whether a step has followed the rejection that ended a task. Releases up to 6d425f0a don't store
+/// [`CallLogRecord::reaction`], but that's the only advice that they give after a rejection.
+pub(super) fn has_reacted_to_rejection(log: &CallLogRecord) -> bool {
+    log.is_rejected && !log.advice.is_empty() && !log.ended_by.is_empty()
 }

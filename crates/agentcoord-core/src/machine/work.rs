@@ -23,8 +23,8 @@ pub(crate) enum Cue {
     TargetRevived,
     /// It has been cancelled, or completed by hand.
     Abandoned,
-    /// It has been retried by hand.
-    Retried,
+    /// It has been retried by hand, perhaps with `--resume`.
+    Retried { resume: bool },
     /// It has failed while a rerun was waiting for it.
     Superseded,
 }

@@ -50,10 +50,20 @@ impl Store {
         Ok(blockers)
     }
 
-    /// Reads the blocked tasks whose dependencies can all still complete.
+    /// Reads the blocked tasks that can still run without being retried, and without any dependency being retried.
     #[boxed]
     pub async fn viable_blocked_tasks(&self) -> Result<Vec<Keyed<TaskRecord>>> {
         let mut blocked = self.read_blocked_tasks().await?;
+        if blocked.iter().any(|task| task.facts().is_parked()) {
+            let entries = self.scan_all(Range::under(&["dep"])).await?;
+            let graph = WaitGraph::new(&blocked, &entries);
+            let mut behind = ListedTasks::default();
+            for parked in blocked.iter().filter(|task| task.facts().is_parked()) {
+                graph.collect_tasks_behind(&parked.key, &mut behind);
+            }
+            let behind: HashSet<String> = behind.keys.into_iter().map(str::to_owned).collect();
+            blocked.retain(|task| !task.facts().is_parked() && !behind.contains(&task.key));
+        }
         if !has_lost_dependencies(&blocked) {
             return Ok(blocked);
         }

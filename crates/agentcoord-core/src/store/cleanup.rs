@@ -27,13 +27,6 @@ impl Store {
         Ok(kept.last_cleanup.filter(|_| kept.stopping == Some(token.0)))
     }
 
-    /// Returns whether a task has saved steps, and has had a cleanup that may have undone some of them.
-    #[doc(hidden)]
-    #[boxed]
-    pub async fn may_have_undone_steps(&self, task: &Id) -> Result<bool> {
-        Ok(self.read_extras(task).await?.last_cleanup.is_some() && !self.saved_steps(task).await?.is_empty())
-    }
-
     /// Lists the first of the cleanups that a group is waiting for.
     #[boxed]
     pub async fn group_cleanups(&self, name: &str, limit: usize) -> Result<Vec<String>> {

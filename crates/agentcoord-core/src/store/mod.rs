@@ -22,6 +22,7 @@ mod limiter;
 mod listing;
 mod lock;
 mod members;
+mod parked;
 mod pending;
 mod ready;
 mod repeats;

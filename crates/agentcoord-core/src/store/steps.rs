@@ -13,7 +13,9 @@ use crate::record::KeyRecord;
 use crate::table::Keyed;
 use crate::task::TaskRecord;
 use crate::time::{Deadline, WallMs};
-use crate::workflow::{KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, StoredKind, step_key, steps_of};
+use crate::workflow::{
+    CallLogRecord, KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, StoredKind, step_key, steps_of,
+};
 
 impl Store {
     /// Returns the saved steps of the task with this full ID, in the order they were saved.
@@ -74,8 +76,8 @@ impl Store {
         let mut step_records = Vec::with_capacity(records.len());
         for Keyed { key, record } in records {
             if key.split('/').nth(2) == Some(RETRY_KIND) {
-                let reopened = self.call_log(task).await?.reopened;
-                mark_retried(&mut steps, &record, &reopened, Some(record.seq) == latest);
+                let log = self.call_log(task).await?;
+                mark_retried(&mut steps, &record, &log, Some(record.seq) == latest);
                 known.retry = Some(record);
             } else {
                 steps.push(build_step(&key, &record, values.remove(&record.blob))?);
@@ -167,17 +169,14 @@ fn build_step(key: &str, record: &StepRecord, value: Option<String>) -> Result<S
     })
 }
 
-/// Marks where a task had stopped before a retry: at any wait that it hadn't left, and at the calls that ended it.
+/// Marks the calls that a retry repeats.
 ///
-/// If no call ended it, that's the last step that it saved. Repeating a wait saves it again, after the retry, which
-/// mustn't make the step before it look like the last one. So that step is only marked while the retry `is_latest`.
-fn mark_retried(earlier: &mut [SavedStep], retry: &StepRecord, reopened: &[String], is_latest: bool) {
+/// Repeating a wait saves it again, after the retry, which mustn't make the step before it look like the last one. So no
+/// step counts as the last unless the retry `is_latest`.
+fn mark_retried(earlier: &mut [SavedStep], retry: &StepRecord, log: &CallLogRecord, is_latest: bool) {
+    let stop = log.retried_stop();
     for (distance, step) in earlier.iter_mut().rev().enumerate() {
-        let is_cause = match reopened {
-            [] => distance == 0 && is_latest,
-            names => names.contains(&step.name),
-        };
-        if step.value.is_none() || is_cause {
+        if stop.includes(&step.name, step.value.is_some(), distance == 0 && is_latest) {
             step.retried_at = Some(retry.at);
         }
     }

@@ -1,8 +1,9 @@
-//! The record of cleanup tasks, which follow each ending without completion.
+//! The record of cleanup tasks, which follow each ending without completion, and of the tasks that are parked instead.
 
 use serde::{Deserialize, Serialize};
 
 use super::TaskStatus;
+use crate::time::WallMs;
 
 /// The ending that a cleanup task was created for. The task itself may have been retried since.
 #[doc(hidden)]
@@ -17,4 +18,24 @@ pub struct TaskEnding {
     pub reason: String,
     /// The task's group, which may be waiting for the cleanup.
     pub(crate) group: Option<String>,
+}
+
+/// A task that's waiting for a person, because a replay has refused one of its calls.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ParkedTask {
+    /// Its short ID.
+    pub id: String,
+    /// Its first tag.
+    pub tag: Option<String>,
+    /// Why the call was refused.
+    pub reason: String,
+    /// When that happened.
+    pub since: WallMs,
+    /// Its group, if that runs in order, and so can't go on.
+    pub group: Option<String>,
+    /// The task whose subtask it is.
+    pub parent: Option<String>,
+    /// The rerun that's queued behind it.
+    pub successor: Option<String>,
 }

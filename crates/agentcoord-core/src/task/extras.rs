@@ -25,6 +25,8 @@ pub(crate) struct TaskExtras {
     pub(crate) predecessor: Option<String>,
     /// The short ID of the latest task that has waited for this one in that way.
     pub(crate) successor: Option<String>,
+    /// The short ID of the latest rerun that has taken its key, unless it had completed by then.
+    pub(crate) superseded_by: Option<String>,
     pub(crate) trace_context: Option<String>,
     /// When it last began to wait for a worker, unless that was when it was created.
     pub(crate) ready_since: Option<WallMs>,

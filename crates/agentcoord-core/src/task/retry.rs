@@ -14,6 +14,8 @@ use crate::{check, limits};
 /// # Behavior
 /// - `failed_task_is_retried_until_attempts_are_used_up`, with a longer delay each time.
 /// - `every_attempts_reason_is_kept`.
+/// - `a_refusal_parks_the_task_instead_of_cleaning_up`; `a_refused_subtask_is_parked_to_spare_its_parent`.
+/// - `a_parked_task_keeps_its_turn_and_its_key`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailTask {
     /// The task's short ID.
@@ -29,6 +31,10 @@ pub struct FailTask {
     pub chance: u32,
     /// The audit entry to write if the task won't be retried.
     pub audit: String,
+    /// Whether a replay has refused a call. If failing would start a cleanup, the task is then *parked* instead: it stays
+    /// blocked until a person retries or cancels it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_refusal: bool,
 }
 
 impl FailTask {
@@ -42,6 +48,7 @@ impl FailTask {
             retry,
             chance: pick_chance(),
             audit,
+            is_refusal: false,
         }
     }
 }
@@ -66,7 +73,7 @@ impl Verb for FailTask {
     }
 }
 
-/// Retries a failed, cancelled or dead task by returning it to the queue with a fresh set of attempts.
+/// Retries a failed, cancelled, dead or parked task by returning it to the queue with a fresh set of attempts.
 ///
 /// It can also be used on a blocked task, which then stops waiting for any dependency that finished without completing
 /// and has since been deleted. Such a dependency can never be retried, so it would block the task forever. This only
@@ -74,10 +81,30 @@ impl Verb for FailTask {
 ///
 /// # Behavior
 /// - `redrive_resets_the_crash_count`.
+/// - `a_plain_retry_never_follows_a_cleanup`; `a_plain_retry_never_follows_a_reaction`.
+/// - `a_retry_never_revives_a_subtask_that_was_undone`; `a_subtask_is_not_retried_after_its_parents_cleanup`.
+/// - `a_superseded_task_is_never_retried`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RedriveTask {
     /// The task's ID, as the user typed it.
     pub key: String,
+    /// Whether the person has chosen to build on the saved steps, even if they may have been undone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub resume: bool,
+}
+
+impl RedriveTask {
+    /// Creates the request for a plain retry.
+    #[must_use]
+    pub fn new(key: String) -> Self {
+        Self { key, resume: false }
+    }
+
+    /// Creates the request for a retry with `--resume`.
+    #[must_use]
+    pub fn resuming(key: String) -> Self {
+        Self { key, resume: true }
+    }
 }
 
 impl Verb for RedriveTask {

@@ -34,6 +34,8 @@ pub struct CallLogRecord {
     pub advice: String,
     /// Whether a step has emitted anything. If the task's stream is empty all the same, it has been lost.
     pub has_stream: bool,
+    /// The step that has reacted to the denial or the error that ended the latest run, and so may have undone another.
+    pub reaction: Option<String>,
     /// The call that a replay has refused, if that ended the latest run.
     pub refused_call: Option<String>,
     /// What `refused_call` was at the latest manual retry.
@@ -59,7 +61,41 @@ pub struct FailureSite {
     pub is_rejected: bool,
 }
 
+/// Where a task has stopped, which is what a manual retry repeats.
+pub(crate) struct Stop<'a> {
+    ended_by: &'a [String],
+    refused_call: Option<&'a str>,
+}
+
+impl Stop<'_> {
+    /// Returns whether a retry repeats a saved call. Mirrors `is_repeated` in `lua/retries.lua`.
+    pub(crate) fn includes(&self, name: &str, is_finished: bool, is_last: bool) -> bool {
+        match (self.ended_by, self.refused_call) {
+            // Only the code was wrong, so every other wait stands.
+            ([], Some(refused)) => !is_finished && name == refused,
+            ([], None) => !is_finished || is_last,
+            (calls, _) => !is_finished || calls.iter().any(|call| call == name),
+        }
+    }
+}
+
 impl CallLogRecord {
+    /// Returns where the latest run has stopped.
+    pub(crate) fn stop(&self) -> Stop<'_> {
+        Stop {
+            ended_by: &self.ended_by,
+            refused_call: self.refused_call.as_deref(),
+        }
+    }
+
+    /// Returns where the task had stopped at the latest manual retry.
+    pub(crate) fn retried_stop(&self) -> Stop<'_> {
+        Stop {
+            ended_by: &self.reopened,
+            refused_call: self.continued_call.as_deref(),
+        }
+    }
+
     /// Returns the refused call that a person has accepted, by retrying the task with `--resume`.
     #[must_use]
     pub fn accepted_call(&self) -> Option<&str> {
@@ -181,7 +217,7 @@ impl Verb for SaveCallLog {
     }
 }
 
-/// Retries a waiting, failed, cancelled or dead task from one of its calls.
+/// Retries a waiting, parked, failed, cancelled or dead task from one of its calls.
 ///
 /// # Behavior
 /// - `redo_only_forgets_and_cancels_the_later_calls`, and reopens none of the earlier ones.

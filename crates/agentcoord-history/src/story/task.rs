@@ -149,8 +149,12 @@ impl TaskChange<'_> {
             TaskState::Cancelled => Entry::new(self.event.at, NOBODY, Kind::Failure, "It was cancelled").quoting(error),
             TaskState::Failed | TaskState::Dead => self.entry(Kind::Failure, "gave up").quoting(error),
 
+            TaskState::Blocked if self.task.facts().is_parked() => {
+                self.entry(Kind::Failure, "parked it").quoting(error)
+            }
+
             // In the remaining states, the task is waiting for its next attempt.
-            _ if before.status.is_final() => self.routine_entry("retried it"),
+            _ if before.status.is_final() || before.facts().is_parked() => self.routine_entry("retried it"),
             TaskState::Scheduled => self.routine_entry("snoozed it").quoting(self.task.note.as_deref()),
             TaskState::Paused => self.impersonal_entry("It's paused"),
             TaskState::Ready if previous == TaskState::Paused => self.impersonal_entry("It's no longer paused"),

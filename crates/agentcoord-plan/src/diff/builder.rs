@@ -80,14 +80,14 @@ impl<'a> DiffBuilder<'a> {
                 };
                 Vec::from_iter(is_queued.then_some(Edit::Cancel(cancel)))
             }
-            Decision::Resume => vec![Edit::Requeue(RedriveTask { key })],
+            Decision::Resume => vec![Edit::Requeue(RedriveTask::new(key))],
             Decision::Complete => {
                 if state == ItemState::Cancelled {
                     self.record(Mismatch::CancelledButAwaited, name);
                 }
 
                 // Only a task in the queue can be completed.
-                let requeue = (!is_queued).then(|| Edit::Requeue(RedriveTask { key: key.clone() }));
+                let requeue = (!is_queued).then(|| Edit::Requeue(RedriveTask::new(key.clone())));
                 let note = Some(format!("{} in {}", state.name(), self.file));
                 requeue
                     .into_iter()

@@ -203,7 +203,7 @@ fn handle_reopened_issue(number: u32, task: &Keyed<TaskRecord>, reporter: &dyn R
     let task_id = task.key.clone();
 
     match task.status {
-        TaskStatus::Cancelled => Some(Edit::Requeue(RedriveTask { key: task_id })),
+        TaskStatus::Cancelled => Some(Edit::Requeue(RedriveTask::new(task_id))),
         TaskStatus::Completed => {
             reporter.warn(&Warning::IssueReopened { number, task_id });
             None

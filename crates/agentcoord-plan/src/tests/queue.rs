@@ -149,7 +149,7 @@ async fn a_new_task_waits_for_a_dependency_that_failed_and_ticking_never_requeue
     assert!(workspace.notes.take().contains("tasks retry"));
 
     let key = workspace.task("a").await.key;
-    workspace.run(RedriveTask { key }).await;
+    workspace.run(RedriveTask::new(key)).await;
     workspace.import(ticked).await;
     assert_eq!(workspace.claimable().await, ["b"]);
 }

@@ -134,7 +134,7 @@ pub async fn drop_result(
 /// item that could be removed instead.
 pub async fn make_cancellable(connection: &Connection, actor: &Actor, task: &Task) -> Result<()> {
     if task.facts().is_follow_up() && matches!(task.status, TaskStatus::Failed | TaskStatus::Dead) {
-        connection.run(actor, RedriveTask { key: task.key.clone() }).await?;
+        connection.run(actor, RedriveTask::new(task.key.clone())).await?;
     }
     Ok(())
 }

@@ -185,7 +185,7 @@ impl Subject<'_> {
     async fn retry(&mut self, key: String) -> Result<()> {
         let invocation = self.context.invocation;
         let actor = invocation.principal(IfUnknown::Register).await?.actor;
-        match invocation.connection().await?.run(&actor, RedriveTask { key }).await {
+        match invocation.connection().await?.run(&actor, RedriveTask::new(key)).await {
             // Someone else may have just retried it.
             Ok(_) | Err(agentcoord::Error::WrongState { .. }) => self.refresh().await,
             Err(error) => Err(error.into()),

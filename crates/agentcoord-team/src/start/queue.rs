@@ -177,7 +177,7 @@ impl Writer<'_> {
 
         let key = task.key.clone();
         if entry.outcome.is_none() && task.status.is_final() {
-            self.connection.run(&self.actor, RedriveTask { key }).await?;
+            self.connection.run(&self.actor, RedriveTask::new(key)).await?;
         } else if entry.is_done() && !task.status.is_final() && task.session.is_none() {
             let note = Some("the run's record has it as done".to_owned());
             self.connection.run(&self.actor, SettleTask { key, note }).await?;

@@ -305,7 +305,7 @@ impl TestClient {
 
     /// Retries a finished task.
     pub async fn redrive(&self, key: &str) -> Result<TaskChanged> {
-        self.run(RedriveTask { key: key.to_owned() }).await
+        self.run(RedriveTask::new(key.to_owned())).await
     }
 
     /// Releases a claimed task.

@@ -162,6 +162,7 @@ impl Generator {
             reason: "no luck".to_owned(),
             retry,
             chance,
+            is_refusal: false,
             audit: "{\"decision_type\":\"dead_letter\"}".to_owned(),
         };
         (body, actor)
@@ -361,7 +362,7 @@ impl Generator {
             34..38 => {
                 let actor = self.pick_actor();
                 let key = self.pick_task();
-                self.encode(actor, RedriveTask { key })
+                self.encode(actor, RedriveTask::new(key))
             }
             38..42 => self.turn(),
             42..45 => self.update(),

@@ -122,7 +122,7 @@ impl Generator {
         Some(match self.random.below(32) {
             0..3 => self.encode(actor, CancelTask::new(waiting?, None)),
             3 => self.encode(actor, CancelTask::new(any?, None)),
-            4..8 => self.encode(actor, RedriveTask { key: stopped? }),
+            4..8 => self.encode(actor, RedriveTask::new(stopped?)),
             8..10 => self.encode(actor, RestartTask { key: waiting? }),
             10 => self.encode(actor, RestartTask { key: stopped? }),
             11 => self.encode(actor, RestartTask { key: any? }),

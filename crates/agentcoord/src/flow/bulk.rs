@@ -39,9 +39,9 @@ impl CoordinationClient {
         self.cancel_selection(&selection.into(), reason).await
     }
 
-    /// [Retries](Self::retry_task) the failed and dead tasks in a selection, in the order in which they were created,
-    /// and returns their short IDs. It skips those that a person has rejected, unless you select them by their
-    /// [error](TaskSelection::error).
+    /// [Retries](Self::retry_task) the failed, dead and parked tasks in a selection, in the order in which they were
+    /// created, and returns their short IDs. It skips those that a person has rejected, unless you select them by their
+    /// [error](TaskSelection::error). It also skips any that `retry_task` refuses, and logs a warning for each.
     ///
     /// ```
     /// use agentcoord::flow::{TaskScope, TaskSelection};
@@ -78,9 +78,12 @@ impl CoordinationClient {
 
         let mut retried = Vec::new();
         for task in selection.list_retriable(&self.store().await?).await? {
-            let retry = Retry::Resume(task.key.clone());
-            if connection.retry_if_selected(self.actor(), selection, retry).await? {
-                retried.push(task.key);
+            let retry = Retry::Continue(RedriveTask::new(task.key.clone()));
+            match connection.retry_if_selected(self.actor(), selection, retry).await {
+                Ok(true) => retried.push(task.key),
+                Ok(false) => {}
+                Err(error) if error.is_unsafe_retry() => tracing::warn!("skipped a task: {error}"),
+                Err(error) => return Err(error),
             }
         }
         Ok(retried)
@@ -92,7 +95,7 @@ impl CoordinationClient {
 #[non_exhaustive]
 pub enum Retry {
     /// From the call that failed.
-    Resume(String),
+    Continue(RedriveTask),
     /// From the start.
     Restart(String),
     /// From an earlier step.
@@ -157,9 +160,8 @@ impl Connection {
     /// Retries a task that a selection has listed, unless it no longer matches. Returns whether it did.
     #[boxed]
     pub async fn retry_if_selected(&self, actor: &Actor, selection: &TaskSelection, retry: Retry) -> Result<bool> {
-        let (Retry::Resume(key) | Retry::Restart(key) | Retry::Redo(key, _)) = &retry;
-        let current = selection.reread(&self.store().await?, key).await?;
-        if !current.is_some_and(|task| task.status.is_retriable()) {
+        let (Retry::Continue(RedriveTask { key, .. }) | Retry::Restart(key) | Retry::Redo(key, _)) = &retry;
+        if !selection.is_still_retriable(&self.store().await?, key).await? {
             return Ok(false);
         }
         has_applied(self.retry_task(actor, retry).await)
@@ -169,7 +171,7 @@ impl Connection {
     #[boxed]
     pub async fn retry_task(&self, actor: &Actor, retry: Retry) -> Result<()> {
         match retry {
-            Retry::Resume(key) => return self.run(actor, RedriveTask { key }).await.map(drop),
+            Retry::Continue(request) => return self.run(actor, request).await.map(drop),
             Retry::Restart(key) => self.run(actor, RestartTask { key }).await?,
             Retry::Redo(_, request) => self.run(actor, request).await?,
         };

@@ -131,7 +131,35 @@ impl TaskSelection {
             let mut sites = store.failure_sites(&records).await?.into_iter();
             tasks.retain(|_| sites.next().is_some_and(|site| !site.is_rejected));
         }
+
+        // Any number of tasks can be blocked, so they're only worth listing if some are parked.
+        if store
+            .parked_records()
+            .await?
+            .iter()
+            .any(|task| self.matches_parked(task))
+        {
+            let scope = Self::any_of(self.scopes.clone());
+            let blocked = scope.list(store, &[TaskStatus::Blocked]).await?;
+            tasks.extend(blocked.into_iter().filter(|task| self.matches_parked(task)));
+            tasks.sort_by_key(|task| task.seq);
+        }
         Ok(tasks)
+    }
+
+    /// Returns whether a retry still applies to a task that was listed for one.
+    pub(super) async fn is_still_retriable(&self, store: &Store, key: &String) -> Result<bool> {
+        let task = store.task_records(slice::from_ref(key)).await?.pop().flatten();
+        Ok(task
+            .is_some_and(|task| self.matches_parked(&task) || (task.status.is_retriable() && self.matches(key, &task))))
+    }
+
+    fn matches_parked(&self, task: &TaskRecord) -> bool {
+        let has_text = |text: &String| error_matches(task.error.as_deref().unwrap_or_default(), text);
+        task.facts().is_parked()
+            && !self.is_dead_only
+            && self.cause.is_none()
+            && self.error.as_ref().is_none_or(has_text)
     }
 
     async fn list(&self, store: &Store, statuses: &[TaskStatus]) -> Result<Vec<Task>> {

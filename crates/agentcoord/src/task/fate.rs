@@ -47,7 +47,7 @@ pub enum Fate {
     Retried(String, Duration),
     /// The task's last attempt failed for this reason.
     Dead(String),
-    /// The task failed for this reason, and retrying wouldn't help.
+    /// The task failed for this reason, and retrying wouldn't help. It may have been parked for a person.
     Failed(String),
     /// The task returns to the queue after this delay, and the attempt didn't count.
     Released(Duration),
@@ -254,6 +254,7 @@ impl Task {
             _ if !is_by_holder => Fate::lost("it was taken away"),
             TaskStatus::Completed => Fate::Completed,
             TaskStatus::Failed => Fate::Failed(reason),
+            _ if record.facts().is_parked() => Fate::Failed(reason),
             TaskStatus::Dead => Fate::Dead(reason),
             // The holder has left the task unfinished. A failure counts as an attempt, unlike a release or a snooze.
             _ if record.failed_attempts > claimed.failed_attempts => Fate::Retried(reason, self.max_retry_delay()),

@@ -438,7 +438,10 @@ impl Task {
         let audit = Entry::dead_letter(agent, &task.key, &task.title, failure.reason()).encode()?;
 
         let reason = failure.reason().to_owned();
-        Ok(Some(FailTask::new(self.key(), self.token(), reason, retry, audit)))
+        Ok(Some(FailTask {
+            is_refusal: failure.refused_call().is_some(),
+            ..FailTask::new(self.key(), self.token(), reason, retry, audit)
+        }))
     }
 
     /// Returns the task to the queue after `delay`, without counting the attempt. A worker's handler can also return

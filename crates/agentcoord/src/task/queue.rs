@@ -180,23 +180,34 @@ impl CoordinationClient {
         Ok(())
     }
 
-    /// Retries a failed, cancelled or dead task, by returning it to the queue with a full set of attempts. Returns its
+    /// Retries a failed, cancelled, dead or parked task, by returning it to the queue with a full set of attempts. Returns its
     /// new status.
     ///
     /// It keeps its [saved steps](Task::step). If a denied request ended it, it asks again, and if failed subtasks
     /// did, it retries them.
     ///
     /// # Errors
-    /// `NotFound` if the task doesn't exist, or `WrongState` if it's completed or hasn't finished yet.
+    /// `NotFound` if the task doesn't exist, or `WrongState` if it's completed or hasn't finished yet. `Refused` if its
+    /// key has passed to a newer task, or if a cleanup or a later step may have undone its steps.
     pub async fn retry_task(&self, id: &str) -> Result<TaskStatus> {
-        Ok(self.run(RedriveTask { key: id.to_owned() }).await?.status)
+        Ok(self.run(RedriveTask::new(id.to_owned())).await?.status)
+    }
+
+    /// Like [`CoordinationClient::retry_task`], but builds on the saved steps even if they may have been undone. It also
+    /// accepts a call that a replay has taken for a renamed step.
+    ///
+    /// # Errors
+    /// The same as `retry_task`, except that undone steps aren't refused.
+    pub async fn resume_task(&self, id: &str) -> Result<TaskStatus> {
+        Ok(self.run(RedriveTask::resuming(id.to_owned())).await?.status)
     }
 
     /// Like [`CoordinationClient::retry_task`], but forgets the task's saved steps, and cancels its pending request and
     /// unfinished subtasks. This also works on a task that's waiting.
     ///
     /// # Errors
-    /// `NotFound` if the task doesn't exist, or `WrongState` if it isn't waiting, failed, cancelled or dead.
+    /// `NotFound` if the task doesn't exist, or `WrongState` if it isn't waiting, parked, failed, cancelled or dead.
+    /// `Refused` if its key has passed to a newer task.
     pub async fn restart_task(&self, id: &str) -> Result<TaskStatus> {
         let restarted = self.run(RestartTask { key: id.to_owned() }).await?;
         self.connection().finish_cancelling().await;

@@ -190,6 +190,9 @@ impl Follower<'_> {
             },
             TaskState::Ready | TaskState::Scheduled => "It's waiting for an agent.".to_owned(),
             TaskState::Paused => "It's paused.".to_owned(),
+            TaskState::Blocked if task.facts().is_parked() => {
+                format!("It's parked: {}", task.error.as_deref().unwrap_or_default())
+            }
             TaskState::Blocked if is_over(detail) => {
                 "It can't start, because a task that it needs didn't finish.".into()
             }

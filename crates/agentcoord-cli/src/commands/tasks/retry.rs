@@ -3,7 +3,6 @@
 use std::collections::HashSet;
 
 use agentcoord::Error;
-use agentcoord::core::ids::{Id, SHORT_ID};
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::{RedriveTask, Task};
 use agentcoord::core::workflow::RestartTask;
@@ -22,12 +21,20 @@ use crate::operations::tasks::scope::select_tags;
 use crate::output::text::{count, task_label};
 use crate::output::{Answer, IntoAnswer, Page, Render, Total, items};
 
+/// How many of the skipped tasks are explained. JSON has them all.
+const MAX_LISTED_SKIPS: usize = 5;
+
 /// Arguments for `tasks retry`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 #[command(after_help = "\
 A retry keeps the task's saved steps, and resumes at the call that failed. If an approval was denied, the task asks \
-for it again with the same draft. If subtasks failed, they're retried. To redo more, use --from-step or --from-start.
+for it again with the same draft. If subtasks failed, they're retried. To redo more, use --from-step or --from-start. A retry also \
+continues a task that was parked because its code had changed.
+
+If a cleanup or a later step may have undone the saved steps, you have to choose --from-start, --from-step or --resume. \
+A task whose key has passed to a newer task can't be retried at all. When you select tasks with a filter, such tasks are \
+skipped.
 
 If an ID or step is unknown, no task is retried. If a task can't be retried because it's unfinished or completed, the others are \
 still retried, and the exit code is 5.
@@ -41,7 +48,7 @@ pub(crate) struct Args {
     /// Retry every dead task: those that ran out of attempts or lost too many workers
     #[arg(long, conflicts_with = "ids")]
     dead: bool,
-    /// Retry the failed and dead tasks whose error contains this text, in which `*` matches anything
+    /// Retry the failed, dead and parked tasks whose error contains this text, in which `*` matches anything
     #[arg(long, value_name = "TEXT", value_parser = bulk::parse_filter, allow_hyphen_values = true, conflicts_with = "ids")]
     error: Option<String>,
     /// Retry this task, and the others that have failed in the same way within the last day
@@ -50,11 +57,11 @@ pub(crate) struct Args {
     /// Don't ask before retrying the tasks that --error, --group, --like or --tag selects
     #[arg(long, short)]
     yes: bool,
-    /// Retry the failed and dead tasks with this tag, skipping rejected ones unless you add --error; repeat to match
+    /// Retry the failed, dead and parked tasks with this tag, skipping rejected ones unless you add --error; repeat to match
     /// any of several
     #[arg(long = "tag", value_name = "TAG", conflicts_with = "ids")]
     tags: Vec<String>,
-    /// Retry the failed and dead tasks in this group, skipping rejected ones unless you add --error
+    /// Retry the failed, dead and parked tasks in this group, skipping rejected ones unless you add --error
     #[arg(long, value_name = "NAME", conflicts_with_all = ["ids", "tags"])]
     group: Option<String>,
     /// Forget the saved steps, and cancel the task's pending approval and unfinished subtasks. This also works on a
@@ -64,24 +71,44 @@ pub(crate) struct Args {
     /// Like --from-start, but only forget this step or wait, and everything that was saved after it
     #[arg(long, value_name = "NAME", conflicts_with = "from_start")]
     from_step: Option<String>,
+    /// Keep the saved steps even if they may have been undone, and accept a call that was taken for a renamed step
+    #[arg(long, conflicts_with_all = ["from_start", "from_step"])]
+    resume: bool,
 }
 
 /// The tasks that were retried.
 #[derive(Debug, Serialize)]
 struct View {
     items: Vec<TaskView>,
+    /// The selected tasks whose retry would have built on undone or outdated work.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    skipped: Vec<Skipped>,
     /// Whether they were counted first, in which case there may be too many to list.
     #[serde(skip)]
     is_bulk: bool,
 }
 
+#[derive(Debug, Serialize)]
+struct Skipped {
+    id: String,
+    reason: String,
+}
+
 impl Render for View {
     fn table(&self, page: &mut Page) {
-        if self.is_bulk {
-            return page.line(format!("retried {}", count(self.items.len() as u64, "task")));
+        if self.is_bulk || (self.items.is_empty() && !self.skipped.is_empty()) {
+            page.line(format!("retried {}", count(self.items.len() as u64, "task")));
+        } else {
+            let grid = build_grid(&self.items, page.is_terminal()).or_line("no dead tasks");
+            page.list(grid, Total::exactly(self.items.len()), "agentcoord tasks", None);
         }
-        let grid = build_grid(&self.items, page.is_terminal()).or_line("no dead tasks");
-        page.list(grid, Total::exactly(self.items.len()), "agentcoord tasks", None);
+
+        if !self.skipped.is_empty() {
+            page.line(format!("skipped {}:", count(self.skipped.len() as u64, "task")));
+        }
+        for skipped in self.skipped.iter().take(MAX_LISTED_SKIPS) {
+            page.line(format!("  {}", skipped.reason));
+        }
     }
 
     items!(|task| task.id.clone());
@@ -90,7 +117,8 @@ impl Render for View {
 /// Returns failed, cancelled or dead tasks to the queue, and resets their attempt counts.
 ///
 /// # Errors
-/// `NOT_FOUND` for an unknown task, or `WRONG_STATE` if one is unfinished or completed.
+/// `NOT_FOUND` for an unknown task, `WRONG_STATE` if one is unfinished or completed, or `REFUSED` if its retry would build
+/// on undone or outdated work.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
 
@@ -113,11 +141,14 @@ async fn retry_one(context: &Context, actor: &Actor, id: &str, args: &Args) -> R
         context.connection().await?.finish_cancelling().await;
         restarted
     } else {
-        change_task(context, actor, &known.key, |key| RedriveTask { key }).await
+        change_task(context, actor, &known.key, |key| RedriveTask {
+            key,
+            resume: args.resume,
+        })
+        .await
     };
     let retried = retried.map_err(|error| suggest_alternatives(error, &known))?;
 
-    warn_about_cleanups(context, args, [&known.id]).await?;
     if retried.task.facts().is_part_of_run() {
         note_how_to_continue(context, &retried.task).await;
     }
@@ -152,12 +183,15 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
         retries.push(match &args.from_step {
             Some(step) => Retry::Redo(key.clone(), connection.plan_redo(key, step).await?),
             None if args.from_start => Retry::Restart(key.clone()),
-            None => Retry::Resume(key.clone()),
+            None => Retry::Continue(RedriveTask {
+                key: key.clone(),
+                resume: args.resume,
+            }),
         });
     }
 
     let mut items = Vec::new();
-    let mut ids = Vec::new();
+    let mut skipped = Vec::new();
     let mut errors = Vec::new();
     for (key, retry) in keys.iter().zip(retries) {
         let retried = if args.ids.is_empty() {
@@ -167,50 +201,30 @@ async fn retry_several(context: &Context, actor: &Actor, args: Args) -> Result<V
         };
 
         match retried {
-            Ok(true) => {
-                let task = find_task(context, key).await?.task;
-                ids.push(task.id.clone());
-                items.push(task.into());
-            }
+            Ok(true) => items.push(find_task(context, key).await?.task.into()),
             Ok(false) => {}
+            Err(error) if error.is_unsafe_retry() && args.ids.is_empty() => skipped.push(Skipped {
+                id: key.clone(),
+                reason: error.to_string(),
+            }),
+            Err(error) if error.is_unsafe_retry() => errors.push(error),
             Err(error @ (Error::WrongState { .. } | Error::NotFound { .. })) => errors.push(error),
             Err(error) => return Err(report_partial_retry(&error, &errors, &items)),
         }
     }
 
-    warn_about_cleanups(context, &args, &ids).await?;
     let Some((first, others)) = errors.split_first() else {
-        return Ok(View { items, is_bulk });
+        return Ok(View {
+            items,
+            skipped,
+            is_bulk,
+        });
     };
     let error = report_partial_retry(first, others, &items);
     match first {
         Error::WrongState { id, .. } => Err(suggest_alternatives(error, &find_task(context, id).await?.task)),
         _ => Err(error),
     }
-}
-
-/// Warns once if any of these tasks resumes after steps that its cleanup may have undone.
-async fn warn_about_cleanups(
-    context: &Context,
-    args: &Args,
-    retried: impl IntoIterator<Item = &Id>,
-) -> Result<(), CliError> {
-    if args.from_start || args.from_step.is_some() {
-        return Ok(());
-    }
-
-    let store = context.store().await?;
-    for id in Vec::from_iter(retried) {
-        if store.may_have_undone_steps(id).await? {
-            context.note(&format!(
-                "task {} has had a cleanup, and keeps its saved steps. If the cleanup undid any of them, retry with \
-                 --from-start",
-                &id.as_str()[..SHORT_ID]
-            ));
-            break;
-        }
-    }
-    Ok(())
 }
 
 /// Returns the tasks to retry, once the person has agreed.

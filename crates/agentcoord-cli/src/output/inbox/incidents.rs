@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::backend::{describe_data_loss, describe_eviction, describe_full_redis, describe_refusal};
 use super::overdue::{describe_schedule, describe_tasks, describe_unserved};
 use super::row::{IncidentRow, Topic};
-use super::runs::{describe_crashes, describe_failing, describe_skipping};
+use super::runs::{describe_crashes, describe_failing, describe_parked, describe_skipping};
 use crate::clock::Stamp;
 use crate::output::needs::NeedView;
 use crate::output::text::{brief_list, count};
@@ -101,6 +101,7 @@ pub(super) fn describe(incident: &Incident) -> Option<(IncidentRow, IncidentView
         Incident::SkippingSchedule {
             schedule, state, since, ..
         } => ("skipping_schedule", None, describe_skipping(schedule, *state, *since)),
+        Incident::ParkedTasks(tasks) => ("parked_tasks", None, describe_parked(tasks)?),
         _ => return None,
     };
     let view = IncidentView {

@@ -1,13 +1,20 @@
-//! Describes work that keeps running without finishing.
+//! Describes work that keeps running without finishing, or is parked.
 
+use std::collections::BTreeSet;
+
+use agentcoord::core::task::ParkedTask;
 use agentcoord::core::time::WallMs;
 use agentcoord::flow::Schedule;
 use agentcoord::monitoring::task_state::TaskState;
+use agentcoord_system::quote::shell_quote;
 
 use super::row::{IncidentRow, Topic};
 use crate::clock::Stamp;
 use crate::output::tags::name_tag;
-use crate::output::text::brief;
+use crate::output::text::{brief, brief_list, count};
+
+/// How many of the things that parked tasks hold up are named.
+const MAX_HELD_UP: usize = 5;
 
 pub(super) fn describe_crashes(tags: &[String], worker: &str, reason: &str, crashes: &[WallMs]) -> IncidentRow {
     IncidentRow {
@@ -58,4 +65,45 @@ pub(super) fn describe_skipping(schedule: &Schedule, state: TaskState, since: Wa
         advice: format!("see why with `agentcoord tasks show {task}`, or `agentcoord tasks cancel {task}`"),
         topic: Topic::Schedule { task },
     }
+}
+
+pub(super) fn describe_parked(tasks: &[ParkedTask]) -> Option<IncidentRow> {
+    let ParkedTask {
+        id, tag, reason, since, ..
+    } = tasks.first()?;
+
+    let mut held_up = BTreeSet::new();
+    for task in tasks {
+        held_up.extend(task.group.iter().map(|name| format!("group {name}")));
+        held_up.extend(task.parent.iter().map(|id| format!("parent {id}")));
+        held_up.extend(task.successor.iter().map(|id| format!("successor {id}")));
+    }
+    let what = if held_up.is_empty() {
+        reason.clone()
+    } else {
+        format!(
+            "holding up {}: {reason}",
+            brief_list(&Vec::from_iter(held_up), MAX_HELD_UP)
+        )
+    };
+
+    let (subject, target) = match (tasks, tag) {
+        ([_], _) => (id.clone(), id.clone()),
+        (_, Some(tag)) => (count(tasks.len() as u64, "task"), format!("--tag {}", shell_quote(tag))),
+        (_, None) => (count(tasks.len() as u64, "task"), id.clone()),
+    };
+    Some(IncidentRow {
+        id: format!("parked:{}", tag.as_deref().unwrap_or_default()),
+        label: "parked",
+        subject,
+        what,
+        since: Some(Stamp(*since)),
+        advice: format!(
+            "fix the code, then `agentcoord tasks retry {target}`; `agentcoord tasks cancel {id}` runs the cleanup instead"
+        ),
+        topic: Topic::Tags {
+            tags: Vec::from_iter(tag.clone()),
+            task: Some(id.clone()),
+        },
+    })
 }

@@ -15,7 +15,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::text::count;
 use crate::ui::panes::Pane;
-use crate::ui::panes::actions::{Access, ActionKind, available_actions};
+use crate::ui::panes::actions::{Access, ActionKind, RETRY_CHOICES, available_actions};
 use crate::ui::runner::{CommandLine, CommandRunner};
 
 /// `--digest` accepts a prefix of any length, and a short one would match many actions.
@@ -149,8 +149,12 @@ async fn act_on_failures(runner: CommandRunner<'_>, form: &ActionForm) -> Result
         ),
     };
 
-    let changed = resolve_failures(runner.context(), &form.title, latest, remedy).await?;
-    Ok(render_success(success_label(kind), &count(changed, "task")))
+    let (changed, skipped) = resolve_failures(runner.context(), &form.title, latest, remedy).await?;
+    let mut summary = count(changed, "task");
+    if let Some(first) = skipped.first() {
+        summary = format!("{summary}. Skipped {}: {first}", count(skipped.len() as u64, "task"));
+    }
+    Ok(render_success(success_label(kind), &summary))
 }
 
 async fn act_on_row(
@@ -162,6 +166,7 @@ async fn act_on_row(
     // Ignore the row's state. It may have changed since the page was shown, and the command explains that best.
     let action = available_actions(show_command, None)
         .into_iter()
+        .chain(RETRY_CHOICES.into_iter().filter(|_| show_command == "tasks show"))
         .find(|action| action.kind.form_value() == form.action)
         .ok_or_else(|| CliError::invalid(format!("unknown action `{}`", form.action)))?;
 

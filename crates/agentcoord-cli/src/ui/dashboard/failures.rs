@@ -14,13 +14,14 @@ pub(super) enum Remedy<'a> {
     Cancel { reason: &'a str },
 }
 
-/// Acts on the tasks that had failed with this cause by `latest`, and haven't changed since. Returns how many.
+/// Acts on the tasks that had failed with this cause by `latest`, and haven't changed since. Returns how many, and
+/// why any retries were skipped.
 pub(super) async fn resolve_failures(
     context: &Context,
     cause: &str,
     latest: WallMs,
     remedy: Remedy<'_>,
-) -> Result<u64, CliError> {
+) -> Result<(u64, Vec<Error>), CliError> {
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
     let connection = context.connection().await?;
     let store = context.store().await?;
@@ -28,6 +29,7 @@ pub(super) async fn resolve_failures(
     let groups = backlog.failure_groups().iter().filter(|group| group.cause == cause);
 
     let mut changed = 0;
+    let mut skipped = Vec::new();
     for (key, failed_at) in groups
         .flat_map(|group| &group.tasks)
         .rev()
@@ -40,7 +42,7 @@ pub(super) async fn resolve_failures(
         }
 
         let outcome = match remedy {
-            Remedy::Retry => connection.run(&actor, RedriveTask { key }).await,
+            Remedy::Retry => connection.run(&actor, RedriveTask::new(key)).await,
             Remedy::Cancel { reason } => {
                 connection
                     .run(&actor, CancelTask::new(key, Some(reason.to_owned())))
@@ -50,11 +52,12 @@ pub(super) async fn resolve_failures(
         match outcome {
             Ok(_) => changed += 1,
             Err(Error::WrongState { .. } | Error::NotFound { .. }) => {}
+            Err(error) if error.is_unsafe_retry() => skipped.push(error),
             Err(error) => {
                 return Err(CliError::from(error).notes(vec![format!("{} had been changed", count(changed, "task"))]));
             }
         }
     }
     connection.finish_cancelling().await;
-    Ok(changed)
+    Ok((changed, skipped))
 }

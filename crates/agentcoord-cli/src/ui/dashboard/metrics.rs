@@ -122,7 +122,7 @@ async fn read_overdue_metrics(
     ])
 }
 
-fn build_incident_metrics(health: &Health) -> [Metric; 5] {
+fn build_incident_metrics(health: &Health) -> [Metric; 6] {
     let gauge = |name, help, is_match: fn(&&Incident) -> bool| {
         let count = health.incidents.iter().filter(is_match).count();
         Metric::gauge(name, help, [Sample::unlabelled(count as u64)])
@@ -152,6 +152,11 @@ fn build_incident_metrics(health: &Health) -> [Metric; 5] {
             "skipping_schedules",
             "Number of schedules that are held up by their last task.",
             |incident| matches!(incident, Incident::SkippingSchedule { .. }),
+        ),
+        gauge(
+            "parked_tags",
+            "Number of tags with tasks that are parked for a person.",
+            |incident| matches!(incident, Incident::ParkedTasks(_)),
         ),
     ]
 }

@@ -27,6 +27,9 @@ pub(in crate::ui) enum ActionKind {
     Evict,
     Revoke,
     Retry,
+    Resume,
+    Restart,
+    Redo,
     Requeue,
     Assign,
     Cancel,
@@ -44,6 +47,9 @@ impl ActionKind {
             Self::Evict => "evict",
             Self::Revoke => "revoke",
             Self::Retry => "retry",
+            Self::Resume => "resume anyway",
+            Self::Restart => "retry from the start",
+            Self::Redo => "retry from a step",
             Self::Requeue => "requeue",
             Self::Assign => "reassign",
             Self::Cancel => "cancel",
@@ -59,7 +65,7 @@ impl ActionKind {
             Self::Snooze => "l",
             Self::Evict => "e",
             Self::Revoke => "f",
-            Self::Retry => "t",
+            Self::Retry | Self::Resume | Self::Restart | Self::Redo => "t",
             Self::Requeue => "b",
             Self::Assign => "h",
             Self::Cancel => "c",
@@ -76,6 +82,9 @@ impl ActionKind {
             Self::Evict => "end",
             Self::Revoke => "free",
             Self::Retry => "try again",
+            Self::Resume => "resume",
+            Self::Restart => "from start",
+            Self::Redo => "from step",
             Self::Requeue => "back to the queue",
             Self::Assign => "hand over",
             Self::Cancel => "cancel",
@@ -96,6 +105,8 @@ pub(in crate::ui) enum Input {
     Message,
     /// The name of an agent, passed as the last argument.
     AgentName,
+    /// The name of a step, passed with `--from-step`.
+    StepName,
 }
 
 /// A command that acts on a row.
@@ -126,6 +137,7 @@ impl Action {
             // A reason may only start with a dash if it's attached to its flag.
             Some(Input::Reason) if text.starts_with('-') => flags.push(format!("-m={text}")),
             Some(Input::Reason) => flags.extend(["-m".to_owned(), text.to_owned()]),
+            Some(Input::StepName) => flags.push(format!("--from-step={text}")),
             // A lone dash would make the command read stdin.
             Some(Input::Message | Input::AgentName) => values.push(if text == "-" { "- " } else { text }),
         }
@@ -207,7 +219,7 @@ pub(in crate::ui) const ROW_TYPES: [RowType; 5] = [
                 kind: ActionKind::Retry,
                 subcommand: "tasks retry",
                 input: None,
-                states: &["failed", "dead", "cancelled", "orphaned"],
+                states: &["failed", "dead", "cancelled", "orphaned", "parked"],
             },
             Action {
                 kind: ActionKind::Requeue,
@@ -228,6 +240,7 @@ pub(in crate::ui) const ROW_TYPES: [RowType; 5] = [
                 states: &[
                     "blocked",
                     "orphaned",
+                    "parked",
                     "scheduled",
                     "pending",
                     "claimed",
@@ -247,6 +260,28 @@ pub(in crate::ui) const ROW_TYPES: [RowType; 5] = [
             input: Some(Input::Message),
             states: &["active", "waiting", "resolved"],
         }],
+    },
+];
+
+/// The other ways to retry a task, which its own page in the dashboard offers if it has saved steps.
+pub(in crate::ui) const RETRY_CHOICES: [Action; 3] = [
+    Action {
+        kind: ActionKind::Restart,
+        subcommand: "tasks retry --from-start",
+        input: None,
+        states: &[],
+    },
+    Action {
+        kind: ActionKind::Redo,
+        subcommand: "tasks retry",
+        input: Some(Input::StepName),
+        states: &[],
+    },
+    Action {
+        kind: ActionKind::Resume,
+        subcommand: "tasks retry --resume",
+        input: None,
+        states: &[],
     },
 ];
 

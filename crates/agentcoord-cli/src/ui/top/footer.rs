@@ -44,6 +44,7 @@ fn confirmation_lines(Confirmation { action, text }: &Confirmation, details: &De
             Input::Reason => "reason",
             Input::Message => "message",
             Input::AgentName => "agent",
+            Input::StepName => "step",
         };
         lines.push((Tone::Strong, format!("{label}: {}_", escape_line(text))));
     }

@@ -6,7 +6,7 @@
 //! [`Roster::Cleanups`]: crate::task::Roster::Cleanups
 
 use super::claimed::holder_name;
-use super::dependency::add_dependency;
+use super::dependency::{add_dependency, wait_for_ending};
 use super::extras::get_extras;
 use super::group;
 use super::placement::enqueue;
@@ -94,10 +94,20 @@ pub(super) fn follow_ending(
     let mut options = TaskOptions::default();
     group::choose_companion(member, &mut cleanup.tags, &mut options);
     group::enroll(txn, &new_key, &cleanup, &options)?;
+
+    // What it cleans up may still be in use by the task that had the key before.
+    if let Some(earlier_key) = &kept.predecessor
+        && let Some(earlier) = txn.get::<TaskRecord>(earlier_key)?
+        && earlier.key == task.key
+    {
+        wait_for_ending(txn, earlier_key, &earlier, &new_key, &mut cleanup)?;
+    }
+    // That task may need the group's place first.
+    let is_waiting = cleanup.waits_for.is_some();
     enqueue(txn, &new_key, cleanup)?;
 
     match member {
-        Some(member) if member.is_ordered() => group::wait_for_cleanup(txn, &member.group, &new_key),
+        Some(member) if member.is_ordered() && !is_waiting => group::wait_for_cleanup(txn, &member.group, &new_key),
         _ => Ok(()),
     }
 }

@@ -4,6 +4,7 @@
 use super::claimed::{changed_reply, end_claim, require_claim_by};
 use super::dispatch::claim_best;
 use super::ending::finish_task;
+use super::parked::{park, would_start_cleanup};
 use super::placement::enqueue;
 use super::retry::{delay_task, record_failure};
 use crate::error::{Noun, Refusal};
@@ -126,6 +127,9 @@ fn fail_task(
     // Do this before the claim ends, because the record names its agent.
     record_failure(txn, key, &mut task, &request.reason, false)?;
     task.error = Some(request.reason);
+    if request.is_refusal && would_start_cleanup(txn, &task)? {
+        return park(txn, key, task);
+    }
 
     let log = txn.get_typed::<CallLogRecord>(task.id.as_str())?;
     let attempts = log.map_or(task.attempt, |log| log.counted_attempts(task.attempt));

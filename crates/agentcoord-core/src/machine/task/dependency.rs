@@ -3,6 +3,8 @@
 //! Each dependency is a record whose state tracks the task being waited for. The dependent counts the ones that aren't
 //! done, and is unblocked when that reaches zero.
 
+use super::extras::get_extras;
+use super::group;
 use super::placement::enqueue;
 use crate::engine::LEADER;
 use crate::error::Noun;
@@ -11,7 +13,7 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::{DependencyRecord, TaskRecord};
 use crate::table::index;
-use crate::task::{DependencyState, TaskStatus};
+use crate::task::{DependencyState, TaskEnding, TaskStatus};
 
 /// Links a new task to the tasks that it depends on.
 pub(super) fn link_dependencies(
@@ -103,6 +105,9 @@ pub(in crate::machine) fn update_dependents(txn: &mut Transaction<'_>, key: &str
                 due = Some(txn.now);
                 break;
             }
+            if task.status.is_final() && release_cleanup(txn, key, &task, entry.key())? {
+                continue;
+            }
             change_dependency(txn, entry.key(), to)?;
             if is_finished_cleanup {
                 txn.delete::<DependencyRecord>(entry.key())?;
@@ -119,6 +124,61 @@ pub(in crate::machine) fn update_dependents(txn: &mut Transaction<'_>, key: &str
         txn.put(key, &task)?;
     }
     Ok(())
+}
+
+/// Makes a successor's cleanup wait for an earlier task, or for that one's cleanup once it has finished. The caller then
+/// stores the cleanup.
+pub(super) fn wait_for_ending(
+    txn: &mut Transaction<'_>,
+    earlier_key: &str,
+    earlier: &TaskRecord,
+    key: &str,
+    cleanup: &mut TaskRecord,
+) -> TransactionResult<()> {
+    let awaited = if earlier.status.is_final() {
+        get_extras(txn, earlier)?.last_cleanup
+    } else {
+        Some(earlier_key.to_owned())
+    };
+    if let Some(awaited) = awaited
+        && !txn.has_finished(&awaited)?
+    {
+        cleanup.has_dependencies = Some(true);
+        add_dependency(txn, key, cleanup, awaited, DependencyState::Open)?;
+    }
+    Ok(())
+}
+
+/// Removes a dependency on a task that has finished in any way, if the dependent is a cleanup. Returns whether it is.
+fn release_cleanup(
+    txn: &mut Transaction<'_>,
+    ended_key: &str,
+    ended: &TaskRecord,
+    edge: &str,
+) -> TransactionResult<bool> {
+    // A dependency record's key is `<dependency>/<dependent>`.
+    let (_, key) = edge.split_once('/').unwrap_or_default();
+    let dependent = txn.get::<TaskRecord>(key)?;
+    let Some(mut cleanup) = dependent.filter(|task| task.facts().cleanup_of().is_some()) else {
+        return Ok(false);
+    };
+
+    remove_dependency(txn, key, &mut cleanup, ended_key)?;
+    wait_for_ending(txn, ended_key, ended, key, &mut cleanup)?;
+    if cleanup.status != TaskStatus::Blocked || cleanup.waits_for.is_some() {
+        txn.put(key, &cleanup)?;
+        return Ok(true);
+    }
+
+    // It has a group of its own unless its task's runs in order.
+    let ending = txn.get_typed::<TaskEnding>(cleanup.id.as_str())?;
+    if let Some(name) = ending.and_then(|ending| ending.group)
+        && group::find_membership(txn, &cleanup)?.is_none()
+    {
+        group::wait_for_cleanup(txn, &name, key)?;
+    }
+    enqueue(txn, key, cleanup)?;
+    Ok(true)
 }
 
 /// Changes a dependency's state and updates its dependent.
@@ -151,6 +211,8 @@ fn change_dependency(txn: &mut Transaction<'_>, edge: &str, to: DependencyState)
 }
 
 /// Stops a task from waiting for lost dependencies that have been deleted. Returns whether it had any.
+///
+/// A cleanup drops any lost dependency, which it only has if the previous release has failed its predecessor.
 pub(super) fn drop_deleted_dependencies(
     txn: &mut Transaction<'_>,
     key: &str,
@@ -160,7 +222,7 @@ pub(super) fn drop_deleted_dependencies(
     for entry in txn.scan(&index::needs(key), limits::DEPENDENCIES)? {
         if let Some(edge) = txn.get::<DependencyRecord>(entry.key())?
             && edge.state == DependencyState::Lost
-            && txn.get::<TaskRecord>(&edge.dependency)?.is_none()
+            && (task.facts().cleanup_of().is_some() || txn.get::<TaskRecord>(&edge.dependency)?.is_none())
         {
             txn.delete::<DependencyRecord>(entry.key())?;
             count_dependency(task, edge.state, -1);

@@ -2,7 +2,7 @@
 
 use super::claimed::end_claim;
 use super::dependency::update_dependents;
-use super::{cleanup, group, successor};
+use super::{cleanup, group, parked, successor};
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
 use crate::task::{Roster, TaskStatus};
@@ -18,6 +18,7 @@ pub(super) fn finish_task(
     let needs_cleanup = status.is_retriable() && !task.status.is_final();
     let stopping = task.token.filter(|_| status == TaskStatus::Cancelled);
 
+    parked::unpark(txn, key, &task)?;
     let name = task.name.take();
     let agent = task.agent.take();
     end_claim(txn, key, &mut task)?;

@@ -3,7 +3,8 @@
 //! [`retry`] handles lost attempts, and [`dependency`] handles tasks that wait for others. [`placement`] decides
 //! where a task waits, which is in a [`line`](mod@line) if its [`group`] is full or it has been [`paused`].
 //! [`cancelling`] cancels one task or many, as [`replacing`] does, and a [`cleanup`] follows one that hasn't completed.
-//! A [`rerun`] merges into the task that had its key, or becomes its [`successor`].
+//! A [`rerun`] merges into the task that had its key, or becomes its [`successor`]. A task whose replay has refused a
+//! call may be [`parked`], and [`unsafe_retry`] keeps a retry from building on undone work.
 
 mod assign;
 mod cancel_lists;
@@ -20,6 +21,8 @@ mod extras;
 mod group;
 mod keys;
 mod line;
+mod lineage;
+mod parked;
 mod paused;
 mod pausing;
 mod placement;
@@ -28,6 +31,7 @@ mod rerun;
 mod retry;
 mod roster;
 mod successor;
+mod unsafe_retry;
 mod untagged;
 mod wait_queues;
 
@@ -53,6 +57,7 @@ use placement::leave_line;
 pub(super) use rerun::{delete_texts, supersede_if_failed};
 pub(super) use retry::{delay_task, handle_crash, redrive, requeue};
 pub(super) use successor::has_unfinished_predecessor;
+pub(super) use unsafe_retry::{find_undone, require_latest};
 
 use crate::error::Noun;
 use crate::key_table::KeyKind;

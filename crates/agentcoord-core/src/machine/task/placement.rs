@@ -5,7 +5,7 @@ use super::{group, paused};
 use crate::engine::LEADER;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
-use crate::task::{Hold, Roster, TaskStatus};
+use crate::task::{Hold, Membership, Roster, TaskStatus};
 
 /// Stores a task as blocked if it's waiting for dependencies, as scheduled if it's waiting for its start time or
 /// backoff, and otherwise as ready, unless its group or a pause holds it back.
@@ -39,9 +39,19 @@ pub(in crate::machine) fn enqueue(
         return make_ready(txn, key, task);
     }
 
-    txn.put(key, &task)?;
-    if let Some(member) = &member {
-        if group::may_wait_outside(&task, member) {
+    wait_outside(txn, key, &task, member.as_ref())
+}
+
+/// Stores a task that's blocked or scheduled. It only keeps its place in a group that runs in order.
+pub(super) fn wait_outside(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    task: &TaskRecord,
+    member: Option<&Membership>,
+) -> TransactionResult<TaskStatus> {
+    txn.put(key, task)?;
+    if let Some(member) = member {
+        if group::may_wait_outside(task, member) {
             Roster::Outside.add(txn, &member.group, key)?;
         }
         if !member.is_ordered() {

@@ -1,13 +1,17 @@
 //! Frees a key for a rerun, or merges the rerun into the key's task. Mirrors `lua/reruns.lua`.
 
+use std::collections::BTreeSet;
+
 use super::cancelling::{cancel_task, describe_cancellation};
 use super::edit::replace_description;
 use super::extras::{get_extras, put_extras};
 use super::placement::enqueue;
 use crate::error::Noun;
 use crate::key_table::KeyKind;
+use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
-use crate::record::{DependencyRecord, KeyRecord, TaskRecord};
+use crate::record::{KeyRecord, TaskRecord};
+use crate::table::index;
 use crate::task::{NewTask, TaskReason, TaskStatus};
 
 /// Frees a key, and returns the task that had it. Unless the request `queues`, a task that can still run keeps its key.
@@ -64,8 +68,8 @@ pub(super) fn merge(txn: &mut Transaction<'_>, key: &str, new: &mut NewTask, by:
     new.not_before = task
         .not_before
         .map(|start| start.min(new.not_before.unwrap_or(txn.wall)));
-    // Adding a dependency to an existing task could form a cycle, so a new task takes its place.
-    if has_new_dependency(txn, key, new)? {
+    // Changing an existing task's dependencies could form a cycle, so a new task takes its place.
+    if has_other_dependencies(txn, key, new)? {
         supersede(txn, key, task, by, "its dependencies had changed")?;
         return Ok(false);
     }
@@ -95,17 +99,26 @@ pub(super) fn merge(txn: &mut Transaction<'_>, key: &str, new: &mut NewTask, by:
     Ok(true)
 }
 
-fn has_new_dependency(txn: &mut Transaction<'_>, key: &str, new: &NewTask) -> TransactionResult<bool> {
+fn has_other_dependencies(txn: &mut Transaction<'_>, key: &str, new: &NewTask) -> TransactionResult<bool> {
+    let mut requested = BTreeSet::new();
     for id in &new.depends_on {
-        let (dependency, _) = txn.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
-        if txn
-            .get::<DependencyRecord>(&DependencyRecord::key(&dependency, key))?
-            .is_none()
-        {
+        requested.insert(txn.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?.0);
+    }
+
+    // Besides those that it has asked for, it may be waiting for its predecessor and for cleanups.
+    for entry in txn.scan(&index::needs(key), 2 * limits::DEPENDENCIES)? {
+        // A dependency record's key is `<dependency>/<dependent>`.
+        let (dependency, _) = entry.key().split_once('/').unwrap_or_default();
+        let was_requested = match txn.get::<TaskRecord>(dependency)? {
+            Some(other) if other.facts().cleanup_of().is_some() => false,
+            Some(other) => get_extras(txn, &other)?.successor.as_deref() != Some(key),
+            None => true,
+        };
+        if was_requested && !requested.remove(dependency) {
             return Ok(true);
         }
     }
-    Ok(false)
+    Ok(!requested.is_empty())
 }
 
 /// Deletes the payload and the description that came with a request.

@@ -5,7 +5,9 @@ use super::cleanup;
 use super::dependency::{drop_deleted_dependencies, update_dependents};
 use super::dispatch::make_ready;
 use super::ending::finish_task;
+use super::parked::unpark;
 use super::placement::enqueue;
+use super::unsafe_retry::{require_intact, require_latest};
 use crate::agent::PulseRecord;
 use crate::error::Noun;
 use crate::limits;
@@ -113,11 +115,15 @@ pub(in crate::machine) fn redrive(txn: &mut Transaction<'_>, request: RedriveTas
         return Ok(changed_reply(key, status));
     }
 
-    if !task.status.is_retriable() {
+    if !task.status.is_retriable() && !task.facts().is_parked() {
         return Err(wrong_state(&key, task.status, "failed, cancelled or dead"));
     }
+    require_latest(txn, &key, &task)?;
+    if !request.resume {
+        require_intact(txn, &key, &task)?;
+    }
 
-    let status = requeue(txn, &key, task)?;
+    let status = requeue(txn, &key, task, request.resume)?;
     Ok(changed_reply(key, status))
 }
 
@@ -126,7 +132,9 @@ pub(in crate::machine) fn requeue(
     txn: &mut Transaction<'_>,
     key: &str,
     mut task: TaskRecord,
+    resume: bool,
 ) -> TransactionResult<TaskStatus> {
+    unpark(txn, key, &task)?;
     cleanup::prepare_retry(txn, key, &mut task)?;
 
     // A finished task has no claim, but still has its last holder's name.
@@ -141,6 +149,6 @@ pub(in crate::machine) fn requeue(
     let status = enqueue(txn, key, task)?;
     // Dependents that had lost this dependency can wait for it again.
     update_dependents(txn, key)?;
-    txn.work.cue(Cue::Retried, key);
+    txn.work.cue(Cue::Retried { resume }, key);
     Ok(status)
 }

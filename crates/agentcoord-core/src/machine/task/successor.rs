@@ -30,6 +30,11 @@ pub(super) fn follow(
         let Some(earlier) = earlier.filter(|earlier| earlier.key == task.key) else {
             break;
         };
+        if earlier.status != TaskStatus::Completed {
+            let mut extras = get_extras(txn, &earlier)?;
+            extras.superseded_by = Some(key.to_owned());
+            put_extras(txn, &earlier, &extras)?;
+        }
         if !earlier.status.is_final() {
             link(txn, earlier_key, &earlier, key, task)?;
             break;

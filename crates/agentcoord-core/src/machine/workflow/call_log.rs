@@ -28,11 +28,15 @@ pub(in crate::machine) fn log(txn: &mut Transaction<'_>, request: SaveCallLog) -
 }
 
 /// Updates the log for a manual retry, which starts the count of attempts again.
-pub(super) fn reopen_calls(txn: &mut Transaction<'_>, task: &Id) -> TransactionResult<()> {
-    let Some(mut log) = txn.get_typed::<CallLogRecord>(task.as_str())? else {
+pub(super) fn reopen_calls(txn: &mut Transaction<'_>, task: &Id, resume: bool) -> TransactionResult<()> {
+    let stored = txn.get_typed::<CallLogRecord>(task.as_str())?;
+    let Some(mut log) = stored.or_else(|| resume.then(CallLogRecord::default)) else {
         return Ok(());
     };
     log.reopened = std::mem::take(&mut log.ended_by);
+    log.continued_call = log.refused_call.take();
+    log.is_resumed = resume;
+    log.reaction = None;
     log.refunded_attempts = 0;
     txn.put_typed(task.as_str(), &log, NEVER)
 }

@@ -76,12 +76,16 @@ pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnSubtasks) -> Transa
         .into());
     };
 
+    // A subtask may have been cleaned up since its parent was retried.
+    let log = txn.get_typed::<CallLogRecord>(task.id.as_str())?;
+    let resume = log.is_some_and(|log| log.is_resumed);
     for key in &request.retry {
         if let Some(subtask) = txn.get::<TaskRecord>(key)?
             && subtask.key == origin
             && subtask.status.is_retriable()
+            && (resume || task::find_undone(txn, key, &subtask)?.is_none())
         {
-            task::requeue(txn, key, subtask)?;
+            task::requeue(txn, key, subtask, resume)?;
         }
     }
 
@@ -126,13 +130,14 @@ pub(super) fn redo(txn: &mut Transaction<'_>, request: RedoStep) -> TransactionR
 fn start_over(txn: &mut Transaction<'_>, typed_id: &str, keep: &[String]) -> TransactionResult<(Id, TaskChanged)> {
     txn.require_principal()?;
     let (key, mut task) = txn.resolve::<TaskRecord>(Noun::Task, typed_id, |record| &record.id)?;
-    if !task.status.is_retriable() && !waits::is_waiting(txn, &key, &task)? {
+    if !task.status.is_retriable() && !task.facts().is_parked() && !waits::is_waiting(txn, &key, &task)? {
         return Err(task::wrong_state(
             &key,
             task.status,
             "waiting, failed, cancelled or dead",
         ));
     }
+    task::require_latest(txn, &key, &task)?;
 
     waits::forget_wait(txn, &key)?;
     cancellation::cancel_outstanding(txn, &key, &task.id, "restarted", keep)?;
@@ -144,7 +149,7 @@ fn start_over(txn: &mut Transaction<'_>, typed_id: &str, keep: &[String]) -> Tra
 
     let id = task.id.clone();
     task.retry_at = None;
-    let status = task::requeue(txn, &key, task)?;
+    let status = task::requeue(txn, &key, task, false)?;
     Ok((id, TaskChanged { key, status }))
 }
 
@@ -161,7 +166,7 @@ pub(super) fn follow_cues(txn: &mut Transaction<'_>) -> TransactionResult<()> {
             Cue::TargetEnded => recheck(txn, &key).map(drop)?,
             Cue::TargetRevived => waits::rewind(txn, &key)?,
             Cue::Abandoned => abandon(txn, &key, task)?,
-            Cue::Retried => record_retry(txn, &key, &task)?,
+            Cue::Retried { resume } => record_retry(txn, &key, &task, resume)?,
             Cue::Superseded => task::supersede_if_failed(txn, &key, "system")?,
         }
     }
@@ -178,11 +183,11 @@ fn abandon(txn: &mut Transaction<'_>, key: &str, mut task: TaskRecord) -> Transa
 }
 
 /// Records a manual retry among a task's steps, so that its handler repeats a wait that went badly.
-fn record_retry(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord) -> TransactionResult<()> {
+fn record_retry(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord, resume: bool) -> TransactionResult<()> {
     if let Some(origin) = task.facts().origin() {
         waits::rewind(txn, origin.task)?;
     }
-    call_log::reopen_calls(txn, &task.id)?;
+    call_log::reopen_calls(txn, &task.id, resume)?;
     if txn.scan(&steps_of(&task.id), 1)?.is_empty() {
         return Ok(());
     }

@@ -69,6 +69,13 @@ impl<'a> TaskFacts<'a> {
         tags.filter(|tag| parse_group_tag(tag).is_none()).cloned().collect()
     }
 
+    /// Returns whether the task is waiting for a person, because a replay has refused one of its calls. Nothing else
+    /// blocks a task that has no dependency or hold, so this survives a write by the previous release.
+    #[must_use]
+    pub fn is_parked(self) -> bool {
+        self.task.status == TaskStatus::Blocked && self.task.waits_for.is_none() && self.hold().is_none()
+    }
+
     /// Returns what keeps the task out of the queue, if it could otherwise run. The rules of both releases need to know,
     /// so it's in the note, which nobody else can write in this state.
     #[must_use]

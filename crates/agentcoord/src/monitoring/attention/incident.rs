@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentcoord_core::agent::{ANY_TAG, LiveWorker, TagRuns, UnservedTasks};
 use agentcoord_core::schedule::Schedule;
-use agentcoord_core::task::ReadyQueue;
+use agentcoord_core::task::{ParkedTask, ReadyQueue};
 use agentcoord_core::time::WallMs;
 use agentcoord_core::{Result, Store, boxed};
 use agentcoord_redis::{find_write_refusal, is_out_of_memory};
@@ -80,6 +80,8 @@ pub enum Incident {
         /// When that last made progress.
         since: WallMs,
     },
+    /// These tasks have the same tag, and are parked for a person. The first has waited longest.
+    ParkedTasks(Vec<ParkedTask>),
 }
 
 /// What's wrong with a workspace, and how each of its tags is doing.
@@ -104,7 +106,7 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
     let threshold = duration::millis(stuck_after);
     let is_old = |since: WallMs| now.saturating_sub(since) >= threshold;
 
-    let (mut health, workforce, workers, stored_runs, mut unserved, schedules) = tokio::try_join!(
+    let (mut health, workforce, workers, stored_runs, mut unserved, schedules, parked) = tokio::try_join!(
         biased;
         check_backend(connection, &store, now),
         store.workforce(),
@@ -112,6 +114,7 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
         store.stored_runs(),
         store.unserved_tasks(),
         store.schedules(),
+        store.parked_tasks(),
     )?;
     if health.is_frozen {
         health.tags = read_tags(&store, stored_runs, &workers, &[], now, threshold).await?;
@@ -134,6 +137,7 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
     unserved.retain(|tasks| is_old(tasks.since));
 
     let incidents = &mut health.incidents;
+    incidents.extend(group_parked(parked));
     incidents.extend(find_crash_loops(&tags, now, threshold));
     incidents.extend(unserved.into_iter().map(Incident::NoWorker));
     incidents.extend(overdue.into_iter().map(Incident::OverdueTasks));
@@ -194,6 +198,15 @@ async fn read_queues(connection: &Connection, store: &Store, workers: &[LiveWork
         tracing::debug!(%error, "could not wake the tasks that are due");
     }
     store.ready_queues().await
+}
+
+/// A deploy can park every task of one handler at once.
+fn group_parked(tasks: Vec<ParkedTask>) -> impl Iterator<Item = Incident> {
+    let mut by_tag: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for task in tasks {
+        by_tag.entry(task.tag.clone()).or_default().push(task);
+    }
+    by_tag.into_values().map(Incident::ParkedTasks)
 }
 
 fn find_crash_loops(tags: &[TagHealth], now: WallMs, threshold: u64) -> Vec<Incident> {

@@ -84,6 +84,8 @@ impl Replay {
         let waits = self.find_escaped_waits(&failure);
         self.history.set_ended_by(steps.iter().chain(&waits).cloned().collect());
 
+        let reaction = self.find_reacting_step(&waits);
+        self.history.set_reaction(reaction.clone());
         if let Some(mistake) = self.find_undo_mistake(&failure) {
             if self.context.is_strict {
                 self.history.forget_unsettled();
@@ -100,7 +102,12 @@ impl Replay {
         }
 
         let advice = match waits.first() {
-            Some(wait) => self.advise_about_denial(wait),
+            Some(wait) => reaction.map(|step| {
+                format!(
+                    "`{step}` has run since `{wait}` ended. If that undid something, retry with `--from-step` and the \
+                     step that was undone, and otherwise with `--resume`"
+                )
+            }),
             None if self.halt.is_some() => None,
             None => self.advise_about_replay(failed_step.as_deref()),
         };
@@ -149,12 +156,11 @@ impl Replay {
         ))
     }
 
-    fn advise_about_denial(&self, wait: &str) -> Option<String> {
-        let next = self.history.saved_after_denial(wait)?;
-        Some(format!(
-            "a retry asks for `{wait}` again, but `{next}` has run since. If that undid something, use `--from-step` \
-             with the step that was undone"
-        ))
+    /// Returns the step that has reacted to the denial or the timeout that ended the run.
+    fn find_reacting_step(&self, waits: &BTreeSet<String>) -> Option<String> {
+        // The steps after failed subtasks usually process the other ones' results.
+        let mut answered = waits.iter().filter(|wait| !self.history.is_subtasks(wait));
+        answered.find_map(|wait| self.history.saved_after_outcome(wait))
     }
 
     /// Says that a saved failure may be why the run went badly, since an ordinary retry won't change that.

@@ -151,11 +151,11 @@ impl Person {
             2..4 => self.send(create(job.group("chat"))).await,
             4..6 => self.send(create(job.group("chat").replace())).await,
             6..9 => self.send(create(job.key(behavior).rerun())).await,
-            9..11 => self.send(RedriveTask { key }).await,
+            9..11 => self.send(RedriveTask::new(key)).await,
             choice => {
                 self.send(CancelTask::new(key.clone(), None)).await;
                 if choice > 12 {
-                    self.send(RedriveTask { key }).await;
+                    self.send(RedriveTask::new(key)).await;
                 }
             }
         }

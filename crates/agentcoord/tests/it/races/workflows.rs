@@ -218,7 +218,7 @@ impl Supervisor {
 
         self.ledger.follow(&self.store).await;
         for key in self.ledger.find(is_stopped_report) {
-            self.send(RedriveTask { key }).await;
+            self.send(RedriveTask::new(key)).await;
         }
         let under_way = self.ledger.find(|task| is_report(task) && !task.status.is_final());
         for _ in under_way.len()..wanted {
@@ -291,7 +291,7 @@ impl Supervisor {
             Disturbance::CancelSubtask => drop(self.cancel(is_open_subtask).await?),
             Disturbance::RetrySubtask => {
                 let key = self.cancel(is_open_subtask).await?;
-                self.send(RedriveTask { key }).await?;
+                self.send(RedriveTask::new(key)).await?;
             }
             Disturbance::Restart => {
                 let key = self.pick(|task| task.facts().wait().is_some())?;

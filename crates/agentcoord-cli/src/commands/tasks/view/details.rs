@@ -28,7 +28,7 @@ pub(super) enum Audience {
 }
 
 pub(super) fn print_details(task: &TaskView, audience: Audience, page: &mut Page) {
-    page.set_state(task.status.word());
+    page.set_state(task.action_state());
     print_fields(task, audience, page);
 
     let Some(details) = &task.details else { return };
@@ -164,6 +164,12 @@ fn describe_group(task: &TaskView) -> Option<String> {
 }
 
 fn describe_wait(task: &TaskView) -> Option<String> {
+    if task.parked {
+        let id = &task.id;
+        return Some(format!(
+            "a person: `agentcoord tasks retry {id}` continues it, and cancelling runs the cleanup"
+        ));
+    }
     if let Some(turn) = task.describe_turn() {
         return Some(match (&task.held_by.behind[..], &task.held_by.wait_ahead) {
             ([], _) => turn,

@@ -31,6 +31,9 @@ use crate::operations::tags::join_tags;
 use crate::output::origin::OriginView;
 use crate::output::{Grid, Label, Stamp, Tone, ago};
 
+/// What people see as the state of a parked task, whose status is `blocked`.
+const PARKED: &str = "parked";
+
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct TaskView {
     /// The short ID.
@@ -55,6 +58,9 @@ pub(crate) struct TaskView {
     group: Option<String>,
     #[serde(skip)]
     hold: Option<Hold>,
+    /// Whether it's waiting for a person, because a replay has refused one of its calls.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    parked: bool,
     /// Only for `tasks show`.
     #[serde(flatten)]
     pub(super) held_by: HoldView,
@@ -190,6 +196,8 @@ impl From<Task> for TaskView {
             state: TaskState::of(&task),
             word: if task.facts().is_dropped() {
                 dropped::WORD
+            } else if task.facts().is_parked() {
+                PARKED
             } else {
                 TaskState::of(&task).word()
             },
@@ -202,6 +210,7 @@ impl From<Task> for TaskView {
             group: task.facts().group().map(str::to_owned),
             key: task.facts().own_key().map(str::to_owned),
             hold: task.facts().hold(),
+            parked: task.facts().is_parked(),
             held_by: HoldView::default(),
             id: key,
             title: task.title,
@@ -294,9 +303,14 @@ impl TaskView {
         }
     }
 
+    /// Returns the word that determines which actions it's offered.
+    fn action_state(&self) -> &'static str {
+        if self.parked { PARKED } else { self.status.word() }
+    }
+
     /// Returns the first line of its error, unless it has been running or waiting since.
     fn open_error(&self) -> Option<&str> {
-        let is_open = matches!(self.state, TaskState::Failed | TaskState::Dead | TaskState::Scheduled);
+        let is_open = self.parked || matches!(self.state, TaskState::Failed | TaskState::Dead | TaskState::Scheduled);
         self.error.as_ref().filter(|_| is_open)?.lines().next()
     }
 }
@@ -347,7 +361,7 @@ pub(crate) fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
             TaskView { stranded: true, .. } => Tone::Warn,
             _ => status_tone(task.status),
         };
-        grid.row(tone, cells).about("tasks show", &task.id, task.status.word());
+        grid.row(tone, cells).about("tasks show", &task.id, task.action_state());
     }
     grid
 }

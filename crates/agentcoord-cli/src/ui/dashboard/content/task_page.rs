@@ -16,7 +16,7 @@ use crate::ui::dashboard::html::story::render_task_story;
 use crate::ui::dashboard::html::stream::render_stream;
 use crate::ui::dashboard::html::tasks::{render_identity, render_payload_and_error};
 use crate::ui::dashboard::runs::TeamParts;
-use crate::ui::panes::actions::{Access, available_actions};
+use crate::ui::panes::actions::{Access, ActionKind, RETRY_CHOICES, available_actions};
 
 const SHOW_COMMAND: &str = "tasks show";
 
@@ -43,10 +43,16 @@ impl ContentLoader<'_> {
 
         let page = to_full_page(&view);
         let DetailsPage { title, body } = render_details(&page, SHOW_COMMAND, id);
-        let actions = match self.access {
+        let mut actions = match self.access {
             Access::ReadWrite => available_actions(SHOW_COMMAND, page.state()),
             Access::ReadOnly => Vec::new(),
         };
+        if let Some(retry) = actions.iter().position(|action| action.kind == ActionKind::Retry)
+            && !highlights.steps.is_empty()
+        {
+            let rest = actions.split_off(retry + 1);
+            actions.extend(RETRY_CHOICES.into_iter().chain(rest));
+        }
         let forms = ActionForms {
             show_command: SHOW_COMMAND,
             id,

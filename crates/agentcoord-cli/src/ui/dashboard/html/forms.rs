@@ -70,6 +70,9 @@ impl ActionForms<'_> {
         match input {
             Input::Reason => render_text_area("Reason (the agent will see it)"),
             Input::Message => render_text_area("Your message"),
+            Input::StepName => {
+                html! { input name="text" required placeholder="Step" aria-label="Step" autocomplete="off"; }
+            }
             Input::AgentName => html! {
                 select name="text" aria-label="Agent" {
                     @for name in self.agent_names { option value=(name) { (escape_line(name)) } }
@@ -137,7 +140,7 @@ pub(in crate::ui::dashboard) fn success_label(kind: ActionKind) -> &'static str 
         ActionKind::Snooze => "Alerts snoozed",
         ActionKind::Evict => "Evicted",
         ActionKind::Revoke => "Revoked",
-        ActionKind::Retry => "Queued for retry",
+        ActionKind::Retry | ActionKind::Resume | ActionKind::Restart | ActionKind::Redo => "Queued for retry",
         ActionKind::Requeue => "Requeued",
         ActionKind::Assign => "Reassigned",
         ActionKind::Cancel => "Cancelled",

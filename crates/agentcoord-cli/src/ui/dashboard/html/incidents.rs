@@ -92,7 +92,7 @@ fn render_group_forms(group: &FailureGroup) -> Markup {
                         @if action == CANCEL_ALL {
                             textarea name="text" required placeholder="Reason" aria-label="Reason" {}
                         } @else {
-                            p { "Each task keeps its saved steps, and resumes where it failed." }
+                            p { "Each task resumes where it failed. Those whose steps may have been undone are skipped." }
                         }
                         button.danger[action == CANCEL_ALL] { (verb) " " (tasks) } " " button type="reset" { "go back" }
                     }

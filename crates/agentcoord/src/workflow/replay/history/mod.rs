@@ -177,6 +177,7 @@ impl History {
         self.commit_order();
         self.set_ended_by(Vec::new());
         self.set_advice(None);
+        self.set_reaction(None);
         self.changes += u64::from(std::mem::take(&mut self.log.was_restarted_for_stall));
 
         if let Some(enclosing) = enclosing
@@ -219,10 +220,16 @@ impl History {
         self.record.has_stream = true;
     }
 
-    /// Returns the call that was saved next after an approval, if that was denied.
-    pub(super) fn saved_after_denial(&self, name: &str) -> Option<String> {
-        let next = self.saved.iter().skip_while(|saved| *saved != name).nth(1);
-        next.filter(|_| self.denied.contains(name)).cloned()
+    /// Returns the first call that was saved after the handler had learned how a wait went.
+    pub(super) fn saved_after_outcome(&self, name: &str) -> Option<String> {
+        let learned_at = match self.earlier.get(name) {
+            Some(wait) if wait.value.is_some() => wait.saved_at,
+            _ => u64::MAX,
+        };
+        // A step that ran beside the wait is listed after it too.
+        let is_later = |step: &&String| self.earlier.get(*step).is_none_or(|step| step.saved_at >= learned_at);
+        let following = self.saved.iter().skip_while(|saved| *saved != name);
+        following.skip(1).find(is_later).cloned()
     }
 
     /// Records that a step has succeeded, or that a wait has begun.
@@ -308,6 +315,12 @@ impl History {
         let advice = advice.unwrap_or_default();
         self.changes += u64::from(self.record.advice != advice);
         self.record.advice = advice;
+    }
+
+    /// Sets the step that may have undone earlier ones, which rules out a plain retry.
+    pub(super) fn set_reaction(&mut self, step: Option<String>) {
+        self.changes += u64::from(self.record.reaction != step);
+        self.record.reaction = step;
     }
 
     pub(super) fn set_refused_call(&mut self, call: Option<&str>) {
