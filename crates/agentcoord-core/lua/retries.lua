@@ -21,34 +21,36 @@ function task.record_failure(key, record, reason, crashed)
     })
 end
 
--- An offer that hasn't been confirmed never runs. And a worker may claim a task that has crashed before only to put it
--- back until it can run alone, so it says when it really starts one.
-function task.may_have_run(record)
+-- An offer that hasn't been confirmed never runs, and a stopping worker is killed when its platform runs out of patience.
+-- A worker may also claim a task that has crashed before only to put it back until it can run alone, so it says when it
+-- really starts one.
+function task.may_be_to_blame(record)
     if record.offer then
         return false
-    elseif record.session and record.crashes > 0 and record.status == 'claimed' then
-        local pulse = get('pulse', record.session)
-        return not (pulse and pulse.worker and pulse.worker.report.marks_restarts)
     end
-    return true
+    local pulse = record.session and get('pulse', record.session)
+    local report = pulse and pulse.worker and pulse.worker.report or {}
+
+    local is_unstarted = report.marks_restarts and record.crashes > 0 and record.status == 'claimed'
+    return not is_unstarted and not report.is_stopping
 end
 
 -- Handles a task that has lost its worker. It returns to its place in the queue immediately, or is dead if this has
--- happened too often. It doesn't count as a crash if the task can't have been running, or if a person evicted the agent.
+-- happened too often. It doesn't count as a crash if the task can't be to blame, or if a person evicted the agent.
 function task.handle_crash(key, reason, evicted)
     local record = edit('task', key)
     if not record then
         return
     end
 
-    local may_have_run = task.may_have_run(record)
-    if may_have_run then
+    local may_be_to_blame = task.may_be_to_blame(record)
+    if may_be_to_blame then
         task.record_failure(key, record, reason, true)
         record.crashes = record.crashes + (evicted and 0 or 1)
     end
     record.attempt = math.max(0, record.attempt - 1)
 
-    if not may_have_run or record.crashes < limits.MAX_CRASHES then
+    if not may_be_to_blame or record.crashes < limits.MAX_CRASHES then
         task.end_claim(key, record)
         return task.make_ready(key, record)
     end

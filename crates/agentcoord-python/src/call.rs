@@ -5,11 +5,12 @@ use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker, ready};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use pyo3::IntoPyObjectExt;
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
+use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
@@ -17,6 +18,9 @@ use crate::error::CallError;
 use crate::inbox::{FinishedCalls, Inbox};
 use crate::interpreter::{to_object, without_collector};
 use crate::runtime::{Owned, lock, runtime};
+
+/// How often a thread that can't enter the runtime checks on an operation.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Converts an operation's outcome while holding the GIL.
 type Outcome = Box<dyn FnOnce(Python<'_>) -> PyResult<Py<PyAny>> + Send>;
@@ -47,6 +51,18 @@ impl Operation {
             Poll::Ready(())
         })
         .await;
+    }
+
+    /// Returns whether it has stopped in time.
+    fn sleep_until_stopped(&self, timeout: Duration) -> bool {
+        let started = Instant::now();
+        while !self.has_stopped.load(Ordering::Acquire) {
+            if started.elapsed() >= timeout {
+                return false;
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        true
     }
 
     fn take(&self) -> State {
@@ -188,6 +204,12 @@ impl CallHandle {
         }
 
         let timeout = Duration::try_from_secs_f64(timeout).unwrap_or(Duration::MAX);
+        if is_thread_exiting() {
+            let operation = Arc::clone(operation);
+            self.move_to_runtime(py, None)?;
+            return Ok(py.detach(|| operation.sleep_until_stopped(timeout)));
+        }
+
         let is_in_background = self.task.is_some();
         let finish = async || {
             if is_in_background {
@@ -246,6 +268,12 @@ impl CallHandle {
         self.operation = None;
         Ok(())
     }
+}
+
+/// Returns whether this thread has lost the thread-local variables that it needs to enter the runtime. uWSGI runs Python's
+/// exit handlers at that point.
+fn is_thread_exiting() -> bool {
+    Handle::try_current().is_err_and(|error| error.is_thread_local_destroyed())
 }
 
 fn no_outcome() -> PyErr {

@@ -10,7 +10,7 @@ use pyo3::prelude::*;
 use pyo3::types::IntoPyDict;
 
 use crate::convert::moment;
-use crate::interpreter::{instantiate, without_collector};
+use crate::interpreter::{instantiate, read_context_variable, without_collector};
 
 /// An error, along with the conflicting lock if there is one.
 #[derive(Debug)]
@@ -103,10 +103,16 @@ impl CallError {
             } => held(py, id, holder.as_ref(), is_own),
             Error::Deadlock { .. } => exception(py, "Deadlock", &text, &[]),
             Error::Stale {
-                noun: Noun::Session, ..
+                noun: Noun::Session,
+                id,
+                ..
             } => exception(
                 py,
-                "SessionEnded",
+                if stops_handler(py, id) {
+                    "SessionLost"
+                } else {
+                    "SessionEnded"
+                },
                 "the session has ended, along with its locks and claims",
                 &[],
             ),
@@ -119,7 +125,8 @@ impl CallError {
                     ("id", Some(id)),
                     ("owner", owner.as_deref()),
                 ];
-                exception(py, "LeaseLost", &text, &fields)
+                let class = if stops_handler(py, id) { "TaskLost" } else { "LeaseLost" };
+                exception(py, class, &text, &fields)
             }
             Error::Invalid { field, given, allowed } => {
                 // The backticks are only there for the message.
@@ -162,7 +169,22 @@ pub(crate) fn raise(py: Python<'_>, error: Error) -> PyErr {
 /// Returns the exception for using a session that has ended.
 pub(crate) fn ended(py: Python<'_>, why: &str) -> PyErr {
     let text = format!("{why}; open a new one with CoordinationClient.session(...)");
-    exception(py, "SessionEnded", &text, &[])
+    let class = if stops_handler(py, "") {
+        "SessionLost"
+    } else {
+        "SessionEnded"
+    };
+    exception(py, class, &text, &[])
+}
+
+/// Returns whether the caller is a worker's handler that has lost its task, given that it has lost whatever has this ID.
+fn stops_handler(py: Python<'_>, id: &str) -> bool {
+    let ask = || {
+        let task = read_context_variable(py, "handled_task")?;
+        Ok(!task.is_none() && task.call_method1("is_lost_with", (id,))?.is_truthy()?)
+    };
+    // This fails in a forked child, which isn't the handler.
+    without_collector(py, ask).unwrap_or(false)
 }
 
 /// Returns the exception for using a session, or anything that came from it, in a forked process.

@@ -320,13 +320,28 @@ impl Task {
         Ok(*self.claim.get(py)?.is_lost.borrow())
     }
 
+    /// Returns whether the task has been taken from its handler, given that the task, session or lock with this ID has
+    /// been. The worker may not have noticed yet.
+    fn is_lost_with(&self, py: Python<'_>, id: &str) -> PyResult<bool> {
+        let claim = self.claim.get(py)?;
+        let is_own = id == self.id || id == claim.client().session_id().as_str();
+        let is_being_handled = lock(&claim.hold).is_some();
+        Ok(*claim.is_lost.borrow() || (is_being_handled && (is_own || claim.client().is_lost())))
+    }
+
+    /// Whether a stopping worker has ended the handler's run.
+    #[getter]
+    fn is_handed_over(&self, py: Python<'_>) -> bool {
+        self.claim.get(py).is_ok_and(|claim| claim.task.is_handed_over())
+    }
+
     /// Whether the program has finished the task.
     #[getter]
     fn has_ended(&self, py: Python<'_>) -> PyResult<bool> {
         Ok(self.claim.get(py)?.has_ended())
     }
 
-    /// Whether a wait has ended the handler's run.
+    /// Whether a wait or a handover has ended the handler's run.
     #[getter]
     fn is_suspended(&self, py: Python<'_>) -> bool {
         self.claim.get(py).is_ok_and(|claim| claim.task.is_suspended())

@@ -34,6 +34,9 @@ const MAX_CONCURRENCY: usize = 1_000;
 /// How long a handler that has lost its task keeps its slot.
 const TIME_TO_STOP: Duration = Duration::from_secs(2);
 
+/// How long the handlers get after SIGTERM, unless `grace` is finite. Kubernetes and ECS allow 30 seconds in all.
+const DEFAULT_TERMINATION_GRACE: Duration = Duration::from_secs(20);
+
 /// What Python should do next.
 #[derive(IntoPyObject)]
 enum Order {
@@ -208,6 +211,7 @@ struct Running {
     /// Holds the worker's one task, which is aborted when this is dropped.
     run: Mutex<JoinSet<agentcoord::Result<WorkerSummary>>>,
     phase: watch::Sender<Phase>,
+    is_stopping: Arc<AtomicBool>,
     fates: Fates,
 }
 
@@ -231,13 +235,28 @@ struct Options {
 }
 
 impl Options {
+    /// SIGKILL follows sooner or later, so there's no point in waiting without a limit.
+    fn termination_grace(&self) -> agentcoord::Result<Duration> {
+        if self.grace.is_finite() {
+            time_limit("grace", self.grace)
+        } else {
+            Ok(DEFAULT_TERMINATION_GRACE)
+        }
+    }
+
     fn configure(
         self,
         client: &CoordinationClient,
         phase: &watch::Sender<Phase>,
     ) -> agentcoord::Result<agentcoord::worker::Worker> {
         let grace = time_limit("grace", self.grace)?;
-        let releasing = reach(phase.subscribe(), Phase::Releasing);
+        let termination_grace = self.termination_grace()?;
+        let terminating = reach(phase.subscribe(), Phase::Terminating);
+        let released = reach(phase.subscribe(), Phase::Releasing);
+        let releasing = async move {
+            terminating.await;
+            tokio::time::timeout(termination_grace, released).await.unwrap_or(());
+        };
 
         let mut timeouts = Vec::new();
         for (tag, timeout) in self.timeouts {
@@ -310,7 +329,9 @@ pub(crate) struct NativeWorker {
 
 impl NativeWorker {
     fn advance(&self, py: Python<'_>, to: Phase) -> PyResult<()> {
-        self.running.get(py)?.phase.send_modify(|now| *now = to.max(*now));
+        let running = self.running.get(py)?;
+        running.is_stopping.store(true, Ordering::Relaxed);
+        running.phase.send_modify(|now| *now = to.max(*now));
         Ok(())
     }
 }
@@ -322,13 +343,13 @@ impl NativeWorker {
         let writer = session.writer(py)?;
         let concurrency = options.concurrency;
         let is_tracing = options.is_tracing;
-        // SIGKILL follows sooner or later, so waiting without a limit would only turn a deploy into a crash.
-        let termination_grace = if options.grace.is_finite() { options.grace } else { 0.0 };
+        let termination_grace = options.termination_grace().map_err(|error| raise(py, error))?;
         let phase = watch::Sender::new(Phase::Working);
         let worker = options
             .configure(&writer.first_session(), &phase)
             .map_err(|error| raise(py, error))?;
         let worker = outlive_session(py, worker, &writer)?;
+        let is_stopping = worker.stopping_flag();
 
         let fates = Fates::default();
         let recorded = fates.clone();
@@ -354,12 +375,13 @@ impl NativeWorker {
             orders: Mutex::new(orders),
             run: Mutex::new(run),
             phase,
+            is_stopping,
             fates,
         };
         let worker = Self {
             running: Owned::new(Arc::new(running)),
             concurrency,
-            termination_grace,
+            termination_grace: termination_grace.as_secs_f64(),
             abandoned,
             endings,
         };
@@ -370,6 +392,12 @@ impl NativeWorker {
     #[getter]
     fn abandoned(&self) -> u64 {
         self.abandoned.load(Ordering::Relaxed)
+    }
+
+    /// Whether its handlers are using the time that they get after SIGTERM.
+    #[getter]
+    fn is_terminating(&self, py: Python<'_>) -> PyResult<bool> {
+        Ok(*self.running.get(py)?.phase.borrow() == Phase::Terminating)
     }
 
     /// Returns how the runs have ended that were recorded since the last call.

@@ -15,7 +15,7 @@ use pyo3::types::PyString;
 use crate::call::Call;
 use crate::convert::{in_range, seconds, time_limit};
 use crate::error::CallError;
-use crate::interpreter::{from_list, to_object};
+use crate::interpreter::{from_list, read_context_variable, to_object};
 use crate::new_task::{TaskOptions, to_new_tasks};
 use crate::outcome;
 use crate::record::{Object, fields, list_of, record};
@@ -67,6 +67,7 @@ impl Step {
         let mut caller = WorkflowCaller::default();
         caller.enclosing = enclosing;
         caller.section = section;
+        caller.is_detached = read_context_variable(py, "handled_task")?.is_none();
 
         let task = task.claimed(py)?;
         let call = task

@@ -22,6 +22,7 @@ use crate::{check, limits};
 /// - `worker_says_what_holds_it_back`.
 /// - `a_tags_runs_outlast_its_workers`; `workers_that_are_lost_together_count_as_one_crash`.
 /// - `another_crash_only_counts_once_a_worker_has_restarted_the_task`, if it has said that it marks restarts.
+/// - `losing_a_worker_that_was_stopping_is_not_a_crash`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -156,6 +157,9 @@ pub struct WorkerReport {
     /// Whether the session marks a task that has lost a worker as started before it runs that task again.
     #[serde(default)]
     pub marks_restarts: bool,
+    /// Whether a worker has been told to stop, so that the process may be killed through no fault of its tasks.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_stopping: bool,
 }
 
 /// The latest [`WorkerReport`], and when it arrived.

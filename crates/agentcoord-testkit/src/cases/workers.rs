@@ -227,6 +227,29 @@ pub async fn another_crash_only_counts_once_a_worker_has_restarted_the_task(scen
     }
 }
 
+/// Checks that a task is only charged for a lost worker whose last heartbeat didn't say that it was stopping.
+pub async fn losing_a_worker_that_was_stopping_is_not_a_crash(scene: Scene) {
+    let key = scene.agent("ada").await.create_titled("deployed").await;
+
+    for (reports, crashes) in [([false, true], 0), ([true, false], 1)] {
+        let worker = scene.agent("worker").await;
+        worker.claim().await;
+        for is_stopping in reports {
+            let mut report = WorkerReport::default();
+            report.is_stopping = is_stopping;
+            let mut heartbeat = Heartbeat::default();
+            heartbeat.worker = Some(report);
+            worker.run(heartbeat).await.expect("live");
+        }
+        scene.expire_sessions().await;
+        scene.settle().await;
+
+        let task = scene.task(&key).await;
+        assert_eq!((task.crashes, task.attempt), (crashes, 0));
+        assert_eq!(task.session, None);
+    }
+}
+
 async fn read_stored_runs(scene: &Scene) -> Option<TagRuns> {
     scene.store().stored_runs().await.expect("readable").pop()
 }

@@ -30,6 +30,10 @@ pub(crate) struct Handlers {
     // Never held across an await.
     running: Mutex<HashMap<Token, Activity>>,
     changed: Notify,
+    /// Each of the session's stopping workers has a clone of this.
+    stopping: Arc<()>,
+    /// Brings the next heartbeat forward without any delay.
+    urgent: Notify,
     /// When a worker last started, or a handler last ended. It's `None` unless the session has had a worker.
     last_change: Mutex<Option<Instant>>,
     pub(crate) run_log: Mutex<RunLog>,
@@ -114,6 +118,16 @@ impl Handlers {
         *self.last_change.lock() = Some(Instant::now());
     }
 
+    /// Has the heartbeats say that a worker is stopping, until the result is dropped.
+    pub(crate) fn report_stopping(&self) -> Arc<()> {
+        let is_stopping = Arc::clone(&self.stopping);
+        // The process may be killed at any moment, but an idle worker has nothing to lose.
+        if !self.running.lock().is_empty() {
+            self.urgent.notify_one();
+        }
+        is_stopping
+    }
+
     pub(crate) fn has_had_worker(&self) -> bool {
         self.last_change.lock().is_some()
     }
@@ -134,6 +148,13 @@ impl Handlers {
 
     /// Waits until there's a change that shouldn't wait for the next regular heartbeat. This is cancel safe.
     pub(super) async fn wait_for_news(&self) {
+        tokio::select! {
+            () = self.urgent.notified() => {}
+            () = self.wait_for_unreported_change() => {}
+        }
+    }
+
+    async fn wait_for_unreported_change(&self) {
         loop {
             let oldest = self
                 .running
@@ -189,6 +210,7 @@ impl Handlers {
 
         let mut report = WorkerReport::default();
         report.marks_restarts = true;
+        report.is_stopping = Arc::strong_count(&self.stopping) > 1;
         let quiet_times = handlers.iter().map(|handler| handler.quiet_for);
         report.quiet_for = quiet_times.fold(millis(now - last_change), u64::min);
         Some(report)

@@ -62,7 +62,7 @@ pub use crate::backend::connection::streams::StreamReader;
 use crate::lock::{FileLock, LockBuilder};
 use crate::paths::path_like::PathLike;
 use crate::session::CoordinationClient;
-use crate::workflow::run::{RefusedCalls, Run, WorkerMode};
+use crate::workflow::run::{HandlerDrop, RefusedCalls, Run, WorkerMode};
 
 #[doc(inline)]
 #[rustfmt::skip]
@@ -97,6 +97,7 @@ pub struct Task {
     /// Set by the first step or wait.
     pub(crate) run: OnceLock<Arc<Run>>,
     pub(crate) refused_calls: RefusedCalls,
+    pub(crate) handler_drop: HandlerDrop,
 }
 
 impl fmt::Debug for Task {
@@ -142,6 +143,7 @@ impl Task {
             worker_mode: OnceLock::new(),
             run: OnceLock::new(),
             refused_calls: RefusedCalls::default(),
+            handler_drop: HandlerDrop::default(),
         })
     }
 

@@ -69,7 +69,11 @@ impl Handler {
             let handling = AssertUnwindSafe(async { start(Arc::clone(&handler_task), claim_lost).await });
             let returned = tokio::select! {
                 biased;
-                returned = handling.catch_unwind() => returned.unwrap_or_else(|panic| Err(Failure::from_panic(&*panic))),
+                ended = handler_task.handler_drop.run(handling.catch_unwind()) => match ended {
+                    Some(returned) => returned.unwrap_or_else(|panic| Err(Failure::from_panic(&*panic))),
+                    // The run has recorded why it ended, and that takes precedence.
+                    None => Err(Failure::put_back("the handler was dropped")),
+                },
                 halt = handler_task.wait_for_ignored_halt() => Err(halt),
             };
             handler_task.end_handler(returned).await

@@ -22,6 +22,7 @@ mod waiting;
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use agentcoord_core::task::ClaimTask;
@@ -250,8 +251,11 @@ impl Worker {
         self
     }
 
-    /// Stops claiming new tasks when `stop` resolves. Running tasks are allowed to finish, for as long as
-    /// [`Worker::grace`] permits.
+    /// Stops the worker when `stop` resolves. It claims no more tasks, and starts no more [steps](Task::step).
+    ///
+    /// Running steps finish and are saved. Each handler is then dropped at its next new step or wait, and its task
+    /// returns to the queue at no cost. A handler that makes no such call runs to its end. [`Worker::grace`] limits how
+    /// long all that can take. If the process is killed in the meantime, it doesn't count as a crash for the tasks.
     ///
     /// ```
     /// use std::time::Duration;
@@ -275,6 +279,13 @@ impl Worker {
     pub fn until(mut self, stop: impl Future<Output = ()> + Send + 'static) -> Self {
         self.until = Box::pin(stop);
         self
+    }
+
+    /// Returns the flag that keeps new steps from starting. Setting it takes effect at once, unlike [`Worker::until`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stopping_flag(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.mode.is_stopping)
     }
 
     /// Drops any running handlers and returns their tasks to the queue when `release` resolves. `release` isn't polled
@@ -381,6 +392,7 @@ impl Worker {
         let Self {
             client,
             config,
+            mode,
             succession,
             until,
             release,
@@ -406,7 +418,7 @@ impl Worker {
         }
         drop(is_working);
 
-        let shutdown = drive_shutdown(&phases, until, release);
+        let shutdown = drive_shutdown(&slots, &mode, &phases, until, release);
         tokio::pin!(shutdown);
         let mut last_session_ended = Box::pin(succession.follow_sessions(&slots).fuse());
 
@@ -454,8 +466,10 @@ impl Worker {
 }
 
 /// Advances the worker through its phases. This never returns.
-async fn drive_shutdown(phases: &Phases, until: Signal, release: Signal) {
+async fn drive_shutdown(slots: &Slots, mode: &WorkerMode, phases: &Phases, until: Signal, release: Signal) {
     until.await;
+    mode.is_stopping.store(true, Ordering::Relaxed);
+    let _is_reported = slots.client().handlers().report_stopping();
     phases.advance(Phase::Finishing);
 
     release.await;

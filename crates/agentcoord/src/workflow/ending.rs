@@ -1,18 +1,46 @@
 //! The end of a run: what the program may still do after a halt, and what the next run gets to see.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use agentcoord_core::{Error, Result, boxed, limits};
 
 use crate::task::Task;
+use crate::task::claim_check::stale_claim_error;
 use crate::task::failure::{Failure, Outcome, RetryPolicy};
 use crate::workflow::WorkflowError;
 use crate::workflow::replay::Stage;
+use crate::workflow::run::Call;
 
 impl Task {
-    /// Returns the failure that a wait or a fatal misuse has ended this run with.
+    /// Returns the failure that a wait, a fatal misuse or a handover has ended this run with.
     pub(crate) fn halt(&self) -> Option<Failure> {
-        self.run.get()?.replay().halt.clone()
+        let replay = self.run.get()?.replay();
+        if replay.is_handed_over {
+            return Some(Failure::put_back("the worker is shutting down"));
+        }
+        replay.halt.clone()
+    }
+
+    /// Ends the run at a call that's about to act, if the worker is stopping.
+    pub(super) async fn hand_over_if_stopping(&self, call: &Call) -> Result<(), WorkflowError> {
+        let worker = self.worker_mode.get();
+        let is_stopping = worker.is_some_and(|worker| worker.is_stopping.load(Ordering::Relaxed));
+        if !is_stopping || !call.wait_for_handover().await? {
+            return Ok(());
+        }
+
+        if call.is_in_rust() {
+            self.handler_drop.request().await;
+        }
+        Err(stale_claim_error(self.id()).into())
+    }
+
+    /// Returns whether a stopping worker has ended this run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_handed_over(&self) -> bool {
+        self.run.get().is_some_and(|run| run.replay().is_handed_over)
     }
 
     /// Describes the wait that has ended this run.
@@ -39,7 +67,9 @@ impl Task {
     #[doc(hidden)]
     pub fn withdraw_suspension(&self) {
         if self.is_suspended() {
-            self.run().replay().halt = None;
+            let mut replay = self.run().replay();
+            replay.halt = None;
+            replay.is_handed_over = false;
         }
     }
 

@@ -209,6 +209,7 @@ impl Task {
 
     /// Lets a call act, once the failures and the order that have led the handler to it are safely stored.
     async fn start_call(&self, call: &Call) -> Result<(), WorkflowError> {
+        self.hand_over_if_stopping(call).await?;
         call.start()?;
         let (task, kind) = (&self.detail().task.id, call.method.stored_kind());
         self.run().known.lock().expect_step(task, kind, call.name());

@@ -304,14 +304,12 @@ impl Task {
     }
 
     pub(super) async fn open_in_rust(&self, method: Method, name: &str) -> Result<Call, WorkflowError> {
+        let is_detached = !self.is_in_handlers_task();
         let caller = Caller {
             enclosing: self.enclosing_step(),
             section: self.read_enclosing(&ENCLOSING_SECTION),
-            poller: if self.is_in_handlers_task() {
-                Poller::Handler
-            } else {
-                Poller::Spawned
-            },
+            is_detached,
+            poller: if is_detached { Poller::Spawned } else { Poller::Handler },
         };
 
         let opened = self.open_call(method, name, caller);

@@ -60,7 +60,7 @@ pub(super) fn record_failure(
 /// Handles a task that has lost its worker. It goes straight back to its place in the queue, or becomes dead if this
 /// has happened too often.
 ///
-/// It doesn't count as a crash if the task can't have been running. Neither does an eviction by a person, which says
+/// It doesn't count as a crash if the task [can't be to blame](may_be_to_blame). Neither does an eviction by a person, which says
 /// nothing about the task.
 pub(in crate::machine) fn handle_crash(
     txn: &mut Transaction<'_>,
@@ -72,8 +72,8 @@ pub(in crate::machine) fn handle_crash(
         return Ok(());
     };
 
-    let may_have_run = may_have_run(txn, &task)?;
-    if may_have_run {
+    let may_be_to_blame = may_be_to_blame(txn, &task)?;
+    if may_be_to_blame {
         record_failure(txn, key, &mut task, reason, true)?;
         task.crashes += u32::from(!evicted);
     }
@@ -81,7 +81,7 @@ pub(in crate::machine) fn handle_crash(
     task.attempt = task.attempt.saturating_sub(1);
 
     // Otherwise, a task that kills its workers would pass from one to the next forever.
-    if !may_have_run || task.crashes < limits::MAX_CRASHES {
+    if !may_be_to_blame || task.crashes < limits::MAX_CRASHES {
         end_claim(txn, key, &mut task)?;
         return make_ready(txn, key, task).map(drop);
     }
@@ -93,18 +93,21 @@ pub(in crate::machine) fn handle_crash(
     finish_task(txn, key, task, TaskStatus::Dead)
 }
 
-/// An offer that hasn't been confirmed never runs. And a worker may claim a task that has crashed before only to put it
-/// back until it can run alone, so it says when it really starts one.
-fn may_have_run(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<bool> {
-    match &task.session {
-        _ if task.offer.is_some() => Ok(false),
-        Some(session) if task.crashes > 0 && task.status == TaskStatus::Claimed => {
-            let pulse = txn.get::<PulseRecord>(session.as_str())?;
-            let worker = pulse.and_then(|pulse| pulse.worker);
-            Ok(!worker.is_some_and(|worker| worker.report.marks_restarts))
-        }
-        _ => Ok(true),
-    }
+/// An offer that hasn't been confirmed never runs, and a stopping worker is killed when its platform runs out of patience.
+/// A worker may also claim a task that has crashed before only to put it back until it can run alone, so it says when it
+/// really starts one.
+fn may_be_to_blame(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<bool> {
+    let pulse = match &task.session {
+        _ if task.offer.is_some() => return Ok(false),
+        Some(session) => txn.get::<PulseRecord>(session.as_str())?,
+        None => None,
+    };
+    let Some(worker) = pulse.and_then(|pulse| pulse.worker) else {
+        return Ok(true);
+    };
+
+    let is_unstarted = worker.report.marks_restarts && task.crashes > 0 && task.status == TaskStatus::Claimed;
+    Ok(!is_unstarted && !worker.report.is_stopping)
 }
 
 pub(in crate::machine) fn redrive(txn: &mut Transaction<'_>, request: RedriveTask) -> TransactionResult<TaskChanged> {

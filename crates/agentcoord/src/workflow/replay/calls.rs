@@ -67,6 +67,7 @@ impl Replay {
             is_concurrent,
             was_concurrent: false,
             has_started: false,
+            is_held_for_handover: false,
             delivery: Delivery::NotReady,
             has_result: false,
             members: BTreeSet::new(),

@@ -53,6 +53,11 @@ impl Replay {
     }
 
     fn record_fault(&mut self, name: &str, fault: Fault, causes: &[String]) {
+        // The step has only timed out or lost a race because it was held, so nothing may follow from that.
+        if self.open.get(name).is_held_for_handover {
+            self.hand_over();
+        }
+
         let is_cancellation = matches!(fault, Fault::Cancelled { .. });
         let was_held = is_cancellation && self.cancel_delivery(name);
         if self.is_over() {

@@ -17,6 +17,7 @@
 mod calls;
 mod ending;
 mod events;
+mod handover;
 mod history;
 mod log;
 mod open_calls;
@@ -32,6 +33,7 @@ use std::fmt::Display;
 use agentcoord_system::quote::shell_quote;
 
 pub(super) use self::events::Event;
+pub(super) use self::handover::Handover;
 pub use self::history::EarlierCalls;
 pub(super) use self::history::History;
 use self::log::FailedTry;
@@ -54,6 +56,8 @@ pub(super) struct Replay {
     pub(super) stage: Stage,
     /// The wait, restart or misuse that has ended the run.
     pub(super) halt: Option<Failure>,
+    /// Whether a stopping worker has ended the run. This overrides any later halt.
+    pub(super) is_handed_over: bool,
     /// A logical clock, which advances whenever the run moves on.
     pub(super) clock: u64,
     pub(super) open: OpenCalls,
@@ -133,7 +137,7 @@ impl Replay {
 
     /// Returns whether the handler can no longer act on what happens to its calls.
     fn is_over(&self) -> bool {
-        self.halt.is_some() || self.stage >= Stage::Interrupted
+        self.halt.is_some() || self.is_handed_over || self.stage >= Stage::Interrupted
     }
 
     fn advance_clock(&mut self) -> u64 {

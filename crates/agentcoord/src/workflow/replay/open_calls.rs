@@ -59,6 +59,8 @@ pub struct Caller {
     pub enclosing: Option<String>,
     /// The innermost section whose function makes the call.
     pub section: Option<String>,
+    /// Whether it's in a thread or Tokio task of its own, which can't know its enclosing step.
+    pub is_detached: bool,
     pub(in crate::workflow) poller: Poller,
 }
 
@@ -134,6 +136,7 @@ pub(in crate::workflow) struct OpenCall {
     pub(super) was_concurrent: bool,
     /// Whether it has begun to act, which a replayed call never does.
     pub(in crate::workflow) has_started: bool,
+    pub(super) is_held_for_handover: bool,
     pub(super) delivery: Delivery,
     /// Until a step has a result, it may be tried again in the same run.
     pub(super) has_result: bool,

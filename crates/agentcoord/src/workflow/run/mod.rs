@@ -6,6 +6,8 @@ mod blockers;
 mod cache;
 mod call;
 mod delivery_gate;
+mod handler_drop;
+mod handover;
 mod held_calls;
 mod poll_watch;
 mod refused_calls;
@@ -23,6 +25,7 @@ use tokio::time::Instant;
 
 pub use self::call::Call;
 use self::delivery_gate::DeliveryGate;
+pub(crate) use self::handler_drop::HandlerDrop;
 use self::held_calls::HeldCalls;
 pub(super) use self::held_calls::TICK;
 use self::poll_watch::PollWatches;

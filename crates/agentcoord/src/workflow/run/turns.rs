@@ -25,7 +25,7 @@ impl Call {
         if turn != Turn::Now {
             self.wait_for_earlier_outcomes().await;
         }
-        if self.run.watches.is_watching(self.name()) {
+        if self.is_in_rust() {
             self.run.gate.enter().await;
         }
     }

@@ -1,6 +1,7 @@
 //! What a worker adds to the runs of its handlers.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
@@ -12,6 +13,8 @@ use super::saves::SaveBatcher;
 #[derive(Clone, Default)]
 pub(crate) struct WorkerMode {
     pub(crate) is_strict: bool,
+    /// Whether the worker has been told to stop, so that its handlers may start no new steps.
+    pub(crate) is_stopping: Arc<AtomicBool>,
     /// The Tokio task that runs the handler.
     pub(in crate::workflow) handler: Option<tokio::task::Id>,
     pub(in crate::workflow) steps: Arc<Mutex<StepCache>>,

@@ -177,6 +177,7 @@ impl Player {
         let caller = Caller {
             enclosing: name.rsplit_once('/').map(|(outer, _)| outer.to_owned()),
             section: name.rsplit_once('.').map(|(outer, _)| outer.to_owned()),
+            is_detached: self.poller == Poller::Spawned,
             poller: self.poller,
         };
         let id = self.replay.open(method, name, caller)?.id;
