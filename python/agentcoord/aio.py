@@ -22,6 +22,7 @@ from ._async.workflow import WorkflowMethods
 from ._awaiting import in_order, lane, lock_around, pending, run
 from ._bridge import parse
 from ._bridge.calls import call_site
+from ._bridge.current_task import adopted
 from ._bridge.parse import Duration, Path, Paths, Priority, Timeout, Words
 from ._definition import Definition, define
 from ._locks.unused import WarnsIfUnused
@@ -44,7 +45,7 @@ from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
 from ._workflow.telemetry import is_collecting_spans, report_sending, report_worker
 from ._workflow.unawaited import require_awaited
-from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed
+from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed, TaskLost
 from .records import LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
 
 if TYPE_CHECKING:
@@ -573,11 +574,12 @@ class CoordinationClient:
         tasks that other workers are running, and for any delayed or blocked task that this worker could still run.
 
         To stop the worker yourself, pass a `threading.Event` as `until` (an `asyncio.Event` in `agentcoord.aio`). When
-        you set the event, the worker stops claiming tasks. Running handlers then get `grace` seconds to finish before
-        their tasks are released. If this call is interrupted, the tasks are released immediately.
+        you set the event, the worker stops claiming tasks. Running steps finish, and each task returns to the queue at
+        its next new step or wait, or after `grace` seconds. If this call is interrupted, they all return immediately.
 
-        On SIGTERM, the tasks are released at once, or after `grace` if it's finite, and then the process dies. That only
-        applies on the main thread, in a program that doesn't handle the signal itself.
+        On the main thread, SIGTERM stops the worker in the same way, and allows 20 seconds unless `grace` is finite.
+        The process then exits. If a server or your program handles the signal, its handler runs too, and this call
+        returns instead. In that case, passing `until` leaves stopping the worker to you.
 
         If the worker stops with an error, it logs that as well as raising it.
         """
@@ -603,7 +605,8 @@ class CoordinationClient:
             }
 
         try:
-            with report_worker(), _sigterm.protect(lambda: _native.Worker(self._session, options)) as worker:
+            start = functools.partial(_native.Worker, self._session, options)
+            with report_worker(), _sigterm.protect(start, has_until=until is not None) as worker:
                 return await Pool(worker, surround(routes.handler, around), functools.partial(Task, self), until).run()
         finally:
             if _sigterm.is_terminating():
@@ -827,7 +830,7 @@ class Lock(WarnsIfUnused):
     ) -> None:
         try:
             await self.release()
-        except AgentCoordError:
+        except (AgentCoordError, TaskLost):
             # The error of the block says more.
             if error is None:
                 raise
@@ -899,12 +902,15 @@ class Task(WorkflowMethods):
 
     async def progress(self, note: str, percent: float | None = None) -> None:
         """Reports progress on the task, with a note and an optional percentage. A replay doesn't repeat reports."""
-        async with in_order(self):
-            await run(self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent)))
+        call = self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent))
+        with adopted(self._task):
+            async with in_order(self):
+                await run(call)
 
     async def extend(self, lease: Duration) -> None:
         """Extends the claim. `lease` is the time from now until it expires."""
-        await run(self._task.extend(parse.seconds("lease", lease)))
+        with adopted(self._task):
+            await run(self._task.extend(parse.seconds("lease", lease)))
 
     @pending
     async def lock_file(
@@ -934,7 +940,7 @@ class Task(WorkflowMethods):
 
         ending = after_block(error)
         # The block's own exception says more than a failure to record it.
-        with suppress(AgentCoordError):
+        with suppress(AgentCoordError, TaskLost):
             try:
                 await run(self._task.end(ending))
             except InvalidInput as invalid:

@@ -23,6 +23,7 @@ from ._sync.workflow import WorkflowMethods
 from ._waiting import in_order, lane, lock_around, run
 from ._bridge import parse
 from ._bridge.calls import call_site
+from ._bridge.current_task import adopted
 from ._bridge.parse import Duration, Path, Paths, Priority, Timeout, Words
 from ._definition import Definition, define
 from ._locks.unused import WarnsIfUnused
@@ -45,7 +46,7 @@ from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
 from ._workflow.telemetry import is_collecting_spans, report_sending, report_worker
 from ._workflow.unawaited import require_awaited
-from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed
+from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed, TaskLost
 from .records import LockInfo, Schedule, TaskInfo, TaskOutcome, Worked
 
 if TYPE_CHECKING:
@@ -572,11 +573,12 @@ class CoordinationClient:
         tasks that other workers are running, and for any delayed or blocked task that this worker could still run.
 
         To stop the worker yourself, pass a `threading.Event` as `until` (an `asyncio.Event` in `agentcoord.aio`). When
-        you set the event, the worker stops claiming tasks. Running handlers then get `grace` seconds to finish before
-        their tasks are released. If this call is interrupted, the tasks are released immediately.
+        you set the event, the worker stops claiming tasks. Running steps finish, and each task returns to the queue at
+        its next new step or wait, or after `grace` seconds. If this call is interrupted, they all return immediately.
 
-        On SIGTERM, the tasks are released at once, or after `grace` if it's finite, and then the process dies. That only
-        applies on the main thread, in a program that doesn't handle the signal itself.
+        On the main thread, SIGTERM stops the worker in the same way, and allows 20 seconds unless `grace` is finite.
+        The process then exits. If a server or your program handles the signal, its handler runs too, and this call
+        returns instead. In that case, passing `until` leaves stopping the worker to you.
 
         If the worker stops with an error, it logs that as well as raising it.
         """
@@ -602,7 +604,8 @@ class CoordinationClient:
             }
 
         try:
-            with report_worker(), _sigterm.protect(lambda: _native.Worker(self._session, options)) as worker:
+            start = functools.partial(_native.Worker, self._session, options)
+            with report_worker(), _sigterm.protect(start, has_until=until is not None) as worker:
                 return Pool(worker, surround(routes.handler, around), functools.partial(Task, self), until).run()
         finally:
             if _sigterm.is_terminating():
@@ -823,7 +826,7 @@ class Lock(WarnsIfUnused):
     ) -> None:
         try:
             self.release()
-        except AgentCoordError:
+        except (AgentCoordError, TaskLost):
             # The error of the block says more.
             if error is None:
                 raise
@@ -895,12 +898,15 @@ class Task(WorkflowMethods):
 
     def progress(self, note: str, percent: float | None = None) -> None:
         """Reports progress on the task, with a note and an optional percentage. A replay doesn't repeat reports."""
-        with in_order(self):
-            run(self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent)))
+        call = self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent))
+        with adopted(self._task):
+            with in_order(self):
+                run(call)
 
     def extend(self, lease: Duration) -> None:
         """Extends the claim. `lease` is the time from now until it expires."""
-        run(self._task.extend(parse.seconds("lease", lease)))
+        with adopted(self._task):
+            run(self._task.extend(parse.seconds("lease", lease)))
 
     def lock_file(
         self,
@@ -929,7 +935,7 @@ class Task(WorkflowMethods):
 
         ending = after_block(error)
         # The block's own exception says more than a failure to record it.
-        with suppress(AgentCoordError):
+        with suppress(AgentCoordError, TaskLost):
             try:
                 run(self._task.end(ending))
             except InvalidInput as invalid:

@@ -37,3 +37,14 @@ def adopt(task: Task) -> bool:
     if is_needed:
         handled_task.set(task)
     return is_needed
+
+
+@contextmanager
+def adopted(task: Task) -> Generator[None, None, None]:
+    """Does the same for another of the task's calls."""
+    has_adopted = adopt(task)
+    try:
+        yield
+    finally:
+        if has_adopted:
+            handled_task.set(None)

@@ -13,7 +13,7 @@ from .._bridge import parse
 from .._bridge.parse import Timeout
 from .._locks.unused import WarnsIfUnused
 from .._worker.thread_pool import CANCELS_HANDLERS
-from ..errors import AgentCoordError, LockHeld
+from ..errors import AgentCoordError, TaskLost, LockHeld
 
 
 class Permit(WarnsIfUnused):
@@ -49,7 +49,7 @@ class Permit(WarnsIfUnused):
     ) -> None:
         try:
             self.release()
-        except AgentCoordError:
+        except (AgentCoordError, TaskLost):
             # The block's own exception says more.
             if error is None:
                 raise

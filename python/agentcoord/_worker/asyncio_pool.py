@@ -7,7 +7,7 @@ import functools
 import inspect
 import os
 from collections.abc import AsyncGenerator, Awaitable, Callable
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, suppress
 from typing import Generic, TypeVar
 
 from .. import _native
@@ -91,13 +91,12 @@ class Pool(Generic[T]):
         stopper = asyncio.create_task(self._stop_when_asked())
         logger = asyncio.create_task(self._keep_reporting())
         try:
-            while orders := await run(self._worker.next_orders()):
-                for order in orders:
-                    if isinstance(order, int):
-                        self._cancel(order)
-                    else:
-                        self._start(order)
+            await self._carry_out_orders()
             return await run(self._worker.join())
+        except asyncio.CancelledError:
+            if self._worker.is_terminating:
+                await self._let_steps_finish()
+            raise
         finally:
             stopper.cancel()
             logger.cancel()
@@ -105,6 +104,21 @@ class Pool(Generic[T]):
                 await self._shut_down()
             finally:
                 self._reports.close()
+
+    async def _carry_out_orders(self) -> None:
+        while orders := await run(self._worker.next_orders()):
+            for order in orders:
+                if isinstance(order, int):
+                    self._cancel(order)
+                else:
+                    self._start(order)
+
+    async def _let_steps_finish(self) -> None:
+        """Waits out the time that SIGTERM allows. AnyIO repeats a cancellation at every `await`, so those are ignored."""
+        finishing = asyncio.create_task(self._carry_out_orders())
+        while not finishing.done():
+            with suppress(asyncio.CancelledError):
+                await asyncio.wait([finishing])
 
     async def _keep_reporting(self) -> None:
         while True:

@@ -14,7 +14,7 @@ from .._workflow.failures.credentials import find_credentials, redact
 from .._workflow.failures.location import locate
 from .._workflow.failures.severity import is_fatal, is_interruption, is_permanent, unwrap
 from .._workflow.unawaited import ignore_unawaited, require_awaited
-from ..errors import Fatal, InvalidInput, Snooze
+from ..errors import Fatal, InvalidInput, Snooze, TaskLost
 
 
 def after_return(task: Task, result: object) -> Ending:
@@ -50,11 +50,11 @@ def after_snooze(delay: float, reason: str) -> Ending:
 def after_raise(task: Task, error: BaseException) -> Ending:
     """Logs a handler's exception, and fails or snoozes the task."""
     ignore_unawaited(task)
-    if task.is_suspended:
-        # The worker knows about the wait, whatever has become of its exception, and ignores this ending.
+    inner = unwrap(error)
+    if task.is_suspended or isinstance(inner, TaskLost):
+        # The worker knows how the run has ended, whatever has become of the exception, and ignores this ending.
         return Ending.release()
 
-    inner = unwrap(error)
     if is_fatal(inner):
         reason = escape_controls(str(inner))
         logger.error("task %s failed and won't be retried: %s", task.id, reason, exc_info=inner.__cause__)

@@ -1,34 +1,44 @@
-"""Delays SIGTERM until the process's workers have released their tasks, so that a deploy doesn't count as a crash.
+"""Stops the process's workers on SIGTERM, so that a deploy neither repeats a step nor counts as a crash.
 
-The process then dies of the signal, as it would have anyway. `SystemExit` wouldn't do, because a program can catch it,
-and because the interpreter would wait for any threads that the handlers have started.
+If the program handles the signal, as a server does, exiting is left to it. Otherwise, the process then dies of the
+signal, as it would have anyway. `SystemExit` wouldn't do, because a program can catch it, and because the interpreter
+would wait for any threads that the handlers have started.
 """
 
 from __future__ import annotations
 
 import _thread
+import atexit
 import os
 import signal
 import sys
 import threading
 import time
 from collections.abc import Callable, Generator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
+from types import FrameType
 
 from .. import _native
 
 # How long the backend gets to take the tasks back. If it's unreachable, they return when the session expires.
 _RELEASE_TIMEOUT = 5.0
-# How long each of the later steps can take.
+# How long all the exit handlers can take together. An exporter may be unable to reach its collector.
+_EXIT_HANDLERS_TIMEOUT = 5.0
+# How long each of the other steps can take.
 _CLEANUP_TIMEOUT = 1.0
 _POLL_INTERVAL = 0.005
+
+_Handler = Callable[[int, FrameType | None], object]
 
 
 @dataclass
 class _State:
     workers: set[_native.Worker] = field(default_factory=set)
+    # The program doesn't stop these itself.
+    workers_without_until: set[_native.Worker] = field(default_factory=set)
     main_thread_workers: int = 0
+    is_forked: bool = False
     is_terminating: bool = False
     is_ready_to_die: bool = False
 
@@ -42,26 +52,72 @@ def is_terminating() -> bool:
 
 
 @contextmanager
-def protect(start: Callable[[], _native.Worker]) -> Generator[_native.Worker, None, None]:
+def protect(start: Callable[[], _native.Worker], *, has_until: bool) -> Generator[_native.Worker, None, None]:
     """Starts a worker. Only one on the main thread can catch the signal, but it does so on behalf of them all."""
     state = _state
-    with _catch_signal(state):
+    with _choose_catcher(state, has_until):
         worker = start()
         state.workers.add(worker)
+        if not has_until:
+            state.workers_without_until.add(worker)
         try:
             if state.is_terminating:
                 worker.release()
             yield worker
         finally:
             state.workers.discard(worker)
+            state.workers_without_until.discard(worker)
+
+
+def _choose_catcher(state: _State, has_until: bool) -> AbstractContextManager[None]:
+    if threading.current_thread() is not threading.main_thread():
+        return nullcontext()
+
+    current = signal.getsignal(signal.SIGTERM)
+    if current is _on_signal or not callable(current):
+        return _catch_signal(state)
+    if has_until:
+        return nullcontext()
+    return (current if isinstance(current, _Chain) else _Chain(current)).install()
+
+
+class _Chain:
+    """A signal handler that stops the workers, and then calls the program's own handler."""
+
+    def __init__(self, previous: _Handler) -> None:
+        self.previous = previous
+        self._installations = 0
+        self._exit: SystemExit | None = None
+
+    def __call__(self, number: int, frame: FrameType | None) -> None:
+        workers = list(_state.workers_without_until)
+        for worker in workers:
+            worker.terminate()
+
+        try:
+            self.previous(number, frame)
+        except SystemExit as error:
+            if not (workers and self._installations):
+                raise
+            # Letting this out now would cut the running steps off.
+            self._exit = error
+
+    @contextmanager
+    def install(self) -> Generator[None, None, None]:
+        self._installations += 1
+        try:
+            _replace_handler(self.previous, self)
+            yield
+        finally:
+            self._installations -= 1
+            if self._installations == 0:
+                _replace_handler(self, self.previous)
+                if self._exit is not None:
+                    raise self._exit
 
 
 @contextmanager
 def _catch_signal(state: _State) -> Generator[None, None, None]:
-    if threading.current_thread() is not threading.main_thread():
-        yield
-        return
-
     state.main_thread_workers += 1
     try:
         _replace_handler(signal.SIG_DFL, _on_signal)
@@ -72,8 +128,8 @@ def _catch_signal(state: _State) -> Generator[None, None, None]:
             _replace_handler(_on_signal, signal.SIG_DFL)
 
 
-def _replace_handler(old: object, new: Callable[[int, object], None] | signal.Handlers) -> None:
-    """Leaves the program's own handler alone, whenever it was installed."""
+def _replace_handler(old: object, new: _Handler | signal.Handlers) -> None:
+    """Does nothing if the program has installed another handler in the meantime."""
     if signal.getsignal(signal.SIGTERM) is old:
         # In an embedded interpreter, `threading` can be wrong about which thread is the main one.
         with suppress(ValueError):
@@ -108,11 +164,12 @@ def _shut_down(workers: list[_native.Worker]) -> None:
         # Cancelled handlers may still be in their `finally` blocks.
         _wait_until(lambda: not _state.workers, _CLEANUP_TIMEOUT)
 
+        if _owns_exit_handlers():
+            _run_with_timeout(atexit._run_exitfuncs, _EXIT_HANDLERS_TIMEOUT)
         # A flush blocks if nobody reads the output.
-        flush = threading.Thread(target=_flush_output, daemon=True)
-        flush.start()
-        flush.join(_CLEANUP_TIMEOUT)
+        _run_with_timeout(_flush_output, _CLEANUP_TIMEOUT)
 
+        # Our own exit handler may not have had its turn.
         if closing := _native.close_sessions():
             _wait_until(lambda: closing.wait(0), _CLEANUP_TIMEOUT)
 
@@ -122,6 +179,23 @@ def _shut_down(workers: list[_native.Worker]) -> None:
         time.sleep(_CLEANUP_TIMEOUT)
     finally:
         os._exit(128 + signal.SIGTERM)
+
+
+def _owns_exit_handlers() -> bool:
+    """A forked child has its parent's, which may delete files that the parent is still using."""
+    multiprocessing = sys.modules.get("multiprocessing")
+    if multiprocessing is None or multiprocessing.parent_process() is None:
+        return not _state.is_forked
+
+    # Since Python 3.13, `multiprocessing` removes those.
+    is_spawned = multiprocessing.get_start_method() == "spawn" and not _state.is_forked
+    return is_spawned or sys.version_info >= (3, 13)
+
+
+def _run_with_timeout(function: Callable[[], None], timeout: float) -> None:
+    thread = threading.Thread(target=function, daemon=True)
+    thread.start()
+    thread.join(timeout)
 
 
 def _wait_until(is_done: Callable[[], bool], timeout: float) -> None:
@@ -153,8 +227,10 @@ if sys.platform != "win32":
 
     def _reset_in_child() -> None:
         global _state
-        _state = _State()
+        _state = _State(is_forked=True)
         _replace_handler(_on_signal, signal.SIG_DFL)
+        if isinstance(chain := signal.getsignal(signal.SIGTERM), _Chain):
+            _replace_handler(chain, chain.previous)
         _unblock_signal()
 
     os.register_at_fork(before=_block_signal, after_in_parent=_unblock_signal, after_in_child=_reset_in_child)

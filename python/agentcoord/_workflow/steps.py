@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING
 from .. import _native
 from .._bridge import parse
 from .._bridge.current_task import adopt, handled_task
-from ..errors import InvalidInput, Suspended
+from ..errors import InvalidInput, Suspended, TaskLost
 from ..records import StepKind
 from .failures.causes import find_causes, find_handled, is_cancellation, mark, mark_timeout
 from .failures.rebuilding import CannotRebuild, rebuild
 from .failures.saving import save
-from .failures.severity import is_interruption
+from .failures.severity import is_interruption, unwrap
 from .telemetry import report_wait
 from .unawaited import record_used, require_awaited
 
@@ -166,7 +166,8 @@ def waiting(task: _native.Task, step: _native.Step, kind: StepKind, name: str) -
 
 def is_failure(error: BaseException) -> bool:
     """Returns whether a step's function has failed, rather than been interrupted."""
-    return not (isinstance(error, Suspended | GeneratorExit) or is_cancellation(error) or is_interruption(error))
+    has_ended_run = isinstance(error, Suspended | GeneratorExit) or isinstance(unwrap(error), TaskLost)
+    return not (has_ended_run or is_cancellation(error) or is_interruption(error))
 
 
 def record_failure(step: _native.Step, error: BaseException) -> None:

@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from .._bridge.calls import escape_controls, logger
-from ..errors import Snooze, Suspended, Unavailable
+from ..errors import Snooze, Suspended, TaskLost, Unavailable
 from .failures.causes import is_cancellation
 from .failures.severity import is_interruption, unwrap
 
@@ -68,7 +68,7 @@ class RunReports:
             run.ended = time.monotonic()
             # This can't be asked in a child that the handler has forked.
             with suppress(Unavailable):
-                if not task.is_lost:
+                if not (task.is_lost or task.is_handed_over):
                     # The task waits even if its handler has caught `Suspended`.
                     run.outcome = "waiting" if task.is_suspended else _classify(error)
                     run.error_type = _name_error(error) if error is not None else None
@@ -195,7 +195,7 @@ def _classify(error: BaseException | None) -> str:
     error = unwrap(error)
     if isinstance(error, Snooze):
         return "snoozed"
-    if is_cancellation(error) or is_interruption(error) or isinstance(error, GeneratorExit | Suspended):
+    if is_cancellation(error) or is_interruption(error) or isinstance(error, GeneratorExit | Suspended | TaskLost):
         return "interrupted"
     return "failed"
 
