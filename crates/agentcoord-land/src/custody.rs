@@ -15,6 +15,7 @@ use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
 use agentcoord::core::task::facts::landing::write_landing_note;
 use agentcoord::core::task::{CompleteTask, DelegateTask, FailTask, SnoozeTask, Task, TaskReason, TaskStatus};
+use agentcoord::internal::redact_error;
 use agentcoord::monitoring::task_state::MERGE_QUEUE_AGENT;
 use agentcoord::task::OutcomeKind;
 use agentcoord::{CoordinationClient, Error, audit};
@@ -202,7 +203,7 @@ impl Custody<'_> {
             // The agent has left, but nothing says that its work was bad.
             self.snooze(claim, reason).await?;
         } else {
-            self.fail_attempt(claim, reason).await?;
+            self.fail_attempt(claim, &reason).await?;
         }
 
         Ok(Some(format!(
@@ -227,11 +228,11 @@ impl Custody<'_> {
     }
 
     /// Fails the task's current attempt. The reason tells whoever gets the task next about the branch.
-    async fn fail_attempt(self, claim: &Claim, reason: String) -> Result<()> {
+    async fn fail_attempt(self, claim: &Claim, reason: &str) -> Result<()> {
         let agent = self.submission.agent.as_deref().unwrap_or_default();
-        let audit = audit::Entry::dead_letter(agent, &claim.key, &claim.title, &reason).encode()?;
+        let audit = audit::Entry::dead_letter(agent, &claim.key, &claim.title).encode()?;
         let should_retry = true;
-        let request = FailTask::new(claim.key.clone(), claim.token, reason, should_retry, audit);
+        let request = FailTask::new(claim.key.clone(), claim.token, redact_error(reason), should_retry, audit);
 
         let holder = Actor::Session(claim.holder.clone());
         self.context.connection().await?.run(&holder, request).await?;

@@ -11,6 +11,7 @@ mod bulk;
 mod call;
 mod closing;
 mod convert;
+mod credentials;
 mod directory;
 mod ending;
 mod error;
@@ -51,6 +52,8 @@ mod _native {
     use super::call::{CallHandle, wait_for_inbox};
     #[pymodule_export]
     use super::closing::close_sessions;
+    #[pymodule_export]
+    use super::credentials::Credentials;
     #[pymodule_export]
     use super::ending::Ending;
     #[pymodule_export]

@@ -13,6 +13,7 @@ pub use crate::paths::checkout::checkout;
 pub use crate::paths::lock_paths::{lock_path, lock_paths};
 pub use crate::paths::spelling::Spelling;
 pub use crate::paths::workspace::Workspace;
+pub use crate::task::failure::{find_credentials, redact_error};
 pub use crate::workflow::replay::Caller as WorkflowCaller;
 pub use crate::workflow::run::Call as WorkflowCall;
 pub use crate::workflow::step::SavedOutcome as StepReplay;

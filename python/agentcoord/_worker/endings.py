@@ -10,7 +10,7 @@ from .._bridge import parse
 from .._bridge.calls import escape_controls, logger
 from .._native import Ending, Task
 from .._workflow.failures.causes import find_causes
-from .._workflow.failures.credentials import find_credentials, redact
+from .._workflow.failures.credentials import find_credentials
 from .._workflow.failures.location import locate
 from .._workflow.failures.severity import is_fatal, is_interruption, is_permanent, unwrap
 from .._workflow.unawaited import ignore_unawaited, require_awaited
@@ -39,7 +39,7 @@ def after_fail(reason: str | BaseException, retry: bool) -> Ending:
     text = parse.reason(reason)
     if isinstance(reason, str):
         return Ending.fail(text, retry)
-    return Ending.fail(redact(text, find_credentials(reason)), retry, locate(reason)).caused_by(find_causes(reason))
+    return Ending.fail(find_credentials(reason).redact(text), retry, locate(reason)).caused_by(find_causes(reason))
 
 
 def after_snooze(delay: float, reason: str) -> Ending:
@@ -68,12 +68,12 @@ def _from_exception(error: BaseException) -> Ending:
     credentials = find_credentials(error)
     if isinstance(error, Snooze):
         try:
-            return Ending.snooze(float(error.delay), redact(str(error.reason), credentials))
+            return Ending.snooze(float(error.delay), credentials.redact(str(error.reason)))
         except (InvalidInput, OverflowError) as invalid:
             return Ending.fail(str(invalid), retry=False)
     if is_fatal(error):
-        return Ending.fail(redact(str(error), credentials), retry=False, location=locate(error))
+        return Ending.fail(credentials.redact(str(error)), retry=False, location=locate(error))
 
     # Unlike str(), this names the type, and copes with an exception that can't be printed.
     reason = "".join(traceback.format_exception_only(error))
-    return Ending.fail(redact(reason, credentials), retry=not is_permanent(error), location=locate(error))
+    return Ending.fail(credentials.redact(reason), retry=not is_permanent(error), location=locate(error))

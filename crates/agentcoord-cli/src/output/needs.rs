@@ -77,6 +77,11 @@ impl NeedView {
         }
     }
 
+    /// Follows a summary with the tasks that are waiting for this one, if there are any.
+    pub(crate) fn with_blocked_tasks(&self, summary: &str) -> String {
+        with_dependents(summary.to_owned(), &self.blocks)
+    }
+
     /// Turns a question into the review of a run's branch, if there is one. No agent has asked that.
     pub(crate) fn with_review(mut self, review: Option<&Review>) -> Self {
         if let Some(review) = review {

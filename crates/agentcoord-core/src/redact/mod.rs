@@ -7,6 +7,7 @@
 //! expressions.
 
 mod command;
+mod error;
 mod private_key;
 mod prose;
 mod text;
@@ -17,10 +18,11 @@ use std::fmt;
 use std::ops::Deref;
 
 pub use self::command::command;
+pub use self::error::{Credentials, names_credential};
 pub use self::private_key::PrivateKeyScanner;
 pub use self::prose::{message, prose};
 pub use self::text::secrets;
-pub use self::url::{origin, url, urls_to_hosts};
+pub use self::url::{origin, url};
 
 /// Stands for something that was hidden.
 const MASK: &str = "***";

@@ -24,6 +24,14 @@ const VERDICTS: [&str; 6] = ["invalid", "incorrect", "correct", "missing", "opti
 /// a name such as `API_KEY=` or `password:`.
 #[must_use]
 pub fn secrets(text: &str) -> Redacted {
+    mask_words(text, MASK, |word| word.find_secret())
+}
+
+/// Returns the secret that starts at a word, if any.
+type FindSecret = for<'a> fn(&Word<'a>) -> Option<&'a str>;
+
+/// Replaces private keys, and whatever `find_secret` finds, with `mask`.
+pub(super) fn mask_words(text: &str, mask: &str, find_secret: FindSecret) -> Redacted {
     let mut masked = String::with_capacity(text.len());
     let mut keys = PrivateKeyScanner::default();
 
@@ -31,16 +39,16 @@ pub fn secrets(text: &str) -> Redacted {
         // A single mask replaces all the lines of a private key.
         let continues_key = keys.advance(line);
         if begins_key(line) {
-            masked.extend([MASK, "\n"]);
+            masked.extend([mask, "\n"]);
         } else if !continues_key {
-            mask_line(line, &mut masked);
+            mask_line(line, mask, find_secret, &mut masked);
         }
     }
     Redacted(masked)
 }
 
 /// Appends a line to `masked` word by word, replacing each secret with the mask.
-fn mask_line(line: &str, masked: &mut String) {
+fn mask_line(line: &str, mask: &str, find_secret: FindSecret, masked: &mut String) {
     let mut second_previous = "";
     let mut previous = "";
     let mut rest = line;
@@ -57,8 +65,8 @@ fn mask_line(line: &str, masked: &mut String) {
             second_previous,
         };
 
-        let (shown, consumed) = match word.find_secret() {
-            Some(secret) => (MASK, secret),
+        let (shown, consumed) = match find_secret(&word) {
+            Some(secret) => (mask, secret),
             None => (word.text, word.text),
         };
         masked.extend([gap, shown]);
@@ -75,19 +83,19 @@ fn is_word_char(c: char) -> bool {
 }
 
 /// A word and its surroundings. The examples are for `abc` in the line `export TOKEN="abc!123" && make`.
-struct Word<'a> {
+pub(super) struct Word<'a> {
     /// The word itself: `abc`.
-    text: &'a str,
+    pub(super) text: &'a str,
     /// The line up to the word: `export TOKEN="`.
     head: &'a str,
     /// The line from the word onward: `abc!123" && make`.
-    tail: &'a str,
+    pub(super) tail: &'a str,
     /// The spaces and punctuation in front of the word: `="`.
-    gap: &'a str,
+    pub(super) gap: &'a str,
     /// The word before the gap: `TOKEN`.
-    previous: &'a str,
+    pub(super) previous: &'a str,
     /// The word before that one: `export`.
-    second_previous: &'a str,
+    pub(super) second_previous: &'a str,
 }
 
 impl<'a> Word<'a> {
@@ -132,13 +140,13 @@ impl<'a> Word<'a> {
     }
 
     /// Extends the word to the next space, quote or separator, such as from `abc` to `abc!123`.
-    fn value(&self) -> &'a str {
+    pub(super) fn value(&self) -> &'a str {
         let ends_value = |c: char| c.is_whitespace() || "\"'`,;\\".contains(c);
         self.tail.split(ends_value).next().unwrap_or_default()
     }
 
     /// Returns the password if `value` is the `password@host` in `scheme://user:password@host`.
-    fn find_url_password(&self, value: &'a str) -> Option<&'a str> {
+    pub(super) fn find_url_password(&self, value: &'a str) -> Option<&'a str> {
         let (password, _host) = value.rsplit_once('@')?;
         if !self.gap.starts_with(':') || !ends_with_url_user(self.head) {
             return None;
@@ -160,7 +168,7 @@ fn ends_with_url_user(text: &str) -> bool {
 }
 
 /// Whether an option is followed by `user:password`, as in `curl -u`. A number after the colon is a group ID.
-fn is_login(option: &str, gap: &str, value: &str) -> bool {
+pub(super) fn is_login(option: &str, gap: &str, value: &str) -> bool {
     matches!(option, "-u" | "--user") && gap == ":" && value.parse::<u32>().is_err()
 }
 
@@ -176,7 +184,7 @@ fn is_stated_password(label: &str, word: &str) -> bool {
 }
 
 /// Whether `value` is a secret that's being assigned to a label such as `password`. `gap` is the text between them.
-fn is_labelled_secret(label: &str, gap: &str, value: &str) -> bool {
+pub(super) fn is_labelled_secret(label: &str, gap: &str, value: &str) -> bool {
     if !is_label(label) || !is_assignment(label, gap) {
         return false;
     }
@@ -255,7 +263,7 @@ fn could_be_camel_case(word: &str) -> bool {
     word_starts * MIN_CAMEL_WORD_LEN <= word.len()
 }
 
-fn has_digit(text: &str) -> bool {
+pub(super) fn has_digit(text: &str) -> bool {
     text.contains(|c: char| c.is_ascii_digit())
 }
 

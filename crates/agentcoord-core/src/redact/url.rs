@@ -42,52 +42,6 @@ pub fn origin(text: &str) -> Redacted {
     Redacted(format!("{scheme}{host}"))
 }
 
-/// Cuts every URL in a text to its scheme, host and port, and leaves everything else as it is.
-#[must_use]
-pub fn urls_to_hosts(text: &str) -> Redacted {
-    let mut kept = String::with_capacity(text.len());
-    let mut rest = text;
-
-    while let Some(start) = find_address(rest) {
-        let (before, tail) = rest.split_at(start);
-        let (address, after) = tail.split_at(measure_address(tail));
-        // Split off the path first, because an `@` in it would pass for the end of a login.
-        let (authority, path) = address.split_at(address.find(['/', '?', '#', '\\']).unwrap_or(address.len()));
-
-        kept.push_str(before);
-        kept.push_str(&origin(authority));
-        match path {
-            "" | "/" => kept.push_str(path),
-            _ => kept.extend(["/", MASK]),
-        }
-        rest = after;
-    }
-
-    kept.push_str(rest);
-    Redacted(kept)
-}
-
-/// Finds the first URL in a text, and returns the position after its scheme.
-fn find_address(text: &str) -> Option<usize> {
-    text.match_indices(':').find_map(|(at, _)| {
-        let (before, after) = text.split_at(at);
-        if after.starts_with("://") {
-            return Some(at + "://".len());
-        }
-
-        // Python's urllib3 quotes a path apart from its host: "Max retries exceeded with url: /path".
-        let is_bare_path = before.ends_with("url") && after.starts_with(": /");
-        is_bare_path.then_some(at + ": ".len())
-    })
-}
-
-/// Returns the length of the URL that a text starts with, without the punctuation that follows it.
-fn measure_address(text: &str) -> usize {
-    let ends_url = |c: char| c.is_whitespace() || "\"<>`".contains(c);
-    let word = text.split(ends_url).next().unwrap_or_default();
-    word.trim_end_matches(['\'', ')', '}', '.', ',', ':', ';', '\\']).len()
-}
-
 /// Splits after `://`. The scheme is empty if there's none.
 fn split_scheme(text: &str) -> (&str, &str) {
     match text.split_once("://") {
@@ -189,25 +143,6 @@ mod tests {
             ("h:6379,password=abc", "***"),
         ] {
             assert_eq!(&*url(text), shown);
-        }
-    }
-
-    #[test]
-    fn urls_in_a_text_keep_only_their_hosts() {
-        for (text, kept) in [
-            ("no luck: src/a.rs:3, 50/50", "no luck: src/a.rs:3, 50/50"),
-            ("http://h:80, http://h/. ://", "http://h:80, http://h/. ://"),
-            ("for url 'https://h/a'b'\né", "for url 'https://h/***'\né"),
-            ("(http://[::1]:80/é): reset", "(http://[::1]:80/***): reset"),
-            ("https://h?a=b and ws://i#c", "https://h/*** and ws://i/***"),
-            (r#"{"u":"https://h/a","n":1}"#, r#"{"u":"https://h/***","n":1}"#),
-            ("https://h/a@b/c", "https://h/***"),
-            ("https://h/?next=https://i/a", "https://h/***"),
-            ("postgres://ann:a@b@h:1/db", "postgres://h:1/***"),
-            ("postgres://ann:a/b@h", "postgres://***/***"),
-            ("with url: /a?b (Caused by", "with url: /*** (Caused by"),
-        ] {
-            assert_eq!(&*urls_to_hosts(text), kept);
         }
     }
 

@@ -18,6 +18,7 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::task::{
     CompleteTask, FailTask, ReleaseTask, SnoozeTask, Task, TaskDetail, TaskReason, TaskStatus,
 };
+use agentcoord::internal::redact_error;
 use agentcoord::settings::keys::LAND_TIMEOUT;
 use agentcoord::{CoordinationClient, audit};
 use agentcoord_caller::Invocation;
@@ -317,7 +318,7 @@ impl Run {
             Release::Requeue => drop(self.connection.run(&actor, ReleaseTask { key, token }).await?),
             Release::Snooze(delay, reason, task_reason) => {
                 let delay = millis(*delay);
-                let reason = Some(to_note(reason));
+                let reason = Some(to_note(&redact_error(reason)));
                 let request = SnoozeTask {
                     key,
                     token,
@@ -328,9 +329,9 @@ impl Run {
                 self.connection.run(&actor, request).await?;
             }
             Release::Retry(reason) | Release::Fail(reason) => {
-                let reason = to_note(reason);
+                let reason = to_note(&redact_error(reason));
                 let agent = task.name.as_deref().unwrap_or_default();
-                let audit = audit::Entry::dead_letter(agent, &key, &task.title, &reason).encode()?;
+                let audit = audit::Entry::dead_letter(agent, &key, &task.title).encode()?;
                 // A task that has used all its attempts isn't retried anyway. Allowing it makes the queue mark it
                 // as dead rather than failed.
                 let may_retry = matches!(release, Release::Retry(_)) || task.attempt >= task.max_attempts;

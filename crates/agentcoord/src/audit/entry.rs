@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::principal::Principal;
-use agentcoord_core::{Error, Result, redact};
+use agentcoord_core::{Error, Result};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -65,14 +65,14 @@ impl Entry {
 
     /// Creates the entry for a task that has failed permanently.
     ///
-    /// The URLs in `reason` are cut to their hosts. A webhook's path is a secret, and an entry can never be erased.
+    /// The error stays with the task, because it may quote a secret or a payload, and an entry can never be erased.
     #[must_use]
-    pub fn dead_letter(agent: &str, task: &str, title: &str, reason: &str) -> Self {
+    pub fn dead_letter(agent: &str, task: &str, title: &str) -> Self {
         Self::new(
             Principal::Agent(agent).to_string(),
             "dead_letter",
             format!("task {task}: {title}"),
-            redact::urls_to_hosts(reason).to_string(),
+            "its last attempt failed",
         )
     }
 

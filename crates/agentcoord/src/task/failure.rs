@@ -5,8 +5,10 @@ use std::error::Error;
 use std::fmt::{self, Display};
 use std::time::Duration;
 
+use agentcoord_core::redact::Credentials;
 use agentcoord_core::workflow::Wait;
 use agentcoord_core::{Result, json, limits};
+use agentcoord_util::environment::Environment;
 use serde::Serialize;
 
 /// The outcome of an attempt, which is either an optional JSON result or a failure.
@@ -74,8 +76,14 @@ impl PartialEq for Failure {
 impl Failure {
     fn new(reason: impl Display, policy: RetryPolicy) -> Self {
         // The alternate form is how `anyhow` and its relatives include their causes. `is_cause_wanted` explains the sign.
+        let mut text = format!("{reason:-#}");
+        // A wait is routine, and its text is our own.
+        if !matches!(policy, RetryPolicy::Wait(_)) {
+            text = redact_error(&text);
+        }
+
         Self {
-            reason: sanitize_reason(&format!("{reason:-#}")),
+            reason: sanitize_reason(&text),
             policy,
             source: Box::default(),
         }
@@ -216,7 +224,7 @@ impl Failure {
         &self.policy
     }
 
-    /// Returns the reason, cleaned up and truncated so that it can be stored with the task.
+    /// Returns the reason, without credentials, and truncated so that it can be stored with the task.
     #[must_use]
     pub fn reason(&self) -> &str {
         &self.reason
@@ -285,6 +293,22 @@ impl<E: Into<Box<dyn Error + Send + Sync>>> IntoFailure for E {
 pub(crate) fn encode_result(value: &impl Serialize) -> Result<Option<String>> {
     let text = json::encode("result", value)?;
     Ok((text != "null").then_some(text))
+}
+
+/// Returns the credentials in this process's environment.
+#[must_use]
+pub fn find_credentials() -> Credentials {
+    let mut credentials = Credentials::default();
+    for (name, value) in Environment::process().variables() {
+        credentials.add_variable(&name.to_string_lossy(), &value.to_string_lossy());
+    }
+    credentials
+}
+
+/// Removes credentials from an error's text. Every client does this before it stores the text with a task.
+#[must_use]
+pub fn redact_error(text: &str) -> String {
+    find_credentials().redact(text).to_string()
 }
 
 /// Turns text into a valid failure reason, which can't be empty or too long.

@@ -437,7 +437,7 @@ impl Task {
 
         let task = &self.detail.task;
         let agent = task.name.as_deref().unwrap_or_default();
-        let audit = Entry::dead_letter(agent, &task.key, &task.title, failure.reason()).encode()?;
+        let audit = Entry::dead_letter(agent, &task.key, &task.title).encode()?;
 
         let reason = failure.reason().to_owned();
         Ok(Some(FailTask {

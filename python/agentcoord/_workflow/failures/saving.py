@@ -14,10 +14,11 @@ from types import MemberDescriptorType
 from typing import Any
 
 from ..._json import ExactFloat
+from ..._native import Credentials
 from .aws import find_service
 from .causes import MARK, group_members
 from .classes import name_class
-from .credentials import find_credentials, names_credential, redact, redact_url
+from .credentials import find_credentials, names_credential, redact_url
 
 # The classes that are saved as `str(value)`, by package and name.
 TEXT_CLASSES = {
@@ -65,7 +66,7 @@ def identify(kind: type) -> tuple[str, str]:
 
 
 class _Encoder:
-    def __init__(self, credentials: list[re.Pattern[str]], limit: int) -> None:
+    def __init__(self, credentials: Credentials, limit: int) -> None:
         self._limit = limit
         self._credentials = credentials
         self._path: list[int] = []
@@ -117,7 +118,7 @@ class _Encoder:
         return UNSAVED
 
     def _redact(self, text: str) -> str:
-        return redact(text, self._credentials)
+        return self._credentials.redact(text)
 
     def _encode_url(self, url: object) -> object:
         if type(url) is not str:

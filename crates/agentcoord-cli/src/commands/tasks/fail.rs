@@ -2,6 +2,7 @@
 
 use agentcoord::audit::Entry;
 use agentcoord::core::task::FailTask;
+use agentcoord::internal::redact_error;
 
 use super::view::OneTask;
 use crate::context::Context;
@@ -29,7 +30,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
     let task = ClaimedTask::find(context, &args.claim).await?;
     // The backend only writes this entry if the task won't be retried.
-    let audit = Entry::dead_letter(&task.caller.name, &task.key, &task.title, &args.reason).encode()?;
-    let body = FailTask::new(task.key.clone(), task.token, args.reason, !args.no_retry, audit);
+    let audit = Entry::dead_letter(&task.caller.name, &task.key, &task.title).encode()?;
+    let body = FailTask::new(task.key.clone(), task.token, redact_error(&args.reason), !args.no_retry, audit);
     task.change(context, body).await.map(OneTask::brief)
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::core::task::{ReleaseTask, SnoozeTask, TaskReason};
+use agentcoord::internal::redact_error;
 use agentcoord_caller::is_agent;
 use agentcoord_util::duration;
 
@@ -48,7 +49,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
                 key,
                 token,
                 delay: duration::millis(delay),
-                reason: args.reason,
+                reason: args.reason.as_deref().map(redact_error),
                 task_reason: TaskReason::Plain,
             };
             task.change(context, body).await?

@@ -171,7 +171,7 @@ impl<'a> RepositoryWatcher<'a> {
                     Some(&row.advice),
                     self.disclosure,
                 )),
-                _ => channel.send(compose_summary(context, row)),
+                _ => channel.send(compose_summary(context, row, self.disclosure)),
             }
         }
 
@@ -240,11 +240,17 @@ fn is_recheck(item: &StreamItem) -> bool {
         && written_records::<TaskRecord>(event).all(|task| task.facts().wait().is_some())
 }
 
-fn compose_summary(context: &Context, row: &IncidentRow) -> Message {
+fn compose_summary(context: &Context, row: &IncidentRow, disclosure: Disclosure) -> Message {
+    // An error may quote a secret or a payload.
+    let what = match (&row.topic, disclosure) {
+        (Topic::Failures(_), Disclosure::Redacted) => "they have failed with the same error",
+        (Topic::Tags { task: Some(_), .. }, Disclosure::Redacted) => "no run succeeds",
+        _ => row.what.as_str(),
+    };
     let title = title_with_repository(&format!("{}: {}", row.subject, row.label), context);
     Message::new(
         &title,
-        &format!("{}\nWhat to do: {}", row.what, row.advice),
+        &format!("{what}\nWhat to do: {}", row.advice),
         "full details: agentcoord inbox".to_owned(),
     )
 }
@@ -267,7 +273,7 @@ fn compose_notice(
     let title = title_with_repository(&format!("{subject}: {}", view.label()), context);
 
     let mut body = match redacted_description(kind) {
-        Some(redacted) if disclosure == Disclosure::Redacted => redacted.to_owned(),
+        Some(redacted) if disclosure == Disclosure::Redacted => view.with_blocked_tasks(redacted),
         _ => view.description.clone(),
     };
     if let Some(step) = &view.step {
@@ -283,17 +289,15 @@ fn compose_notice(
     Message::new(&title, &body, details_hint(kind, &view.id))
 }
 
-/// A stand-in for descriptions that may quote a prompt or a command, since those can contain secrets.
+/// A stand-in for descriptions that may quote a prompt, a command or an error, since those can contain secrets.
 fn redacted_description(kind: NeedKind) -> Option<&'static str> {
     match kind {
         NeedKind::Prompt => Some("is waiting for your answer in its terminal"),
         NeedKind::TurnOver => Some("has finished its turn and still has work"),
         NeedKind::Silent => Some("has stopped sending heartbeats"),
         NeedKind::Stuck => Some("is making no progress"),
-        NeedKind::Approval
-        | NeedKind::Question
-        | NeedKind::FailedTask
-        | NeedKind::BlockingTask
-        | NeedKind::OrphanedTask => None,
+        NeedKind::FailedTask => Some("has failed"),
+        NeedKind::BlockingTask => Some("didn't complete"),
+        NeedKind::Approval | NeedKind::Question | NeedKind::OrphanedTask => None,
     }
 }
