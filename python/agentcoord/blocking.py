@@ -26,7 +26,7 @@ from ._bridge.calls import call_site
 from ._bridge.current_task import adopted
 from ._bridge.parse import Duration, Path, Paths, Priority, Timeout, Words
 from ._definition import Definition, define
-from ._locks.unused import WarnsIfUnused
+from ._locks.held import Held
 from ._native import Ending, Message
 from ._new_task import NewTask, encode, warn_about_other_classes
 from ._session import absolute, create_temporary, delete_temporary, name_crash
@@ -775,11 +775,11 @@ class TempWorkspace:
         delete_temporary(self.path)
 
 
-class Lock(WarnsIfUnused):
+class Lock(Held):
     """A lock on one or more files. It's released when the `with` block exits, or when you call `release`."""
 
-    def __init__(self, session: _native.Session, lock: _native.Lock) -> None:
-        super().__init__(session, f"the lock on {', '.join(lock.paths)}")
+    def __init__(self, session: _native.Session, lock: _native.Lock, task: _native.Task | None) -> None:
+        super().__init__(task or session, lock, f"the lock on {', '.join(lock.paths)}")
         self._session = session
         self._lock = lock
         self.paths: list[str] = lock.paths
@@ -818,7 +818,7 @@ class Lock(WarnsIfUnused):
         return _lock(self._session, self._lock, paths, intent, wait, ttl, shared)
 
     def __enter__(self) -> Lock:
-        self._require_unreleased(", ".join(self.paths), "lock_file")
+        self._mark_entered(", ".join(self.paths), "lock_file")
         return self
 
     def __exit__(
@@ -978,6 +978,7 @@ def _lock(
     ttl: Duration | None,
     shared: bool,
 ) -> Lock:
+    task = within if isinstance(within, _native.Task) else None
     call = session.lock(
         [path for given in paths for path in parse.paths("paths", given)],
         intent=parse.optional(parse.text, "intent", intent),
@@ -987,6 +988,6 @@ def _lock(
         lane=lane(),
         call_site=call_site(),
         within_lock=within if isinstance(within, _native.Lock) else None,
-        within_task=within if isinstance(within, _native.Task) else None,
+        within_task=task,
     )
-    return Lock(session, run(call))
+    return Lock(session, run(call), task)

@@ -91,6 +91,7 @@ pub(crate) fn open(
         let client = builder.await?;
         let config = client.connection().config();
         Ok(Session {
+            kept: std::sync::Mutex::default(),
             current_directory: follows_current_directory.then(|| CurrentDirectory::new(directory, &config.root)),
             first_name: client.name().to_owned(),
             open: Owned::new(OpenSession::new(client)),
@@ -107,6 +108,7 @@ pub(crate) struct Session {
     first_name: String,
     /// `None` if the session was given a directory.
     current_directory: Option<CurrentDirectory>,
+    kept: std::sync::Mutex<Vec<Py<PyAny>>>,
 }
 
 impl Session {
@@ -152,10 +154,9 @@ impl Session {
         }
     }
 
-    /// Whether this process can still use the session.
-    #[getter]
-    fn is_open(&self, py: Python<'_>) -> bool {
-        self.open.get(py).is_ok_and(|open| !open.sessions.has_ended())
+    /// Keeps a lock or a permit that the program has thrown away.
+    fn keep(&self, handle: Py<PyAny>) {
+        crate::runtime::lock(&self.kept).push(handle);
     }
 
     /// Closes the session. Returns `None` in a forked process, which doesn't own it.

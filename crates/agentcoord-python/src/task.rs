@@ -195,6 +195,8 @@ pub(crate) struct Task {
     _watcher: Owned<JoinSet<()>>,
     /// `None` if a worker is responsible for the claim.
     delivery: Owned<Option<Delivery>>,
+    /// The locks and permits that last until the handler returns.
+    kept: std::sync::Mutex<Vec<Py<PyAny>>>,
     #[pyo3(get)]
     id: String,
     #[pyo3(get)]
@@ -264,6 +266,7 @@ impl Task {
             claim: Owned::new(claim),
             _watcher: Owned::new(watcher),
             delivery: Owned::new(delivery),
+            kept: std::sync::Mutex::default(),
         }
     }
 
@@ -305,8 +308,19 @@ impl Task {
     /// Marks its end. This does nothing in a child that was forked inside it.
     fn leave(&self, py: Python<'_>) {
         if let Ok(claim) = self.claim.get(py) {
-            claim.blocks.fetch_sub(1, Ordering::Relaxed);
+            if claim.blocks.fetch_sub(1, Ordering::Relaxed) == 1 {
+                lock(&self.kept).clear();
+            }
             claim.let_go();
+        }
+    }
+
+    /// Keeps a lock or a permit that the program has thrown away, unless it has finished working on the task.
+    fn keep(&self, py: Python<'_>, handle: Py<PyAny>) {
+        if let Ok(claim) = self.claim.get(py)
+            && (claim.blocks.load(Ordering::Relaxed) > 0 || !*claim.is_handler_stopped.borrow())
+        {
+            lock(&self.kept).push(handle);
         }
     }
 

@@ -10,12 +10,12 @@ from .. import _native
 from .._awaiting import lane, pending, run
 from .._bridge import parse
 from .._bridge.parse import Timeout
-from .._locks.unused import WarnsIfUnused
+from .._locks.held import Held
 from .._worker.asyncio_pool import CANCELS_HANDLERS
 from ..errors import AgentCoordError, TaskLost, LockHeld
 
 
-class Permit(WarnsIfUnused):
+class Permit(Held):
     """A semaphore permit. It's released when the `async with` block exits, or when you call `release`."""
 
     slot: int
@@ -24,7 +24,7 @@ class Permit(WarnsIfUnused):
     """
 
     def __init__(self, session: _native.Session, permit: _native.Permit, name: str) -> None:
-        super().__init__(session, f"the permit for {name}")
+        super().__init__(session, permit, f"the permit for {name}")
         self._permit = permit
         self._name = name
         self.slot = permit.slot
@@ -40,7 +40,7 @@ class Permit(WarnsIfUnused):
         return await run(self._permit.is_held())
 
     async def __aenter__(self) -> Permit:
-        self._require_unreleased(self._name, "acquire")
+        self._mark_entered(self._name, "acquire")
         return self
 
     async def __aexit__(

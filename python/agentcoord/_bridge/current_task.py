@@ -28,6 +28,12 @@ def handling(task: Task) -> Generator[None, None, None]:
         task.leave()
 
 
+def find_running_task() -> Task | None:
+    """Returns the task whose handler is making this call. A thread that has outlived its handler has none."""
+    task = handled_task.get()
+    return task if task in _running else None
+
+
 def adopt(task: Task) -> bool:
     """Makes a step belong to its handler, even in a pool's thread that hasn't inherited the context.
 

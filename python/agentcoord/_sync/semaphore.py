@@ -11,12 +11,12 @@ from .. import _native
 from .._waiting import lane, run
 from .._bridge import parse
 from .._bridge.parse import Timeout
-from .._locks.unused import WarnsIfUnused
+from .._locks.held import Held
 from .._worker.thread_pool import CANCELS_HANDLERS
 from ..errors import AgentCoordError, TaskLost, LockHeld
 
 
-class Permit(WarnsIfUnused):
+class Permit(Held):
     """A semaphore permit. It's released when the `with` block exits, or when you call `release`."""
 
     slot: int
@@ -25,7 +25,7 @@ class Permit(WarnsIfUnused):
     """
 
     def __init__(self, session: _native.Session, permit: _native.Permit, name: str) -> None:
-        super().__init__(session, f"the permit for {name}")
+        super().__init__(session, permit, f"the permit for {name}")
         self._permit = permit
         self._name = name
         self.slot = permit.slot
@@ -41,7 +41,7 @@ class Permit(WarnsIfUnused):
         return run(self._permit.is_held())
 
     def __enter__(self) -> Permit:
-        self._require_unreleased(self._name, "acquire")
+        self._mark_entered(self._name, "acquire")
         return self
 
     def __exit__(
