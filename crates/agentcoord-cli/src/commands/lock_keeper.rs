@@ -14,6 +14,8 @@ pub(crate) struct Args {
     session: Id,
     /// The lock's ID
     lock: u64,
+    /// How many paths it covers
+    paths: usize,
     /// Succeed even if the lock is lost, so that the command isn't stopped
     #[arg(long)]
     allow_loss: bool,
@@ -23,7 +25,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     // The command may exit during an outage, so this mustn't wait for a connection first.
     let connection = Connection::unopened(context.settings().connection_config()?, ProcessLifetime::LongRunning)?;
-    let was_kept = connection.keep_lock_for_heir(&args.session, Token(args.lock)).await;
+    let was_kept = connection.keep_lock_for_heir(&args.session, Token(args.lock), args.paths).await;
 
     Ok(if was_kept || args.allow_loss {
         Exit::Done

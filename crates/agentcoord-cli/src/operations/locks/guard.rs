@@ -332,6 +332,7 @@ impl<'a> LockGuard<'a> {
         keeper
             .args(["lock-keeper", self.lock.client.session_id().as_str()])
             .arg(self.lock.grant.number.to_string())
+            .arg(self.lock.grant.paths.len().to_string())
             .args(options)
             .envs(workspace_variables(self.settings, self.namespace()))
             .current_dir(&self.settings.root);

@@ -27,15 +27,14 @@ impl Connection {
     /// Sends a session's heartbeats until its heir exits, and then ends it. Returns `false` as soon as the lock, or one
     /// of its paths, is certainly gone.
     #[boxed]
-    pub async fn keep_lock_for_heir(&self, session: &Id, lock: Token) -> bool {
+    pub async fn keep_lock_for_heir(&self, session: &Id, lock: Token, paths: usize) -> bool {
         let Some(heir) = sessions::find_heir(self.host().namespace(), session) else {
             return false;
         };
 
-        let mut needed_paths = 1;
         while process::is_alive(&heir) == Liveness::Alive {
             match self.renew_and_count_paths(session, lock).await {
-                Ok(paths) if paths >= needed_paths => needed_paths = paths,
+                Ok(held) if held == paths => {}
                 Ok(_) | Err(Error::Stale { .. }) => return false,
                 Err(error) => tracing::debug!(%error, "could not check the lock"),
             }
