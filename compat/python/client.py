@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 import sys
 from pathlib import Path
 
@@ -106,8 +105,7 @@ try:
     approval.wait(timeout=0)
 except Denied as denied:
     assert (denied.status, denied.by, denied.note) == ("pending", None, None)
-command = ["agentcoord", "--state-dir", "state", "--namespace", "shop", "approve", approval.id, "--by", "eve"]
-subprocess.run(command, check=True, capture_output=True)
+amber.approvals.vote(approval.id, "approve", by="eve")
 approval.wait()
 assert amber.log_decision("deploy", "2.0", "All tests pass") == 2
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from agentcoord import CoordinationClient
 from ports import free_port
+from terminal import run_agentcoord
 
 SCRIPTS = sysconfig.get_path("scripts")
 
@@ -68,7 +69,7 @@ def agentcoord() -> Command:
     """Runs the command of the package, and returns its output."""
 
     def run(*arguments: str) -> str:
-        done = subprocess.run(["agentcoord", *arguments], capture_output=True, text=True)
+        done = run_agentcoord(["agentcoord", *arguments])
         assert done.returncode == 0, done.stderr
         return done.stdout
 

@@ -100,5 +100,5 @@ class Service(ExitStack):
         server = self.enter_context(http.server.HTTPServer(("127.0.0.1", 0), Webhook))
         threading.Thread(target=server.serve_forever).start()
         self.callback(server.shutdown)
-        self.start("agentcoord", "notify", "--webhook", f"http://127.0.0.1:{server.server_port}/")
+        self.start("agentcoord", "notify", "--webhook", f"http://127.0.0.1:{server.server_port}/", "--details")
         return received

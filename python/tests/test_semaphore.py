@@ -1,8 +1,7 @@
-"""Semaphores, and the warning about locks and permits that are thrown away."""
+"""Semaphores, and locks and permits that are thrown away."""
 
 import asyncio
 import threading
-import warnings
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -62,32 +61,50 @@ def test_bad_semaphores_are_refused(coord):
             pass
 
 
-def test_a_discarded_lock_or_permit_warns_at_the_line_that_dropped_it(coord):
-    with pytest.warns(RuntimeWarning, match=r"the lock on a\.py was dropped") as caught:
-        coord.lock_file("a.py")
-    assert caught[0].filename == __file__
+def held(coord):
+    # A write waits for any releases that are still in the background.
+    coord.working_on("looking")
+    return sorted(lock.path for lock in coord.list_locks())
 
-    with pytest.warns(RuntimeWarning, match="the permit for model was dropped"):
-        coord.semaphore("model", 1).acquire()
+
+def test_a_discarded_lock_or_permit_lasts_until_its_session_ends(coord):
+    with CoordinationClient.session("heron") as heron:
+        heron.lock_file("a.py")
+        heron.semaphore("model", 1).acquire()
+        heron.lock_file("used.py").is_held()
+
+        assert held(heron) == ["@model/1", "a.py"]
+    assert held(coord) == []
+
+
+def test_a_lock_that_a_handler_discards_lasts_until_its_run_ends(coord):
+    def handle(task):
+        coord.lock_file("a.py")
+        task.lock_file("b.py")
+        return held(coord)
+
+    # The second run would be refused if the first one's locks were still there.
+    tasks = [coord.create_task("job", max_attempts=1) for _ in range(2)]
+    coord.work(handle, until_empty=True)
+
+    assert [coord.tasks.get(task).result for task in tasks] == [["a.py", "b.py"]] * 2
+    assert held(coord) == []
 
 
 @async_test
-async def test_a_discarded_lock_warns_with_asyncio_too(workspace):
+async def test_a_discarded_lock_lasts_with_asyncio_too(workspace):
     async with aio.CoordinationClient.session("amber") as coord:
-        with pytest.warns(RuntimeWarning, match="dropped without being used"):
+
+        async def handle(_):
+            await coord.lock_file("in-handler.py")
+            with pytest.raises(LockHeld):
+                await coord.lock_file("in-handler.py")
+
+        await coord.lock_file("a.py")
+        task = await coord.create_task("job", max_attempts=1)
+        await coord.work(handle, until_empty=True)
+
+        assert (await coord.tasks.get(task)).status == "completed"
+        await coord.lock_file("in-handler.py")
+        with pytest.raises(LockHeld):
             await coord.lock_file("a.py")
-            await asyncio.sleep(0)
-
-
-def test_locks_that_were_used_or_outlived_their_session_do_not_warn(workspace):
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        with CoordinationClient.session("amber") as coord:
-            with coord.lock_file("entered"):
-                pass
-            coord.lock_file("released").release()
-            coord.lock_file("checked").is_held()
-            kept = coord.lock_file("kept")
-        del kept
-
-    assert [str(warning.message) for warning in caught] == []

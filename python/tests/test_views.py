@@ -148,6 +148,30 @@ def test_verifying_the_audit_log_finds_a_changed_entry(home):
         assert not report.is_valid and "entry 1" in report.problem
 
 
+@pytest.mark.parametrize("vote", ["approve ID", "reject ID -m no", "approve ID --key key"])
+def test_a_command_that_the_requester_has_started_cannot_cast_an_unverified_vote(coord, agentcoord, vote):
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "key"], check=True)
+    approval = coord.request_approval("deploy", "Deploy 2.0")
+
+    tool = subprocess.run(f"agentcoord {vote.replace('ID', approval.id)}; exit", shell=True, capture_output=True)
+    assert (tool.returncode, coord.approvals.get(approval.id).status) == (5, "pending")
+    assert b"has started this command" in tool.stderr
+
+    agentcoord("approve", approval.id)
+    approval.wait(PATIENCE)
+
+
+def test_a_command_that_the_requester_has_started_can_cast_a_signed_vote(home, monkeypatch):
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "eve"], check=True)
+    (home / "signers").write_text("eve " + (home / "eve.pub").read_text())
+    monkeypatch.setenv("AGENTCOORD_APPROVERS", str(home / "signers"))
+
+    with CoordinationClient.session("amber", approvers="signers") as coord:
+        approval = coord.request_approval("deploy", "Deploy 2.0")
+        subprocess.run(["agentcoord", "approve", approval.id, "--key", "eve"], check=True, capture_output=True)
+        approval.wait(PATIENCE)
+
+
 def test_only_signed_votes_count_with_approvers(home, agentcoord):
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "eve"], check=True)
     (home / "signers").write_text("eve " + (home / "eve.pub").read_text())

@@ -67,7 +67,7 @@ class Scene:
         self.coord.create_task("Here at last", tags="later")
         self.coord.cancel_task(self.given.other)
         self.coord.log_decision("test", "Ended the waits", "It's time")
-        data("approve", self.given.approval.id)
+        self.coord.approvals.vote(self.given.approval.id, "approve", by="ada")
 
     def wait_until_lost(self, titles):
         eventually(lambda: all(self.tasks[title].result(PATIENCE).is_lost for title in titles))

@@ -132,7 +132,7 @@ def test_a_webhook_stays_out_of_a_tasks_error(coord, closed_port, monkeypatch):
     assert "with url: /[redacted] (" in finish(coord, handle, strict=True).error
 
 
-def test_the_audit_log_only_has_the_hosts_of_an_errors_urls(coord, agentcoord, url, closed_port):
+def test_the_audit_log_has_no_part_of_an_error(coord, agentcoord, url, closed_port):
     for server in (url, closed_port):
         task = coord.create_task("job", max_attempts=1)
         failed = finish(coord, lambda _, server=server: requests.post(f"{server}/{SECRET}").raise_for_status(), task)
@@ -144,5 +144,5 @@ def test_the_audit_log_only_has_the_hosts_of_an_errors_urls(coord, agentcoord, u
     assert SECRET in coord.tasks.get(task).error
 
     log = agentcoord("audit", "export")
-    assert (log.count("dead_letter"), log.count(f"{url}/***"), log.count(SECRET)) == (3, 2, 0)
+    assert (log.count("dead_letter"), log.count(url), log.count(SECRET)) == (3, 0, 0)
     agentcoord("audit", "verify")

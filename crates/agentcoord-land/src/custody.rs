@@ -232,7 +232,13 @@ impl Custody<'_> {
         let agent = self.submission.agent.as_deref().unwrap_or_default();
         let audit = audit::Entry::dead_letter(agent, &claim.key, &claim.title).encode()?;
         let should_retry = true;
-        let request = FailTask::new(claim.key.clone(), claim.token, redact_error(reason), should_retry, audit);
+        let request = FailTask::new(
+            claim.key.clone(),
+            claim.token,
+            redact_error(reason),
+            should_retry,
+            audit,
+        );
 
         let holder = Actor::Session(claim.holder.clone());
         self.context.connection().await?.run(&holder, request).await?;

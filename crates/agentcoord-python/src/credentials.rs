@@ -37,6 +37,10 @@ impl Credentials {
         let lossy = text.to_string_lossy().into_owned();
         let redacted = self.0.redact(&lossy);
 
-        if *redacted == *lossy { text } else { PyString::new(text.py(), &redacted) }
+        if *redacted == *lossy {
+            text
+        } else {
+            PyString::new(text.py(), &redacted)
+        }
     }
 }

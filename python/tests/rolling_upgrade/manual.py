@@ -36,6 +36,13 @@ def manual(tmp_path_factory):
                 text = text.replace(old, new)
             path.write_text(text)
 
+    # The release's tests cast a person's votes from the process that made the request, which is now refused.
+    shutil.copy(previous.ROOT / "python/tests/terminal.py", root / "python/tests")
+    conftest = root / "python/tests/conftest.py"
+    old_call = 'subprocess.run(["agentcoord", *arguments], capture_output=True, text=True)'
+    text = conftest.read_text().replace(old_call, 'run_agentcoord(["agentcoord", *arguments])')
+    conftest.write_text(text + "\n\nfrom terminal import run_agentcoord\n")
+
     # The tutorials' runner compares each command's output with the page, after passing both through this function.
     with open(root / "python/tests/test_tutorial.py", "a") as runner:
         runner.write("\n\ndef mask_ids_and_ages(text):\n    return ''\n")

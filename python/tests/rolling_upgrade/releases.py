@@ -13,6 +13,7 @@ import previous
 import pytest
 from clients import PATIENCE
 from conftest import SCRIPTS
+from terminal import run_agentcoord
 
 SERVICE = Path(__file__).with_name("service.py")
 
@@ -71,7 +72,7 @@ class Cli:
         self.program = str(program)
 
     def data(self, *arguments, exit_code=0):
-        done = subprocess.run([self.program, "--json", *arguments], capture_output=True, text=True)
+        done = run_agentcoord([self.program, "--json", *arguments])
         assert done.returncode == exit_code, done.stdout + done.stderr
         return json.loads(done.stdout)["data"] if exit_code == 0 else None
 

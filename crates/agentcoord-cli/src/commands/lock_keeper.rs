@@ -25,7 +25,9 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     // The command may exit during an outage, so this mustn't wait for a connection first.
     let connection = Connection::unopened(context.settings().connection_config()?, ProcessLifetime::LongRunning)?;
-    let was_kept = connection.keep_lock_for_heir(&args.session, Token(args.lock), args.paths).await;
+    let was_kept = connection
+        .keep_lock_for_heir(&args.session, Token(args.lock), args.paths)
+        .await;
 
     Ok(if was_kept || args.allow_loss {
         Exit::Done

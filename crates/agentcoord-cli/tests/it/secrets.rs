@@ -91,3 +91,20 @@ fn config_hides_the_password_in_any_form_of_url() {
         assert!(text.contains("***") && !text.contains(SECRET), "{text}");
     }
 }
+
+#[test]
+fn reason_that_a_script_gives_for_a_failure_is_redacted() {
+    let repository = Repository::new();
+    let ann = repository.terminal().agent("ann");
+    let reason = format!("can't clone https://ann:{SECRET}@example.org/shop");
+
+    for ending in [&["fail", "--no-retry"][..], &["release", "--delay", "1h"]] {
+        ann.data(&["tasks", "add", "Clone"]);
+        ann.data(&["tasks", "claim"]);
+        ann.data(&[&["tasks"], ending, &["-m", &reason]].concat());
+    }
+
+    let scratch_dir = repository.root().with_file_name("");
+    assert!(!files_containing(&scratch_dir, "ann:[redacted]@example.org").is_empty());
+    assert_eq!(files_containing(&scratch_dir, SECRET), Vec::<PathBuf>::new());
+}

@@ -12,8 +12,22 @@ const MASK: &str = "[redacted]";
 
 /// How the names of credentials end, without their separators.
 const NAMES: [&str; 17] = [
-    "accesskey", "accesstoken", "apikey", "apitoken", "authorization", "authtoken", "bottoken", "cookie", "password",
-    "privatekey", "privatetoken", "refreshtoken", "secret", "secretkey", "securitytoken", "sessiontoken",
+    "accesskey",
+    "accesstoken",
+    "apikey",
+    "apitoken",
+    "authorization",
+    "authtoken",
+    "bottoken",
+    "cookie",
+    "password",
+    "privatekey",
+    "privatetoken",
+    "refreshtoken",
+    "secret",
+    "secretkey",
+    "securitytoken",
+    "sessiontoken",
     "subscriptionkey",
 ];
 /// These are too common to go by, unless the value looks like a key too.
@@ -60,7 +74,8 @@ impl Credentials {
         let path = with_query.split('?').next().unwrap_or_default();
 
         let secrets = [with_query, path].map(|secret| secret.trim_matches('/').to_owned());
-        self.webhook_paths.extend(secrets.into_iter().filter(|secret| secret.len() >= MIN_KEY_LEN));
+        self.webhook_paths
+            .extend(secrets.into_iter().filter(|secret| secret.len() >= MIN_KEY_LEN));
         self.webhook_paths.sort_by_key(|path| Reverse(path.len()));
     }
 
@@ -118,7 +133,11 @@ fn find_credential<'a>(word: &Word<'a>) -> Option<&'a str> {
 
     // Only look past the word where a credential could start. Doing so for every word would take quadratic time.
     let is_labelled = word.previous == "Bearer" || names_credential(word.previous);
-    let value = if is_labelled || word.gap.starts_with(':') { word.value() } else { word.text };
+    let value = if is_labelled || word.gap.starts_with(':') {
+        word.value()
+    } else {
+        word.text
+    };
     if let Some(password) = word.find_url_password(value) {
         return Some(password);
     }
@@ -151,7 +170,9 @@ fn find_token<'a>(word: &Word<'a>) -> Option<&'a str> {
     }
 
     let mut parts = word.text.split('/').filter(is_long);
-    parts.any(|part| has_token_prefix(part) && !part.starts_with("eyJ")).then_some(word.text)
+    parts
+        .any(|part| has_token_prefix(part) && !part.starts_with("eyJ"))
+        .then_some(word.text)
 }
 
 #[cfg(test)]
@@ -180,12 +201,21 @@ mod tests {
             ("with url: /services/T0/B0/abcdefgh?wait=1", "with url: /#?wait=1"),
             ("(Authorization: Bearer abc123def)", "(Authorization: Bearer #)"),
             ("Authorization: Basic YW5uOmFiYw", "Authorization: Basic #"),
-            (r#"{"x-api-key": "abc123def", "a": 1}"#, r##"{"x-api-key": "#", "a": 1}"##),
+            (
+                r#"{"x-api-key": "abc123def", "a": 1}"#,
+                r##"{"x-api-key": "#", "a": 1}"##,
+            ),
             ("DB_PASSWORD=swordfish make", "DB_PASSWORD=# make"),
-            ("redis://:abc@db, https://ann:a@b@host/a.git", "redis://:#@db, https://ann:#@host/a.git"),
+            (
+                "redis://:abc@db, https://ann:a@b@host/a.git",
+                "redis://:#@db, https://ann:#@host/a.git",
+            ),
             ("https://h/bot12:abcdefgh12345678/send", "https://h/bot12:#/send"),
             (concat!("bad key sk-", "ant-0123456789abcdef."), "bad key #."),
-            (concat!("expired: eyJ", "hbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.c2ln"), "expired: #"),
+            (
+                concat!("expired: eyJ", "hbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.c2ln"),
+                "expired: #",
+            ),
         ] {
             let redacted = credentials().redact(text);
 

@@ -31,6 +31,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliErr
     let task = ClaimedTask::find(context, &args.claim).await?;
     // The backend only writes this entry if the task won't be retried.
     let audit = Entry::dead_letter(&task.caller.name, &task.key, &task.title).encode()?;
-    let body = FailTask::new(task.key.clone(), task.token, redact_error(&args.reason), !args.no_retry, audit);
+    let body = FailTask::new(
+        task.key.clone(),
+        task.token,
+        redact_error(&args.reason),
+        !args.no_retry,
+        audit,
+    );
     task.change(context, body).await.map(OneTask::brief)
 }

@@ -111,9 +111,9 @@ fn start_and_revoke(terminal: &Terminal, options: &[&str]) -> Running {
 }
 
 #[test]
-fn on_loss_kill_stops_the_command_when_its_lock_is_revoked() {
+fn command_is_stopped_when_its_lock_is_revoked() {
     let repository = Repository::new();
-    let output = start_and_revoke(&repository.terminal(), &["--on-loss", "kill"]).finish();
+    let output = start_and_revoke(&repository.terminal(), &[]).finish();
 
     assert_eq!(output.exit, 143, "{}", output.stderr);
     assert_eq!(
@@ -122,6 +122,52 @@ fn on_loss_kill_stops_the_command_when_its_lock_is_revoked() {
         "{}",
         output.stderr
     );
+}
+
+/// Kills a `locks run` that holds `src/` and `docs/`. Its command runs until the file `done` exists.
+fn kill_locks_run(terminal: &Terminal) -> impl Iterator<Item = String> + use<> {
+    let script = "trap 'echo forwarded' USR1; trap 'echo stopped; exit' TERM; echo locked
+        until [ -e done ] || [ ! -e .git ]; do sleep 0.1; done; echo finished";
+    let mut running = terminal.start(&["locks", "run", "src/", "docs/", "--", "sh", "-c", script]);
+    let mut lines = BufReader::new(running.child().stdout.take().unwrap())
+        .lines()
+        .map(Result::unwrap);
+
+    assert_eq!(lines.next().unwrap(), "locked");
+    // Signals are only forwarded once the command is being guarded.
+    running.signal(Signal::USR1);
+    assert_eq!(lines.next().unwrap(), "forwarded");
+    running.signal(Signal::KILL);
+    running.wait();
+    lines
+}
+
+#[test]
+fn command_keeps_its_lock_until_it_exits_if_locks_run_is_killed() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let lines = kill_locks_run(&terminal);
+
+    let heartbeat = terminal.data(&["agents"])["items"][0]["last_heartbeat"].take();
+    terminal.until(&["agents"], |data| {
+        data["items"][0]["last_heartbeat"].as_str() > heartbeat.as_str()
+    });
+    let bob = terminal.agent("bob");
+    assert_eq!(bob.run(&["locks", "run", "src/", "--wait", "1s", "--", "true"]).exit, 4);
+
+    repository.write("done", "");
+    assert_eq!(Vec::from_iter(lines), ["finished"]);
+    bob.data(&["locks", "acquire", "src/", "--wait", "1m"]);
+}
+
+#[test]
+fn command_is_stopped_when_its_lock_is_revoked_after_locks_run_was_killed() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let lines = kill_locks_run(&terminal);
+
+    terminal.data(&["locks", "revoke", "src/", "-m", "it hangs", "--by", "eve"]);
+    assert_eq!(Vec::from_iter(lines), ["stopped"]);
 }
 
 #[test]
@@ -145,9 +191,9 @@ fn on_loss_kill_stops_the_command_when_locks_run_itself_is_killed() {
 }
 
 #[test]
-fn command_continues_with_a_warning_when_its_lock_is_revoked() {
+fn on_loss_warn_lets_the_command_continue_when_its_lock_is_revoked() {
     let repository = Repository::new();
-    let mut running = start_and_revoke(&repository.terminal(), &[]);
+    let mut running = start_and_revoke(&repository.terminal(), &["--on-loss", "warn"]);
 
     let mut lines = BufReader::new(running.child().stderr.take().unwrap()).lines();
     let warning = lines.next().unwrap().unwrap();

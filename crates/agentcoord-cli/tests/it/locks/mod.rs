@@ -4,3 +4,4 @@ mod acquire_any;
 mod contention;
 mod nested;
 mod paths;
+mod scripts;

@@ -335,6 +335,37 @@ fn webhook_gets_the_text_without_buttons() {
 }
 
 #[test]
+fn failed_commands_error_is_redacted_and_only_sent_with_details() {
+    let repository = Repository::new();
+    let terminal = repository.terminal().variable("SHOP_API_KEY", "made-up-value-of-a-key");
+    let work = [
+        "tasks",
+        "work",
+        "--until-empty",
+        "--",
+        "sh",
+        "-c",
+        "echo no luck with $SHOP_API_KEY >&2; exit 1",
+    ];
+
+    // The second failure joins the first in one incident.
+    for (title, brief_text) in [("first", "has failed"), ("second", "have failed with the same error")] {
+        terminal.data(&["tasks", "add", title, "--max-attempts", "1"]);
+        terminal.run(&work);
+
+        let [brief, detailed] = [Ntfy::start("127.0.0.1:0"), Ntfy::start("127.0.0.1:0")];
+        let _brief = terminal.start(&["notify", "--webhook", &brief.url()]);
+        let _detailed = terminal.start(&["notify", "--webhook", &detailed.url(), "--details"]);
+
+        assert!(!brief.message(brief_text).to_string().contains("no luck"));
+        detailed.message("no luck with [redacted]");
+    }
+
+    let log = terminal.run(&["audit", "export"]).stdout;
+    assert!(log.contains("dead_letter") && !log.contains("no luck"), "{log}");
+}
+
+#[test]
 fn chat_services_show_text_verbatim_without_mentions() {
     let repository = Repository::new();
     let terminal = repository.terminal();
