@@ -36,10 +36,6 @@ def _parse_float(digits: str) -> float:
 
 _LABEL_KEY = "$agentcoord.type"
 
-_MAX_PAYLOAD_BYTES = 1 << 20
-# Only steps and subtasks may return this much.
-_MAX_RESULT_BYTES = 8 << 20
-
 # A larger value is quicker to check a whole level at a time.
 _MAX_SIMPLE_ITEMS = 16
 _MAX_SIMPLE_DEPTH = 3
@@ -61,23 +57,28 @@ def decode_as(cls: object, name: str, text: str | None) -> Any:
     return read_with_shape(cls, name, decode(text), find_shape(text or ""))
 
 
-def encode(name: str, value: object, *, label: str | None = None, has_shape: bool = True) -> str | None:
+def encode(
+    name: str, value: object, *, label: str | None = None, has_shape: bool = True, is_typed: bool = False
+) -> str | None:
     """Returns the argument called `name` as JSON text. `None` stays `None`.
 
     A value that JSON can't represent, such as a dataclass, is converted first, and gets the `label` if there is one.
-    Its shape follows the JSON, unless `has_shape` is false because nothing will read it as a type.
+    `is_typed` asks for that with any value. Its shape follows the JSON, unless `has_shape` is false because nothing
+    will read it as a type.
     """
     if value is None:
         return None
 
-    is_typed = False
+    text = ""
     try:
         try:
-            text = _encode_plain(value)
+            text = "" if is_typed else _encode_plain(value)
         except TypeError:
+            is_typed = True
+
+        if is_typed:
             from ._typed.encoding import to_plain
 
-            is_typed = True
             plain = to_plain(value)
             text = _encode_plain(plain if label is None else {_LABEL_KEY: label, "value": plain})
     except TypeError as error:
@@ -119,7 +120,7 @@ def _is_simple(value: Any, depth: int) -> bool:
 
 
 def _append_shape(name: str, value: object, text: str, *, is_step: bool) -> str:
-    """Also warns about whatever won't come back. A step does that itself, since it knows the type that it's read as."""
+    """Also checks what will come back. A step does that itself, since it knows the type that it's read as."""
     from ._typed.changes import FIELD_ADVICE, summarize, warn_once
     from ._typed.shapes import describe, describe_with_losses
     from ._typed.trailer import encode_trailer
@@ -131,16 +132,14 @@ def _append_shape(name: str, value: object, text: str, *, is_step: bool) -> str:
         # This runs the program's own code, and recurses deeply. The JSON is still worth storing.
         warn_once(f"{name} may not come back as it was, because checking it raised {type(error).__name__}")
         return text
+
+    if refused := [loss for loss in losses if loss.is_other_class]:
+        allowed = "objects of the classes that their fields declare"
+        message = f"{name} wouldn't come back as it was: {summarize(refused)}; add that class to the field's type"
+        raise InvalidInput(message, field=name, given=type(value).__name__, allowed=allowed)
     if losses:
         warn_once(f"{name} won't come back as it was: {summarize(losses)}; {FIELD_ADVICE}")
-
-    trailer = encode_trailer(shape) if shape else ""
-    size = len(text.encode())
-    limits = [_MAX_RESULT_BYTES] if is_step else [_MAX_PAYLOAD_BYTES, _MAX_RESULT_BYTES]
-    if any(size <= limit < size + len(trailer) for limit in limits):
-        warn_once(f"{name} is too near its size limit to keep its classes and unset fields; make it smaller")
-        return text
-    return text + trailer
+    return text + encode_trailer(shape) if shape else text
 
 
 def list_defaults(value: object, text: str | None) -> list[str]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field
 from datetime import datetime
 from typing import Literal
@@ -9,11 +11,16 @@ from typing import Literal
 from . import _json
 from ._bridge import parse
 from ._bridge.parse import Duration, Paths, Priority, Words
+from ._typed.copying import capture
+from .errors import Refused
 
 
 @dataclass(frozen=True)
 class NewTask:
-    """A task to pass to `create_task` or `create_tasks`. `create_task` also takes its fields as arguments."""
+    """A task to pass to `create_task` or `create_tasks`. `create_task` also takes its fields as arguments.
+
+    It keeps a copy of its values, so later changes to your own objects don't affect it.
+    """
 
     title: str
     """A one-line summary."""
@@ -57,6 +64,16 @@ class NewTask:
     """A tag such as `"review.cleanup"`, for a task to create whenever this one fails permanently or is cancelled."""
     _definition: str | None = field(default=None, repr=False)
     _cleanup_attempts: int | None = field(default=None, repr=False)
+
+    def __post_init__(self) -> None:
+        # A payload that contains itself is refused when the task is created.
+        with suppress(RecursionError):
+            vars(self)["payload"] = capture(self.payload, {})
+
+        for name in ("tags", "depends_on", "touches", "requires"):
+            words = getattr(self, name)
+            if not isinstance(words, tuple | str | bytes | Mapping) and isinstance(words, Iterable):
+                vars(self)[name] = list(words)
 
 
 def encode(task: object, trace_context: str | None = None, *, is_subtask: bool = False) -> dict[str, object]:
@@ -102,20 +119,17 @@ def encode(task: object, trace_context: str | None = None, *, is_subtask: bool =
     }
 
 
-def warn_about_other_classes(tasks: list[dict[str, object]], ids: list[str], stored: dict[str, str | None]) -> None:
-    """Warns if a key has found a task whose payload has the same JSON, but another class. `stored` has those by ID."""
+def require_same_classes(tasks: list[dict[str, object]], ids: list[str], stored: dict[str, str | None]) -> None:
+    """Fails if a key has found a task whose payload has the same JSON, but another class. `stored` has those by ID."""
     if not stored:
         return
 
-    from ._typed.changes import warn_once
+    from ._typed.restoring import find_other_class
     from ._typed.trailer import find_shape
 
     for task, task_id in zip(tasks, ids, strict=True):
-        if (earlier := stored.get(task_id)) is None:
-            continue
-        old, new = ((find_shape(str(text)) or {}).get("class") for text in (earlier, task["payload"]))
-        if old and new and old != new:
-            warn_once(
-                f"no task was created for this {new}, because its key was used for an identical {old}; unless "
-                "you've renamed the class, use another key, or give each class a `Literal` field"
-            )
+        shapes = [find_shape(str(text)) or {} for text in (stored.get(task_id), task["payload"])]
+        if classes := find_other_class(*shapes):
+            old, new = classes
+            message = f"the key {task['key']!r} belongs to task {task_id}, which has a {old} instead of this {new}"
+            raise Refused(f"{message}; use another key", rule="key_reused")

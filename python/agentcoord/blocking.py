@@ -28,7 +28,7 @@ from ._bridge.parse import Duration, Path, Paths, Priority, Timeout, Words
 from ._definition import Definition, define
 from ._locks.held import Held
 from ._native import Ending, Message
-from ._new_task import NewTask, encode, warn_about_other_classes
+from ._new_task import NewTask, encode, require_same_classes
 from ._session import absolute, create_temporary, delete_temporary, name_crash
 from ._worker import sigterm as _sigterm
 from ._worker.around import check_around, warn_about_shared_context
@@ -384,7 +384,7 @@ class CoordinationClient:
         with report_sending("create task") as trace_context:
             encoded = [encode(task, trace_context) for task in parse.several(tasks)]
             task_ids, stored = run(self._session.create_tasks(encoded))
-        warn_about_other_classes(encoded, task_ids, stored)
+        require_same_classes(encoded, task_ids, stored)
         return task_ids
 
     def edit_task(

@@ -1,19 +1,14 @@
-"""What counts as the same payload, for a key or a list of subtasks, and the warnings about a class that's lost."""
+"""What counts as the same payload, for a key or a list of subtasks, and when a class is lost."""
 
+import threading
 import uuid
-from dataclasses import dataclass
-from typing import Literal
+from dataclasses import dataclass, replace
+from typing import Annotated, Any, Literal
 
 import pytest
-from agentcoord import NewTask, Refused, Task, define
+from agentcoord import InvalidInput, NewTask, Refused, Task, define
 from agentcoord._json import decode_as
-from agentcoord._typed import changes
-from pydantic import BaseModel, Field, create_model
-
-
-@pytest.fixture(autouse=True)
-def forget_warnings(monkeypatch):
-    monkeypatch.setattr(changes, "_reported", set())
+from pydantic import BaseModel, Discriminator, Field, PrivateAttr, Tag, create_model
 
 
 def mail(values=None, **new_fields):
@@ -88,8 +83,14 @@ class Tagged(BaseModel):
     cents: int
 
 
+BySign = Annotated[
+    Annotated[Charge, Tag("charge")] | Annotated[Refund, Tag("refund")],
+    Discriminator(lambda entry: "refund" if entry["cents"] < 0 else "charge"),
+]
+
+
 @pytest.mark.parametrize(
-    ("cls", "text", "warns"),
+    ("cls", "text", "is_guess"),
     [
         (Charge | Refund, '{"cents": 5}', True),
         (Ledger, '{"entries": [{"cents": 5}]}', True),
@@ -97,20 +98,50 @@ class Tagged(BaseModel):
         (Charge | Transfer, '{"cents": 5}', False),
         (Charge | Transfer, '{"cents": 5, "account": "a"}', False),
         (Charge | Tagged, '{"cents": 5, "kind": "tagged"}', False),
+        (Annotated[Charge | Refund, Field(union_mode="left_to_right")], '{"cents": 5}', False),
+        (list[BySign], '[{"cents": -5}]', False),
     ],
 )
-def test_json_without_a_shape_warns_once_if_several_classes_fit(cls, text, warns, caplog):
-    for _ in range(2):
-        decode_as(cls, "the payload", text)
-    assert ["read as Charge, but it also fits Refund" in message for message in caplog.messages] == [True] * warns
+def test_json_without_a_shape_is_an_error_if_several_classes_fit(cls, text, is_guess):
+    if is_guess:
+        with pytest.raises(InvalidInput, match="fits Charge as well as Refund"):
+            decode_as(cls, "the payload", text)
+    else:
+        assert decode_as(cls, "the payload", text)
 
 
-def test_a_key_that_is_reused_for_another_class_warns(coord, caplog):
-    first = coord.create_task("Pay", payload=Charge(5), key="order/1")
-    assert coord.create_task("Pay", payload=Charge(5), key="order/1") == first
-    assert coord.create_task("Pay", payload={"cents": 5}, key="order/1") == first
-    assert caplog.messages == []
+@pytest.mark.parametrize("wrap", [lambda entry: entry, lambda entry: Ledger(entries=[Charge(1), entry])])
+def test_a_key_that_is_reused_for_another_class_is_refused(coord, wrap):
+    first = coord.create_task("Pay", payload=wrap(Charge(5)), key="order/1")
+    assert coord.create_task("Pay", payload=wrap(Charge(5)), key="order/1") == first
+    assert coord.create_task("Pay", payload=coord.tasks.get(first).payload, key="order/1") == first
 
-    assert coord.create_task("Pay", payload=Refund(5), key="order/1") == first
-    [warning] = caplog.messages
-    assert "no task was created for this Refund, because its key was used for an identical Charge" in warning
+    with pytest.raises(Refused, match="a Charge instead of this Refund") as refused:
+        coord.create_task("Pay", payload=wrap(Refund(5)), key="order/1")
+    assert refused.value.rule == "key_reused"
+
+
+@dataclass(slots=True)
+class Batch:
+    items: list[int]
+
+
+class Mail(BaseModel, extra="allow"):
+    to: list[str]
+    thread: Any = Field(None, exclude=True)
+    _lock: Any = PrivateAttr(default_factory=threading.Lock)
+
+
+def test_a_new_task_keeps_the_values_that_it_was_built_with(coord):
+    mail, batch, tags = Mail(to=["ada"], cc=["bob"]), Batch([1]), ["mail"]
+    mail.thread = [mail]
+    payload = {"mail": mail, "more": (batch, seen := {1})}
+    earlier = [coord.create_task("Earlier")]
+    task = NewTask("Send", payload=payload, tags=tags, depends_on=iter(earlier))
+
+    for changed in (mail.to, mail.cc, batch.items, tags, earlier, seen, payload):
+        changed.clear()
+
+    for created in map(coord.tasks.get, coord.create_tasks([task, replace(task, title="Send again")])):
+        assert created.payload == {"mail": {"to": ["ada"], "cc": ["bob"]}, "more": [{"items": [1]}, [1]]}
+        assert (created.tags, len(created.depends_on)) == (["mail"], 1)

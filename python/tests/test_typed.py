@@ -6,13 +6,14 @@ import functools
 import subprocess
 import sys
 import threading
+from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Awaitable
 from dataclasses import dataclass, make_dataclass
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Annotated, Any, Generic, NamedTuple, TypeVar
 from uuid import UUID, uuid4
 
 import pytest
@@ -174,26 +175,80 @@ async def test_asynchronous_functions_have_types_too(workspace):
         assert cats == [task.payload_as(Cat)] * 3
 
 
+CHANGED_BY_JSON = [
+    (dict[int, str], {7: "a"}),
+    (list[dict[str, dict[bool, int]]], [{"votes": {True: 3}}]),
+    (Counter[int], Counter([7, 7])),
+    (list[Risk], [Risk.HIGH]),
+    (dict[str, Decimal], {"total": Decimal("19.90")}),
+    (Pair, Pair(1, 2)),
+    (list[Cat], [Cat("Tom")]),
+    (tuple[date, date], (NOON.date(), NOON.date())),
+]
+
+
+@pytest.mark.parametrize(("cls", "value"), CHANGED_BY_JSON)
+def test_a_result_that_json_would_change_needs_its_exact_type(coord, cls, value):
+    task_id = coord.create_task("quote")
+    vague = tuple[date, Any] if type(value) is tuple else list if isinstance(value, list | tuple) else dict
+    for function in [lambda: value, lambda: pytest.fail(), returning(vague, None)]:
+        assert coord.work(lambda task, function=function: task.step("get", function), until_empty=True).failed == 1
+        assert "Its result is saved" in coord.tasks.get(task_id).error
+        coord.retry_task(task_id)
+
+    assert repr(coord.claim_task().step("get", returning(cls, None))) == repr(value)
+    assert repr(run_twice(coord, lambda task: task.step("get", returning(cls, value)))) == repr(value)
+    assert repr(run_twice(coord, lambda task: task.section("get", returning(cls, value)))) == repr(value)
+
+
+class Report(BaseModel):
+    details: dict[str, Any]
+
+
 @pytest.mark.parametrize(
-    ("cls", "value", "returned", "warning"),
+    ("cls", "value", "missing", "as_json"),
     [
-        (dict[int, str], {7: "a"}, {"7": "a"}, "a key of type int comes back as str"),
-        (list[Risk], [Risk.HIGH], ["high"], "Risk comes back as str"),
-        (Decimal, Decimal("19.99"), 19.99, "Decimal comes back as float"),
-        (Pair, Pair(1, 2), [1, 2], "Pair comes back as list"),
+        (dict, {7: "a"}, "has a key of type int, which", {"7": "a"}),
+        (dict[str, str], {7: "a"}, "has a key of type int, which", {"7": "a"}),
+        (dict, {7: "a", "7": "b"}, "has a key of type int, which", {"7": "b"}),
+        (dict[str, Any], {"day": NOON.date()}, "has date, which", {"day": "2030-01-02"}),
+        (Report, Report(details={"by": {7: 1}}), "int in `details`", {"details": {"by": {"7": 1}}}),
     ],
 )
-def test_json_still_changes_a_plain_result_with_one_warning(coord, caplog, monkeypatch, cls, value, returned, warning):
-    monkeypatch.setattr("agentcoord._workflow.results.changes._reported", set())
-    task = new_task(coord)
-    for name in "ab":
-        assert repr(task.step(name, returning(cls, value))) == repr(returned)
+def test_a_vague_type_fails_until_the_handler_asks_for_json(coord, cls, value, missing, as_json):
+    task_id = coord.create_task("quote")
+    for function in (returning(cls, value), returning(cls, None)):
+        assert coord.work(lambda task, function=function: task.step("get", function), until_empty=True).failed == 1
+        assert missing in coord.tasks.get(task_id).error
+        coord.retry_task(task_id)
 
-    task = restart(coord, task)
-    for name in "ac":
-        assert repr(task.step_as(cls, name, lambda: value)) == repr(value)
-    [message] = caplog.messages
-    assert warning in message and __file__ in message
+    assert coord.claim_task().step_as(dict, "get", returning(cls, None)) == as_json
+
+
+def test_ordinary_results_need_no_type(coord, caplog):
+    class Text(str):
+        pass
+
+    values = [None, "", 0.1, 2**70, {}, [[1, {"7": None}]], OrderedDict(a=1), defaultdict(list, a=[1]), Counter("aab")]
+    values += [Text("a"), {Text("a"): 1}, Decimal("19.90"), [{"n": number} for number in range(100)], "\ud800"]
+    values.append(new_task(coord, payload={"price": Decimal("1.10")}).payload)
+
+    for value in values:
+        assert run_twice(coord, lambda task, value=value: task.step("get", lambda: value)) == value
+    assert not caplog.messages
+
+
+def test_step_as_converts_a_result(coord, caplog):
+    assert run_twice(coord, lambda task: task.step_as(dict[str, float], "get", lambda: {7: Decimal(2)})) == {"7": 2}
+    assert run_twice(coord, lambda task: task.step_as(Dog, "get", Cat, "Tom")) == Dog("Tom")
+    assert not caplog.messages
+
+
+def test_an_untyped_field_may_hold_what_keeps_its_data(coord, caplog):
+    report = Report(details={"pet": Cat("Tom"), "size": (1, 2), "risk": Risk.HIGH})
+    returned = run_twice(coord, lambda task: task.step("get", returning(Report, report)))
+    assert returned.details == {"pet": {"name": "Tom"}, "size": [1, 2], "risk": "high"}
+    assert "`details`: Cat comes back as dict" in caplog.text
 
 
 @pytest.mark.parametrize("cls", [Cat, Cat | dict, "Undefined", threading.Thread])
@@ -203,18 +258,12 @@ def test_a_plain_result_ignores_its_annotation(coord, caplog, cls):
     assert not caplog.messages
 
 
-def test_a_type_that_is_too_vague_causes_a_warning(coord, caplog, monkeypatch):
-    monkeypatch.setattr("agentcoord._workflow.results.changes._reported", set())
-    assert run_twice(coord, lambda task: task.step_as(Dog, "get", Puppy, "Rex", 9)) == Dog("Rex")
-    assert run_twice(coord, lambda task: task.step("get", returning(list, [Cat("Tom")]))) == [{"name": "Tom"}]
-    assert "Puppy comes back as Dog" in caplog.text and "Cat comes back as dict" in caplog.text
-
-
 @pytest.mark.parametrize(
     ("function", "advice"),
     [
         (lambda: Dog("Rex"), "task.step_as"),
         (returning("Connection", Dog("Rex")), "task.step_as"),
+        (returning(Cat, Dog("Rex")), "has Dog, which its type doesn't restore"),
         (returning(Puppy, Dog("Rex")), "doesn't fit Puppy (weeks: Field required); make the type accept it"),
     ],
 )

@@ -7,11 +7,11 @@ from collections import deque
 from dataclasses import dataclass, make_dataclass
 from datetime import datetime
 from enum import Enum
-from typing import Annotated, Any, Generic, NamedTuple, TypeVar
+from typing import Annotated, Any, Generic, Literal, NamedTuple, TypeVar
 from zoneinfo import ZoneInfo
 
 import pytest
-from agentcoord import Fatal, NewTask
+from agentcoord import Fatal, InvalidInput, NewTask, define
 from agentcoord._json import decode_as
 from clients import PATIENCE
 from generated_values import Color, list_parts
@@ -147,8 +147,12 @@ def test_a_field_for_any_model_gets_the_type_that_the_call_names(coord, caplog, 
     returned = run_twice(coord, lambda task: task.step("ask", generate, config={"response_schema": schema}))
     assert list_parts(returned) == list_parts(generate(None)) and not caplog.messages
 
-    assert run_twice(coord, lambda task: task.step("ask", generate, None)).parsed == plain
-    assert "`parsed`: " in caplog.text
+    if schema is Color:
+        with pytest.raises(Fatal, match="Color in `parsed`"):
+            new_task(coord).step("ask", generate, None)
+    else:
+        assert run_twice(coord, lambda task: task.step("ask", generate, None)).parsed == plain
+        assert "`parsed`: " in caplog.text
 
 
 @pytest.mark.parametrize(
@@ -156,8 +160,6 @@ def test_a_field_for_any_model_gets_the_type_that_the_call_names(coord, caplog, 
     [
         ((str, Field("", exclude=True)), "hunter2", "`Order.part`: str comes back with another value"),
         ((Any, ...), (1, 2), "`Order.part`: tuple comes back as list"),
-        ((Update, ...), Login(password="hunter2"), "`Order.part`: Login comes back as Update"),
-        ((frozenset[Entry], ...), frozenset([Debit(30)]), "`Order.part`: Debit comes back as Credit"),
         ((Annotated[Cents, Field(le=2000)], ...), "19.99", "doesn't fit Order (part: "),
         ((Annotated[list, BeforeValidator(lambda text: text.split())], ...), "a b", "in <lambda>, at line"),
     ],
@@ -171,17 +173,64 @@ def test_the_writer_is_told_which_field_will_not_come_back(coord, caplog, field,
 
 
 @pytest.mark.parametrize(
-    ("cls", "value", "warning"),
+    ("cls", "value", "problem"),
     [
-        (list[Update], [Login(password="x")], "Login comes back as Update"),
-        (Debit | Update, Credit(30), "Credit comes back as Debit"),
-        (make_dataclass("Debit", [("amount", int)]) | Debit, Debit(30), "Debit may come back as another class"),
+        (Update, Login(password="hunter2"), "`Order.part`: Login comes back as Update"),
+        (frozenset[Entry], frozenset([Debit(30)]), "`Order.part`: Debit comes back as Credit"),
     ],
 )
-def test_the_reader_is_told_when_its_type_cannot_select_the_class(coord, caplog, cls, value, warning):
-    new_task(coord, payload=value).payload_as(cls)
-    [message] = caplog.messages
-    assert warning in message
+def test_a_field_that_would_come_back_as_another_class_is_refused(coord, cls, value, problem):
+    order = create_model("Order", part=cls)(part=value)
+    with pytest.raises(InvalidInput, match=problem):
+        coord.create_task("order", payload=[order])
+    with pytest.raises(Fatal, match="in `part`"):
+        new_task(coord).step_as(type(order), "get", lambda: order)
+
+
+@pytest.mark.parametrize(
+    ("cls", "value", "problem"),
+    [
+        (list[Update], [Login(password="x")], "Login, which would come back as a Update without `password`"),
+        (Debit | Update, Credit(30), "Credit, which isn't in the union"),
+        (make_dataclass("Debit", [("amount", int)]) | Debit, Debit(30), "fits several classes of that name"),
+        (list[Entry], [Debit(30), {"amount": 30}], "fits Credit as well as Debit"),
+    ],
+)
+def test_a_class_that_the_reader_would_have_to_guess_is_an_error(coord, cls, value, problem):
+    def handle(task, payload: cls): ...
+
+    with pytest.raises(InvalidInput, match=problem):
+        define()(handle).new(value)
+    with pytest.raises(Fatal, match=problem):
+        new_task(coord, payload=value).payload_as(cls)
+    with pytest.raises(Fatal, match=problem):
+        new_task(coord).step("get", returning(cls, value))
+
+
+def test_a_subclass_that_loses_no_stored_field_is_allowed(coord):
+    plain = create_model("Plain", __base__=Update)(name="a")
+    cached = create_model("Cached", __base__=Update, cache=(dict, Field(exclude=True)))(name="a", cache={7: 1})
+    order = create_model("Order", part=Update)
+
+    for value in (plain, cached):
+        assert new_task(coord, payload=value).payload_as(Update | Debit).name == "a"
+        assert new_task(coord, payload=order(part=value)).payload_as(order).part.name == "a"
+        assert run_twice(coord, lambda task, value=value: task.step("get", returning(Update, value))).name == "a"
+
+
+def test_an_excluded_field_is_allowed(coord):
+    order = create_model("Order", id=int, seen=(dict[int, datetime], Field({}, exclude=True)))
+    value = order(id=1, seen={7: datetime(2030, 1, 2)})
+    assert run_twice(coord, lambda task: task.step("get", returning(order, value))) == order(id=1)
+
+
+def test_a_tag_identifies_a_renamed_or_namesake_class(coord):
+    def tagged(name, tag):
+        return create_model(name, kind=(Literal[tag], tag), cents=int)
+
+    task = new_task(coord, payload=tagged("Refund", "refund")(cents=5))
+    for charge, refund in [("Charge", "Repayment"), ("Refund", "Refund")]:
+        assert task.payload_as(tagged(charge, "charge") | tagged(refund, "refund")).kind == "refund"
 
 
 def test_a_deploy_can_migrate_a_field_or_reorder_a_union(coord, caplog):
@@ -200,10 +249,10 @@ def test_a_renamed_class_is_not_converted_twice(coord, caplog):
     assert "`Payment.cents` keeps the value that Charge stored" in caplog.text
 
 
-def test_a_value_at_the_size_limit_is_still_stored(coord, caplog):
+def test_a_value_is_not_stored_without_its_shape(coord):
     name = "x" * (2**20 - len('{"name": "", "cents": 0}'))
-    assert new_task(coord, payload=Update(name=name)).payload_as(Update).name == name
-    assert "too near its size limit" in caplog.text
+    with pytest.raises(InvalidInput, match="at most 1048576 bytes"):
+        coord.create_task("large", payload=Update(name=name))
 
 
 def test_a_writer_without_pydantic_stores_a_shape(coord):

@@ -3,11 +3,12 @@
 import copy
 import math
 import pickle
+import subprocess
 import typing
 from decimal import Decimal
 
 import pytest
-from agentcoord import ApprovalOutcome, InvalidInput, NewTask, Vote
+from agentcoord import ApprovalOutcome, InvalidInput, NewTask, TaskFailed, Vote
 
 NUMBERS = "[3.10,1e400,1E3,-0.0,0.1234567890123456789012,123456789012345678901234,2.5,7]"
 
@@ -72,3 +73,22 @@ def test_vote_records_keep_the_module_that_other_releases_know():
     for record in (ApprovalOutcome, Vote):
         assert pickle.dumps(record, protocol=0).startswith(b"cagentcoord.records\n")
     assert typing.get_type_hints(ApprovalOutcome)["votes"] == list[Vote]
+
+
+def test_a_result_that_is_too_long_is_an_error_for_every_reader(coord, agentcoord):
+    task_id = coord.create_task("verbose")
+    dependent = coord.create_task("archive", depends_on=task_id)
+    assert coord.work(lambda task: "x" * 2**23, limit=1).completed == 1
+
+    detail = coord.tasks.get(task_id)
+    [dependency] = coord.claim_task().dependency_results()
+    assert detail.status == "completed" and task_id in repr(detail)
+    for read in (coord.wait_task(task_id).result, dependency.result, lambda: detail.result):
+        with pytest.raises(TaskFailed, match="too large to store"):
+            read()
+
+    for shown in (task_id, dependent):
+        assert "too large to store" in agentcoord("tasks", "show", shown)
+        assert "too large to store" in agentcoord("tasks", "show", shown, "--json")
+    waited = subprocess.run(["agentcoord", "tasks", "wait", task_id], capture_output=True, text=True)
+    assert waited.returncode == 8 and "too large to store" in waited.stdout

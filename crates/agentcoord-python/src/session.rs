@@ -517,9 +517,7 @@ async fn create_tasks(
     let repeated = Vec::from_iter(repeated.map(|(task, _)| task.key.clone()));
     let mut stored = Vec::new();
     if !repeated.is_empty() {
-        let read = async { client.store().await?.task_payloads(&repeated).await };
-        // The tasks exist, and without their payloads, the program only misses a warning.
-        stored = read.await.unwrap_or_default();
+        stored = client.store().await?.task_payloads(&repeated).await?;
     }
 
     let ids = created.into_iter().map(|task| task.key).collect();

@@ -62,8 +62,8 @@ class WorkflowMethods:
 
         After a wait, a retry or a crash, the handler starts from the top, and saved steps return at once.
 
-        A result that JSON can represent comes back as decoded JSON, so a tuple becomes a list. Any other result, such
-        as a model, a dataclass or a date, comes back as the function's return type, which needs pydantic.
+        A plain result comes back as decoded JSON, so a tuple becomes a list. One that JSON would change, such as a
+        model, an enum or a dict with integer keys, comes back as the function's return type, which needs pydantic.
 
         If the step fails and the handler carries on, later runs get the same exception. If the exception ends the
         handler, the next attempt calls `function` again. If it then succeeds, the attempts that failed in this step
@@ -81,7 +81,7 @@ class WorkflowMethods:
     ) -> T:
         """Like `step`, but always reads the result as `cls`, which can be any type that pydantic supports.
 
-        Use it for a lambda, or for values that JSON would change, such as integer keys, string enums and decimals.
+        Use it for a function without a return type, such as a lambda, or to convert its result.
         """
         return cast(T, await self._run_step(cls, name, function, args, kwargs))
 
@@ -179,7 +179,7 @@ class WorkflowMethods:
         saved = codec.encode(result)
         await run_in_turn(codec.step, codec.step.save(saved))
         await hand_over(self, codec.step)
-        return codec.read_back(saved, result)
+        return codec.decode(saved)
 
     @must_be_awaited
     async def approval(

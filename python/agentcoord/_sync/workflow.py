@@ -56,8 +56,8 @@ class WorkflowMethods:
 
         After a wait, a retry or a crash, the handler starts from the top, and saved steps return at once.
 
-        A result that JSON can represent comes back as decoded JSON, so a tuple becomes a list. Any other result, such
-        as a model, a dataclass or a date, comes back as the function's return type, which needs pydantic.
+        A plain result comes back as decoded JSON, so a tuple becomes a list. One that JSON would change, such as a
+        model, an enum or a dict with integer keys, comes back as the function's return type, which needs pydantic.
 
         If the step fails and the handler carries on, later runs get the same exception. If the exception ends the
         handler, the next attempt calls `function` again. If it then succeeds, the attempts that failed in this step
@@ -74,7 +74,7 @@ class WorkflowMethods:
     ) -> T:
         """Like `step`, but always reads the result as `cls`, which can be any type that pydantic supports.
 
-        Use it for a lambda, or for values that JSON would change, such as integer keys, string enums and decimals.
+        Use it for a function without a return type, such as a lambda, or to convert its result.
         """
         return cast(T, self._run_step(cls, name, function, args, kwargs))
 
@@ -110,9 +110,7 @@ class WorkflowMethods:
         """
         self._task.emit(find_enclosing_step(self._task), _json.encode("value", value, has_shape=False) or "null")
 
-    def section(
-        self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
-    ) -> T:
+    def section(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls `function`, which may use steps and waits, and saves its result. Later runs then skip it whole.
 
         ```python
@@ -164,7 +162,7 @@ class WorkflowMethods:
         saved = codec.encode(result)
         run_in_turn(codec.step, codec.step.save(saved))
         hand_over(self, codec.step)
-        return codec.read_back(saved, result)
+        return codec.decode(saved)
 
     def approval(
         self,
@@ -208,9 +206,7 @@ class WorkflowMethods:
             raise Denied(summary, status=outcome.status, by=outcome.by, note=outcome.note, outcome=outcome)
         return outcome
 
-    def subtasks(
-        self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None
-    ) -> list[TaskOutcome]:
+    def subtasks(self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None) -> list[TaskOutcome]:
         """Creates subtasks, and waits as `sleep` does until each has finished or can never run. Replays reuse them.
 
         ```python

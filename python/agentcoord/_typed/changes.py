@@ -8,14 +8,25 @@ from datetime import datetime
 from decimal import Decimal
 from enum import Enum
 from itertools import chain
-from typing import Any
+from typing import Any, NamedTuple
 
-from .classes import SEQUENCES, get_class, has_fields, list_fields
+from .classes import SEQUENCES, get_class, has_fields, is_excluded, list_fields
 from .plain import SCALARS
 
 FIELD_ADVICE = "declare the field's exact type, and make sure that it's serialized in full"
+KEY_PREFIX = "a key of type "
 
 _reported: set[str] = set()
+
+
+class Change(NamedTuple):
+    place: str
+    """The path of the field that it's in, if any."""
+    description: str
+    lost_type: str = ""
+    """The type that hasn't come back, unless a program can safely work with what has."""
+    is_other_class: bool = False
+    """Whether an object has come back as another class, and so has lost either some fields or its meaning."""
 
 
 def warn_once(message: str) -> None:
@@ -24,17 +35,29 @@ def warn_once(message: str) -> None:
         logging.getLogger("agentcoord").warning("%s", message)
 
 
-def list_changes(before: object, after: object, path: str = "") -> list[str]:
-    """Describes each difference, along with the field that it's in. `path` names the value itself."""
-    return [f"`{place}`: {change}" if place else change for place, change in _find_changes(before, after, path)]
+def list_changes(before: object, after: object, path: str = "") -> list[Change]:
+    """`path` names the value itself."""
+    return list(_find_changes(before, after, path))
 
 
-def summarize(changes: Iterable[str]) -> str:
+def summarize(changes: Iterable[Change]) -> str:
     """Joins descriptions, without repeating one for each item of a list."""
-    return "; ".join(dict.fromkeys(changes))
+    return "; ".join(dict.fromkeys(f"`{place}`: {text}" if place else text for place, text, *_ in changes))
 
 
-def _find_changes(before: Any, after: Any, path: str) -> Iterator[tuple[str, str]]:
+def list_parts(value: Any) -> dict[str, Any]:
+    """Returns the attributes of a model, a dataclass or a named tuple that are expected to come back."""
+    cls: Any = type(value)
+    names = list(list_fields(cls) if has_fields(cls) else getattr(cls, "_fields", ()))
+    # Other private attributes tend to be caches, clients and locks.
+    private = getattr(value, "__pydantic_private__", None) or {}
+    names += [name for name in private if type(private[name]) in SCALARS]
+
+    parts = {name: getattr(value, name, None) for name in names}
+    return parts | {"model_extra": value.model_extra or {}} if hasattr(value, "model_fields_set") else parts
+
+
+def _find_changes(before: Any, after: Any, path: str) -> Iterator[Change]:
     cls = type(before)
     if cls in SCALARS and cls is type(after) and before == after:
         return
@@ -47,36 +70,65 @@ def _find_changes(before: Any, after: Any, path: str) -> Iterator[tuple[str, str
     needs_class = is_record or isinstance(before, Enum | Decimal) or (path and isinstance(before, SEQUENCES))
 
     if needs_class and not isinstance(after, old):
-        yield path, f"{old.__name__} comes back as {new.__name__}"
+        yield _judge_new_type(before, after, path)
     elif is_record:
         yield from _compare_fields(before, after, f"{path}." if path else "")
-    elif isinstance(before, dict) and isinstance(after, dict) and len(before) == len(after):
-        yield from ((path, f"a key of type {change}") for _, change in _find_changes(list(before), list(after), ""))
-        yield from _find_changes(list(before.values()), list(after.values()), path)
+    elif isinstance(before, dict) and isinstance(after, dict):
+        yield from _compare_dicts(before, after, path)
     elif isinstance(before, SEQUENCES) and isinstance(after, SEQUENCES) and len(before) == len(after):
         for item, returned in zip(before, after, strict=True):
             yield from _find_changes(item, returned, path)
     elif isinstance(before, set | frozenset) and isinstance(after, set | frozenset):
         yield from _find_changes(sorted(before, key=repr), sorted(after, key=repr), path)
     elif _has_zone_rules(before) and isinstance(after, datetime) and not _has_zone_rules(after):
-        yield path, "its time zone comes back as a fixed offset"
+        yield Change(path, "its time zone comes back as a fixed offset")
     elif not _is_equal(before, after):
-        yield path, f"{old.__name__} comes back " + ("with another value" if old is new else f"as {new.__name__}")
+        same_type = Change(path, f"{old.__name__} comes back with another value")
+        yield same_type if old is new else _judge_new_type(before, after, path)
 
 
-def _compare_fields(before: Any, after: Any, prefix: str) -> Iterator[tuple[str, str]]:
-    cls: Any = type(before)
-    names = list(list_fields(cls) if has_fields(cls) else cls._fields)
-    # Other private attributes tend to be caches, clients and locks.
-    private = getattr(before, "__pydantic_private__", None) or {}
-    names += [name for name in private if type(private[name]) in SCALARS]
-    for name in names:
-        yield from _find_changes(getattr(before, name, None), getattr(after, name, None), prefix + name)
+def _judge_new_type(before: Any, after: Any, path: str) -> Change:
+    old, new = get_class(type(before)), get_class(type(after))
+    harmless = Change(path, f"{old.__name__} comes back as {new.__name__}")
+    harmful = harmless._replace(lost_type=old.__name__)
+
+    if has_fields(old) and has_fields(new):
+        lost = [name for name in list_fields(old).keys() - list_fields(new).keys() if not is_excluded(before, name)]
+        return harmful._replace(is_other_class=True) if lost or not issubclass(old, new) else harmless
+    # The program's own annotation or validator has converted it.
+    if old in (*SCALARS, dict, list) or not isinstance(after, str | int | float | list | dict):
+        return harmless
+    # SDKs put these in untyped fields, which nobody else can fix. They keep all their data.
+    if path and (has_fields(old) or isinstance(before, SEQUENCES) or (isinstance(before, Enum) and before == after)):
+        return harmless
+    return harmful
+
+
+def _compare_dicts(before: dict[Any, Any], after: dict[Any, Any], path: str) -> Iterator[Change]:
+    if len(before) == len(after):
+        keys = list(zip(before, after, strict=True))
+        yield from _find_changes(list(before.values()), list(after.values()), path)
+    else:
+        # Keys such as 1 and "1" may have merged.
+        keys = [(key, str(key)) for key in before if key not in after and str(key) in after]
+        yield Change(path, "dict comes back with another value")
+
+    for key, returned in keys:
+        for change in _find_changes(key, returned, path):
+            is_lost = change.lost_type or (type(key) is not str and key not in after)
+            lost_type = KEY_PREFIX + type(key).__name__ if is_lost else ""
+            yield Change(path, KEY_PREFIX + change.description, lost_type)
+
+
+def _compare_fields(before: Any, after: Any, prefix: str) -> Iterator[Change]:
+    for name, part in list_parts(before).items():
+        returned = (after.model_extra or {}) if name == "model_extra" else getattr(after, name, None)
+        for change in _find_changes(part, returned, prefix + name):
+            yield Change(change.place, change.description) if is_excluded(before, name) else change
 
     if hasattr(before, "model_fields_set"):
-        yield from _find_changes(before.model_extra or {}, after.model_extra or {}, prefix + "model_extra")
         for name in sorted(after.model_fields_set - before.model_fields_set):
-            yield prefix + name, "an unset field comes back as set"
+            yield Change(prefix + name, "an unset field comes back as set")
 
 
 def _is_equal(before: object, after: object) -> bool:

@@ -31,6 +31,13 @@ def has_fields(cls: object) -> bool:
     return hasattr(cls, "__pydantic_fields__") or hasattr(cls, "__dataclass_fields__")
 
 
+def is_excluded(value: object, name: str) -> bool:
+    """Returns whether a model's author has chosen not to store this attribute."""
+    field = getattr(type(value), "__pydantic_fields__", {}).get(name)
+    is_private = name in (getattr(value, "__pydantic_private__", None) or ())
+    return is_private or bool(getattr(field, "exclude", None) or getattr(field, "exclude_if", None))
+
+
 def has_base_model(declared: Members) -> bool:
     """Returns whether any model is allowed, as in Gemini's `parsed`."""
     return any(get_label(cls) == "BaseModel" and cls.__module__ == "pydantic.main" for cls in declared)

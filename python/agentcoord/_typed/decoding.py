@@ -38,6 +38,18 @@ def read_as(cls: object, name: str, plain: object) -> Any:
         raise InvalidInput(message, field=name, given=type(plain).__name__, allowed=allowed) from None
 
 
+def has_union_rule(cls: object) -> bool:
+    """Returns whether a type has its own way to choose from a union: a discriminator function, or a fixed order."""
+
+    def search(schema: object) -> bool:
+        if not isinstance(schema, dict):
+            return isinstance(schema, list | tuple) and any(map(search, schema))
+        has_rule = callable(schema.get("discriminator")) or schema.get("mode") == "left_to_right"
+        return has_rule or any(map(search, schema.values()))
+
+    return search(_get_adapter(cls).core_schema)
+
+
 def _get_adapter(cls: Any) -> TypeAdapter[Any]:
     try:
         hash(cls)

@@ -12,13 +12,15 @@ A shape is a JSON object. All its members are optional:
 | `undeclared` | The fields of that type that hold a list or an enum all the same, as Gemini's `parsed` may. |
 | `items`, `order` | The distinct shapes of a container's items and, if there are several, which one each item has. |
 | `zone` | The time zone of a `datetime`. |
+| `required` | In a step's result, the types that didn't come back in the first run. |
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import suppress
 from datetime import datetime
-from typing import Any, get_origin
+from typing import Any, Literal, NoReturn, get_origin
 from zoneinfo import ZoneInfo
 
 from ..errors import InvalidInput
@@ -37,9 +39,11 @@ from .classes import (
     list_members,
     pair_items,
 )
-from .decoding import read_as
+from .decoding import has_union_rule, read_as
 
 Shape = dict[str, Any]
+
+_TAG_ADVICE = "give each class in the union a `Literal` field that tells them apart"
 
 
 def read_with_shape(cls: object, name: str, plain: object, shape: Shape | None, hints: Members = ()) -> Any:
@@ -47,17 +51,29 @@ def read_with_shape(cls: object, name: str, plain: object, shape: Shape | None, 
 
     `hints` are the types to choose from for a field that's only declared as `BaseModel`.
     """
-    if not shape:
-        value = read_as(cls, name, plain)
-        _warn_if_ambiguous(value, list_members(cls), plain)
-        return value
-    return _Reader(name, hints).read(cls, plain, shape)
+    value = _Reader(name, hints).read(cls, plain, shape) if shape else read_as(cls, name, plain)
+    guess = next(_find_guesses(value, list_members(cls), plain, shape or {}), None)
+    if guess and not has_union_rule(cls):
+        _refuse(name, f"doesn't name its class, and fits {guess}", _TAG_ADVICE)
+    return value
 
 
 def list_item_shapes(shape: Shape, count: int) -> list[Shape]:
     """Returns the shape of each item in a container."""
     order = shape.get("order", [0] * count)
     return [shape["items"][index] for index in order] if "items" in shape and len(order) == count else [{}] * count
+
+
+def find_other_class(old: Shape, new: Shape) -> tuple[str, str] | None:
+    """Compares the shapes of two values that have the same JSON. Returns the first pair of classes that differ."""
+    before, after = (shape.get("class", "").partition("[")[0] for shape in (old, new))
+    if before and after and before != after:
+        return before, after
+
+    count = max(len(shape.get("order", [0])) for shape in (old, new))
+    pairs = [(part, new.get("fields", {}).get(name, {})) for name, part in old.get("fields", {}).items()]
+    pairs += zip(list_item_shapes(old, count), list_item_shapes(new, count), strict=True)
+    return next(filter(None, (find_other_class(*pair) for pair in pairs if all(pair))), None)
 
 
 class _Reader:
@@ -87,7 +103,7 @@ class _Reader:
             # pydantic has made an empty `BaseModel` of it, which is of no use to anyone.
             return self._read_undeclared(plain, shape)
         elif "class" in shape and has_fields(type(value)) and not providers.is_model(type(value)):
-            _warn_if_guessed(shape["class"].partition("[")[0], type(value), declared)
+            _check_class(self._name, shape["class"].partition("[")[0], value, declared, plain)
 
         if has_fields(type(value)):
             self._restore_fields(value, cls, plain, shape)
@@ -183,37 +199,60 @@ def _select(declared: Members, name: str) -> Any:
     return matches[0] if matches and matches.count(matches[0]) == len(matches) else None
 
 
-def _warn_if_guessed(written: str, chosen: type, declared: Members) -> None:
+def _check_class(name: str, written: str, value: Any, declared: Members, plain: object) -> None:
     """A reader may have its own class for the JSON, so another name is only suspect in a union, or for a subclass."""
-    label = get_label(chosen)
-    classes = [get_label(cls) for cls in declared if has_fields(get_class(cls))]
-    if classes.count(written) > 1:
-        warn_once(f"{written} may come back as another class of that name; rename one of those in the union")
-    elif written != label and (len(classes) > 1 or _has_subclass(chosen, written)):
-        warn_once(f"{written} comes back as {label}, because the type that it's read as has no {written}")
-
-
-def _warn_if_ambiguous(value: object, declared: Members, plain: object) -> None:
-    """Looks for objects that were read without a shape, although their JSON fits several classes of a union."""
     cls: Any = type(value)
-    if is_pure_json(value) or providers.is_model(cls):
+    label, fields, stored = get_label(cls), list_fields(cls), get_stored_fields(cls, plain)
+    classes = [other for other in declared if has_fields(get_class(other))]
+
+    if written == label:
+        if _list_rivals(value, tuple(other for other in classes if get_label(other) == written), plain):
+            _refuse(name, f"has a {written}, which fits several classes of that name", _TAG_ADVICE)
+    elif _has_subclass(cls, written):
+        if lost := sorted(stored.keys() - fields.keys() - (getattr(value, "model_extra", None) or {}).keys()):
+            problem = f"has a {written}, which would come back as a {label} without `{'`, `'.join(lost)}`"
+            _refuse(name, problem, f"add it to the type, as in `{label} | {written}`")
+        warn_once(f"{written} comes back as {label}, because the type that it's read as has no {written}")
+    elif len(classes) > 1:
+        # A tag identifies a class even after it has been renamed.
+        has_tag = any(get_origin(member) is Literal for field in fields.keys() & stored for member in fields[field])
+        if not has_tag or _list_rivals(value, declared, plain):
+            _refuse(name, f"has a {written}, which isn't in the union that it's read as", "add that class to the union")
+
+
+def _find_guesses(value: object, declared: Members, plain: object, shape: Shape) -> Iterator[str]:
+    """Looks for objects that were stored without a class, although their JSON fits several classes of a union."""
+    cls: Any = type(value)
+    if (has_fields(cls) and "class" in shape) or is_pure_json(value) or providers.is_model(cls):
         return
     if not has_fields(cls):
-        for position, (key, item, stored) in enumerate(pair_items(value, plain)):
-            _warn_if_ambiguous(item, list_item_types(declared, position, key), stored)
+        pairs = pair_items(value, plain)
+        for position, part in enumerate(list_item_shapes(shape, len(pairs))):
+            key, item, stored = pairs[position]
+            # Looking up the types is slow, and most items have a class.
+            if "class" not in part:
+                yield from _find_guesses(item, list_item_types(declared, position, key), stored, part)
         return
 
+    if rivals := _list_rivals(value, declared, plain):
+        yield " as well as ".join([get_label(cls), *rivals])
     fields, stored = list_fields(cls), get_stored_fields(cls, plain)
-    names = fields.keys() & stored.keys()
+    for name in fields.keys() & stored.keys():
+        yield from _find_guesses(getattr(value, name, None), fields[name], stored[name], {})
+
+
+def _list_rivals(value: object, declared: Members, plain: object) -> list[str]:
+    """Returns the other classes that an object's JSON fits just as well."""
+    cls: Any = type(value)
+    names = list_fields(cls).keys() & get_stored_fields(cls, plain).keys()
     others = [other for other in declared if has_fields(get_class(other)) and not isinstance(value, get_class(other))]
     # A class that would ignore some of these fields is a worse fit, and pydantic knows that.
-    if rivals := [get_label(other) for other in others if names <= list_fields(other).keys() and _fits(other, plain)]:
-        warn_once(
-            f"JSON that doesn't name its class was read as {get_label(cls)}, but it also fits {', '.join(rivals)}; "
-            "give each class in the union a `Literal` field that tells them apart"
-        )
-    for name in names:
-        _warn_if_ambiguous(getattr(value, name, None), fields[name], stored[name])
+    return [get_label(other) for other in others if names <= list_fields(other).keys() and _fits(other, plain)]
+
+
+def _refuse(name: str, problem: str, advice: str) -> NoReturn:
+    allowed = "a class that its reader can identify"
+    raise InvalidInput(f"{name} {problem}; {advice}", field=name, given="another class", allowed=allowed)
 
 
 def _fits(cls: object, plain: object) -> bool:

@@ -14,7 +14,7 @@ from typing import Any, get_args
 from zoneinfo import ZoneInfo
 
 from ..errors import InvalidInput
-from .changes import is_pure_json, list_changes
+from .changes import Change, is_pure_json, list_changes
 from .classes import (
     Members,
     get_label,
@@ -35,7 +35,7 @@ def describe(value: object, plain: object) -> Shape:
     return _Describer().describe(value, plain, is_thorough=True)
 
 
-def describe_with_losses(value: object, plain: object) -> tuple[Shape, list[str]]:
+def describe_with_losses(value: object, plain: object) -> tuple[Shape, list[Change]]:
     """Also says what will differ in the objects in a value, even if each is read as its own class."""
     describer = _Describer()
     shape = describer.describe(value, plain, is_thorough=True)
@@ -163,7 +163,7 @@ def _dump_alone(value: object) -> object:
         return None
 
 
-def _find_losses(value: Any, plain: object, shape: Shape) -> Iterator[str]:
+def _find_losses(value: Any, plain: object, shape: Shape) -> Iterator[Change]:
     cls: Any = type(value)
     type_variables: object = getattr(cls, "__parameters__", ())
     if has_fields(cls) and type_variables:
@@ -182,11 +182,11 @@ def _find_losses(value: Any, plain: object, shape: Shape) -> Iterator[str]:
             yield from _find_losses(item, stored, part)
 
 
-def _try_reading(value: object, cls: object, plain: object, shape: Shape) -> list[str]:
+def _try_reading(value: object, cls: object, plain: object, shape: Shape) -> list[Change]:
     try:
         return list_changes(value, read_with_shape(cls, "its JSON", plain, shape), get_label(cls))
     except InvalidInput as error:
-        return [str(error)]
+        return [Change("", str(error))]
     except TypeError:
         # pydantic is missing, or doesn't support the class. The reader may not need it.
         return []

@@ -1,5 +1,7 @@
 """The features that only Pydantic AI has."""
 
+from pathlib import Path
+
 import pytest
 from agentcoord.frameworks.pydantic_ai import Durable
 from clients import async_test

@@ -37,7 +37,7 @@ def is_fatal(error: BaseException) -> bool:
 
 
 def mark_permanent(error: BaseException) -> None:
-    """Has an exception fail its task if it escapes. Unlike raising `Fatal`, this lets a handler catch it by its class."""
+    """Has an exception fail its task if it escapes. Unlike `Fatal`, this lets a handler catch it by its class."""
     vars(unwrap(error))[_PERMANENT] = True
 
 

@@ -1,35 +1,40 @@
 """Decides how a step's result is saved, and which type it comes back as.
 
-A plain result is saved as it is, and comes back as decoded JSON, whatever its function declares. Any other result is
-labelled with the name of its class, so that a replay can tell the two apart. A label only ever selects one of the types
-that the program has declared, or one of `_STANDARD_TYPES`.
+A plain result, which JSON doesn't change, is saved as it is, and comes back as decoded JSON, whatever its function
+declares. Any other result is labelled with the name of its class, so that a replay can tell the two apart. A label only
+ever selects one of the types that the program has declared, or one of `_STANDARD_TYPES`.
 """
 
 from __future__ import annotations
 
 import inspect
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import date, datetime, time, timedelta
+from decimal import Decimal
 from typing import Any
 from uuid import UUID
 
 from ... import _json, _native
 from ..._typed import providers
+from ..._typed.changes import Change, is_pure_json, list_changes
 from ..._typed.classes import get_label
 from ..._typed.decoding import check_type
 from ..._typed.plain import SCALARS
-from ..._typed.restoring import read_with_shape
-from ..._typed.trailer import find_shape
+from ..._typed.restoring import Shape, read_with_shape
+from ..._typed.trailer import encode_trailer, find_shape
 from ...errors import InvalidInput
 from .annotations import find_return_type, list_members, list_type_arguments
-from .changes import warn_if_changed
+from .changes import Required, describe_missing, list_required, warn_about_changes
 
 # Functions such as `datetime.now` and `uuid4` have no annotations at run time.
-_STANDARD_TYPES = (bytes, date, datetime, time, timedelta, UUID)
+_STANDARD_TYPES = (bytes, date, datetime, Decimal, time, timedelta, UUID)
 
 # The label of a step whose function has returned, but whose result couldn't be stored.
 _LOST = "(lost)"
+
+_UNREAD = object()
 
 
 @dataclass
@@ -50,8 +55,8 @@ class ResultCodec:
     function: object
     args: Sequence[object]
     kwargs: Mapping[str, object]
-    is_simple: bool = False
-    """Whether the result that `encode` was given is sure to come back as it is."""
+    returned: object = _UNREAD
+    """What the saved result comes back as, if `encode` has already found that out."""
 
     def check_call(self) -> None:
         """Refuses a call whose result is sure to be unusable, before it's paid for."""
@@ -74,16 +79,23 @@ class ResultCodec:
             return self.step.lose_result(result.problem, self._is_optional())
 
         try:
-            simple = _json.encode_simple(result)
-            text = simple or _json.encode("its result", result, label=get_label(type(result))) or "null"
+            text = _json.encode_simple(result)
+            if text is None:
+                text = self._encode_and_compare(result)
+            elif self.cls is None:
+                # A list or a dict is copied, since the function may still be using it.
+                self.returned = result if type(result) in SCALARS else _json.decode(text)
             self.step.check_size(text)
         except Exception as error:
+            self.returned = _UNREAD
             return self.step.lose_result(str(error), self._is_optional())
-
-        self.is_simple = simple is not None
         return text
 
     def decode(self, text: str) -> Any:
+        """The first run also calls this once it has saved the result, so that it gets the same value as a replay."""
+        if self.returned is not _UNREAD:
+            return self.returned
+
         label, plain = _json.split_label(_json.decode(text))
         if label is None and self.cls is None:
             return plain
@@ -91,8 +103,10 @@ class ResultCodec:
             return None
 
         try:
-            hints = list_type_arguments([*self.args, *self.kwargs.values()])
-            return read_with_shape(self._choose_type(label), "its saved result", plain, find_shape(text), hints)
+            shape = find_shape(text) or {}
+            result = self._read(label, plain, shape)
+            self._require_types(result, shape.get("required", []))
+            return result
         except TypeError as error:
             self.step.fail_task(f"{error}. Its result is saved, so retrying the task won't repeat the call")
         except InvalidInput as error:
@@ -101,17 +115,53 @@ class ResultCodec:
                 "or repeat the call with `agentcoord tasks retry --from-step`"
             )
 
-    def read_back(self, text: str, original: object) -> Any:
-        """Decodes a result that has just been saved, so that the first run gets the same value as a replay."""
-        if self.is_simple and self.cls is None:
-            # A list or a dict is copied, since the function may still be using it.
-            return original if type(original) in SCALARS else _json.decode(text)
+    def _encode_and_compare(self, result: object) -> str:
+        """Reads the result back, and adds any types that it has lost to its shape."""
+        text = _json.encode("its result", result, label=get_label(type(result))) or "null"
+        label, plain = _json.split_label(_json.decode(text))
+        if label is None:
+            if not _compare(result, plain):
+                self.returned = plain if self.cls is None else _UNREAD
+                return text
+            label = get_label(type(result))
+            text = _json.encode("its result", result, label=label, is_typed=True) or "null"
 
-        result = self.decode(text)
-        # `step_as` is meant to convert plain values, such as a dict to a model.
-        if self.cls is None or _json.has_label(text):
-            warn_if_changed(self.name, original, result)
-        return result
+        shape = find_shape(text) or {}
+        try:
+            returned = self._read(label, plain, shape)
+        except TypeError:
+            # `decode` will report this. Whichever type the program then declares has to restore the result.
+            return _add_required(text, shape, list_required(result, _compare(result, plain)))
+        except Exception:
+            # `decode` will report this too.
+            return text
+
+        changes = _compare(result, returned)
+        if self.cls is not None:
+            # `step_as` is meant to convert values, such as a dict to a model.
+            changes = [change for change in changes if change.place]
+        if required := list_required(result, changes):
+            return _add_required(text, shape, required)
+
+        if changes:
+            warn_about_changes(self.name, changes)
+        self.returned = returned
+        return text
+
+    def _read(self, label: str | None, plain: object, shape: Shape) -> Any:
+        hints = list_type_arguments([*self.args, *self.kwargs.values()])
+        return read_with_shape(self._choose_type(label), "its saved result", plain, shape, hints)
+
+    def _require_types(self, result: object, required: Required) -> None:
+        if self.cls is not None and required:
+            # Naming a type is how a program accepts a conversion, but that type's own fields have to be exact.
+            required = [] if is_pure_json(result) else [entry for entry in required if entry[0]]
+
+        if missing := describe_missing(result, required):
+            raise TypeError(
+                f"its result has {missing}, which its type doesn't restore; declare the exact type, as in "
+                "`-> dict[int, Decimal]`, or ask for the JSON with `task.step_as(dict, ...)`"
+            )
 
     def _find_type(self) -> object:
         if self.cls is not None:
@@ -131,7 +181,18 @@ class ResultCodec:
             return matches[0]
         if is_unknown:
             raise TypeError(
-                f"its function returned {label}, but has no return type that can be resolved at run time; "
-                "annotate it, or name the type with task.step_as"
+                f"its function returned a {label} that JSON would change, but has no return type that can be resolved "
+                "at run time; annotate it, or name the type with task.step_as"
             )
         return declared
+
+
+def _compare(before: object, after: object) -> list[Change]:
+    # Comparing runs the program's own code. An error there is no reason to fail a step.
+    with suppress(Exception):
+        return list_changes(before, after)
+    return []
+
+
+def _add_required(text: str, shape: Shape, required: Required) -> str:
+    return text.rstrip(" \t") + encode_trailer(shape | {"required": required})

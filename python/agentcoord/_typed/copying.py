@@ -1,0 +1,40 @@
+"""Copies a value, so that later changes to the original don't affect what gets stored."""
+
+from __future__ import annotations
+
+import copy
+import dataclasses
+from collections import deque
+from typing import Any
+
+from .classes import has_fields
+from .plain import SCALARS
+
+
+def capture(value: Any, copies: dict[int, object]) -> Any:
+    """Unlike `deepcopy`, this leaves alone what's never stored, such as a client in a model's private attribute.
+
+    `copies` has the objects that have been copied so far, by ID.
+    """
+    cls: Any = type(value)
+    if cls in SCALARS:
+        return value
+    if cls is dict:
+        return {key: capture(item, copies) for key, item in value.items()}
+    if cls in (list, tuple):
+        return cls([capture(item, copies) for item in value])
+    if has_fields(cls):
+        return copies[id(value)] if id(value) in copies else _capture_object(value, copies)
+    return copy.deepcopy(value) if isinstance(value, dict | list | tuple | set | deque | bytearray) else value
+
+
+def _capture_object(value: Any, copies: dict[int, object]) -> object:
+    clone = copies[id(value)] = copy.copy(value)
+    for attributes in (getattr(clone, "__dict__", None), getattr(clone, "__pydantic_extra__", None)):
+        if attributes:
+            attributes.update(capture(attributes, copies))
+
+    if dataclasses.is_dataclass(value) and hasattr(value, "__slots__"):
+        for field in dataclasses.fields(value):
+            object.__setattr__(clone, field.name, capture(getattr(value, field.name, None), copies))
+    return clone
