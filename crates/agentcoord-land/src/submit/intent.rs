@@ -475,7 +475,15 @@ impl Candidate<'_> {
             // It has been taken off the target again. Another check decides whether it may come back.
             State::Landed { .. } => true,
             // An old version is only harmless if the branch has the latest version too.
-            State::Replaced { .. } => latest.is_some_and(|latest| self.series.contains(&latest.tip)),
+            State::Replaced { .. } => match latest {
+                Some(latest) if self.series.contains(&latest.tip) => true,
+                // The latest version may have landed since the branch was compared with the target, and brought it there.
+                Some(Submission {
+                    state: State::Landed { commit, .. },
+                    ..
+                }) => self.context.checkout.git.is_ancestor(&base.tip, commit)?,
+                _ => false,
+            },
             State::Failed(LandingFailure::Rewritten) => false,
             // Commits that failed or were withdrawn belong to their own task, until that's completed.
             _ => matches!(status, None | Some(TaskStatus::Completed)),
