@@ -7,9 +7,9 @@ import functools
 import inspect
 import itertools
 import sys
-from collections.abc import AsyncIterator, Callable, Coroutine, Generator
-from contextlib import AbstractAsyncContextManager, suppress
-from types import TracebackType
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator
+from contextlib import AbstractAsyncContextManager, nullcontext, suppress
+from types import CoroutineType, TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 from weakref import WeakKeyDictionary
 
@@ -19,7 +19,7 @@ from ._locks.decorator import lock_around_async
 from ._native import Call, Step
 from ._native import Task as NativeTask
 from ._workflow.steps import keep_handling
-from ._workflow.unawaited import record_unawaited, record_used
+from ._workflow.unawaited import Request, WatchedCalls, get_calls, require_unhanded
 
 if TYPE_CHECKING:
     from ._async.events import EventStream
@@ -39,6 +39,8 @@ _tasks: WeakKeyDictionary[asyncio.Task[Any], int] = WeakKeyDictionary()
 _PULSE_INTERVAL = 0.04
 # Enough for a task's end to reach whatever is waiting for it, through a `wait_for` and a `gather` or two.
 _REACTION_ITERATIONS = 8
+# Enough for a new task to begin the approval that it has been given, or for a cancelled one to end it.
+_HANDOVER_ITERATIONS = 3
 # For each handler, a future that's done once it has reacted to its latest outcome.
 _reactions: WeakKeyDictionary[object, asyncio.Future[None]] = WeakKeyDictionary()
 # For each handler, a lock for each event loop that uses it.
@@ -142,13 +144,22 @@ class _CoroutineWrapper(Coroutine[Any, Any, T]):
         self._work.close()
 
 
-class _WatchedApproval(_CoroutineWrapper[T]):
+class _WatchedCall(_CoroutineWrapper[T]):
     """A coroutine that's recorded if it's discarded, or used as a condition, before it has started."""
 
-    def __init__(self, work: Coroutine[Any, Any, T], task: NativeTask, name: str) -> None:
-        super().__init__(work)
-        self._task = task
+    def __init__(self, work: Coroutine[Any, Any, T], calls: WatchedCalls, kind: str, name: str) -> None:
+        self._work = work
+        self._calls = calls
+        self._kind = kind
         self._name = name
+        self._errors = calls.errors
+
+    # Frameworks ask `inspect` whether a result has to be awaited, and AnyIO asks whether it has started.
+    if not TYPE_CHECKING:
+        __class__ = property(lambda _self: CoroutineType)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._work, name)
 
     def __bool__(self) -> bool:
         self._record_if_unstarted()
@@ -158,36 +169,67 @@ class _WatchedApproval(_CoroutineWrapper[T]):
         self._record_if_unstarted()
 
     def close(self) -> None:
-        record_used(self._task, self._name)
-        super().close()
+        self._calls.unawaited.pop(self._name, None)
+        self._work.close()
 
     def _record_if_unstarted(self) -> None:
         # Cancelling or closing it changes its state too.
-        if inspect.getcoroutinestate(self._work) == inspect.CORO_CREATED:
-            record_unawaited(self._task, self._name)
+        if inspect.getcoroutinestate(self._work) != inspect.CORO_CREATED:
+            return
+        # After an error, a handler may well give up on the work that it had prepared.
+        if self._kind == "approval" or self._errors == self._calls.errors:
+            self._calls.unawaited[self._name] = self._kind
 
 
 def must_be_awaited(method: F) -> F:
-    """Makes a task fail before its next call if its handler forgets to await the method."""
+    """Makes a task fail before its next call if its handler forgets to await the method.
 
-    def begin(self: Any, /, name: object, *args: object, **kwargs: object) -> Coroutine[Any, Any, Any]:
-        return _WatchedApproval(method(self, name, *args, **kwargs), self._task, str(name))
+    This also tells the call which exception was being handled when it was made, even if another asyncio task runs it.
+    """
+    kind = method.__name__
+    name_index = 1 if kind == "step_as" else 0
+
+    async def call(
+        work: Callable[[], Awaitable[object]], calls: WatchedCalls, request: Request | None, error: BaseException | None
+    ) -> object:
+        if request is not None:
+            request.is_handed_over = asyncio.current_task() is not request.creator
+        try:
+            with nullcontext() if error is None else keep_handling(error):
+                return await work()
+        except BaseException:
+            calls.record_error()
+            raise
+        finally:
+            if request is not None:
+                calls.record_decision(request)
+
+    def begin(self: Any, /, *args: object, **kwargs: object) -> Coroutine[Any, Any, Any]:
+        name = str(args[name_index] if len(args) > name_index else kwargs.get("name"))
+        calls = get_calls(self._task)
+        request = calls.add_request(name, _find_current_task()) if kind == "approval" else None
+
+        work = call(functools.partial(method, self, *args, **kwargs), calls, request, sys.exc_info()[1])
+        # Python's own warning shows this.
+        cast(Any, work).__qualname__ = method.__qualname__
+        return _WatchedCall(work, calls, kind, name)
 
     return _wrap_async(method, begin)
 
 
-def knows_handled_error(method: F) -> F:
-    """Tells a step which exception was being handled when it was called, even if another asyncio task runs it."""
+def _find_current_task() -> object:
+    # A thread may make a call for an event loop to run.
+    with suppress(RuntimeError):
+        return asyncio.current_task()
+    return None
 
-    async def call(error: BaseException, /, *args: object, **kwargs: object) -> object:
-        with keep_handling(error):
-            return await method(*args, **kwargs)
 
-    def begin(*args: object, **kwargs: object) -> Coroutine[Any, Any, Any]:
-        error = sys.exc_info()[1]
-        return method(*args, **kwargs) if error is None else call(error, *args, **kwargs)
-
-    return _wrap_async(method, begin)
+async def require_decided(task: NativeTask) -> None:
+    """Fails the task if the caller has handed an approval to another asyncio task, and hasn't waited for it."""
+    if get_calls(task).requests:
+        for _ in range(_HANDOVER_ITERATIONS):
+            await asyncio.sleep(0)
+        require_unhanded(task, asyncio.current_task())
 
 
 def _wrap_async(method: F, wrapper: Callable[..., Coroutine[Any, Any, Any]]) -> F:

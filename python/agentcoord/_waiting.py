@@ -12,7 +12,7 @@ from weakref import WeakKeyDictionary
 
 from ._bridge.calls import run as run
 from ._locks.decorator import lock_around as lock_around
-from ._native import Call, Step
+from ._native import Call, Step, Task
 
 T = TypeVar("T")
 
@@ -30,6 +30,10 @@ def run_in_turn(step: Step, call: Call[T]) -> T:
 def resolve(result: object) -> object:
     """Returns what a step's function has produced."""
     return result
+
+
+def require_decided(task: Task) -> None:
+    """Does nothing, because there's no `await` to forget."""
 
 
 def hand_over(handler: object, step: Step) -> None:

@@ -20,7 +20,7 @@ from ._sync.routing import Definitions, build_routes, surround
 from ._sync.semaphore import Permit, Semaphore
 from ._sync.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
 from ._sync.workflow import WorkflowMethods
-from ._waiting import in_order, lane, lock_around, run
+from ._waiting import in_order, lane, lock_around, require_decided, run
 from ._bridge import parse
 from ._bridge.calls import call_site
 from ._bridge.current_task import adopted
@@ -540,7 +540,7 @@ class CoordinationClient:
         limit: int | None = None,
         grace: Timeout = math.inf,
         lease: Duration | None = None,
-        strict: bool = False,
+        strict: bool = True,
         around: Around[Task] | None = None,
     ) -> Worked:
         """Claims tasks and calls your handler for each one. If you pass `tags`, a task must have at least one of them.
@@ -561,7 +561,7 @@ class CoordinationClient:
         `lease` is how long each claim lasts unless the handler calls `task.extend`. A lease that expires counts as a
         crash, so to limit a handler's time, give its definition a `timeout` instead.
 
-        With `strict=True`, a likely mistake in a workflow fails its task, instead of only causing a warning.
+        `strict` has no effect, because every worker stops a workflow whose replay could give a wrong result.
 
         `around` takes a task and returns a context manager, which surrounds each run and each cleanup in the handler's
         own thread or asyncio task. When a workflow stops to wait, the context manager exits normally. It can't suppress
@@ -597,7 +597,6 @@ class CoordinationClient:
                 "concurrency": parse.integer("concurrency", concurrency),
                 "until_empty": parse.flag("until_empty", until_empty),
                 "until_done": parse.flag("until_done", until_done),
-                "strict": parse.flag("strict", strict),
                 "limit": 0 if is_stopped else parse.optional(parse.integer, "limit", limit),
                 "grace": parse.timeout("grace", grace),
                 "lease": parse.optional(parse.seconds, "lease", lease),
@@ -881,6 +880,7 @@ class Task(WorkflowMethods):
 
     def complete(self, result: object = None) -> None:
         """Completes the task with an optional result. Raises `LeaseLost` if you no longer hold the claim."""
+        require_decided(self._task)
         require_awaited(self._task)
         run(self._task.end(Ending.complete(_json.encode("result", result))))
 

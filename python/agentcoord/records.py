@@ -217,7 +217,7 @@ class TaskDetail(TaskInfo):
     depends_on: list[str]
     failed_attempts: list[FailedAttempt]
     warnings: list[str] = field(default_factory=list, kw_only=True)
-    """Warnings about likely mistakes in the task's handler, with advice on how to fix them."""
+    """Warnings about the task's handler, with advice on how to fix them."""
     error_step: str | None = field(default=None, kw_only=True)
     """The step or wait that `error` came from."""
     error_location: str | None = field(default=None, kw_only=True)

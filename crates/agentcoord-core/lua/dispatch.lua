@@ -31,7 +31,7 @@ function task.store_claim(key, record, request)
     end
     put('task', key, record)
     claimed_tasks[#claimed_tasks + 1] = key
-    if workflow.new_claims and not workflow.has_history(record.id) then
+    if not workflow.has_history(record.id) then
         table.insert(workflow.new_claims, record.token)
     end
     return {key = key, attempt = record.attempt, token = record.token or 0}

@@ -250,7 +250,7 @@ function frame.with_tasks(answer)
         pieces[#pieces + 1] = slot.bytes
         unpacked.keep(slot)
     end
-    pieces[#pieces + 1] = cmsgpack.pack(workflow.new_claims or {})
+    pieces[#pieces + 1] = cmsgpack.pack(workflow.new_claims)
     return table.concat(pieces)
 end
 

@@ -36,7 +36,7 @@ local is_index_checked
 -- many more seeks it may spend on tasks that have become ready.
 local freed_paths, checks_left, seeks_left
 -- The tasks that this transaction has assigned to its caller. They're included in the reply.
--- So is `workflow.new_claims`, the tokens of those that have no history, which is nil if the caller hasn't asked.
+-- So is `workflow.new_claims`, the tokens of those that have no history.
 local claimed_tasks
 -- The positions of blobs that won't be stored, because they belong to parts of this call that were refused.
 local refused_blobs

@@ -43,14 +43,15 @@ function workflow.get_step(key)
         return nil
     end
 
-    local seq, at, ends, total, blob, took, ends_at =
-        string.match(record.digest, '^(%d+)/(%d+)/(%d+)/(%d+)/([^/]*)/?(%d*)/?(%d*)')
+    local seq, at, ends, total, blob, took, ends_at, fingerprint =
+        string.match(record.digest, '^(%d+)/(%d+)/(%d+)/(%d+)/([^/]*)/?(%d*)/?(%d*)/?(%w*)')
     if not seq then
         fail_corrupt(key)
     end
     return {
         targets = record.key, seq = tonumber(seq), at = tonumber(at), ends = tonumber(ends), total = tonumber(total),
         blob = blob, took = tonumber(took), ends_at = tonumber(ends_at),
+        fingerprint = fingerprint ~= '' and fingerprint or nil,
     }
 end
 
@@ -62,8 +63,11 @@ end
 
 function workflow.encode_step(step)
     local digest = string.format('%d/%d/%d/%d/%s/%d', step.seq, step.at, step.ends, step.total, step.blob, step.took or 0)
-    if step.ends_at then
-        digest = string.format('%s/%d', digest, step.ends_at)
+    local ends_at = step.ends_at and string.format('%d', step.ends_at)
+    if step.fingerprint then
+        digest = digest .. '/' .. (ends_at or '') .. '/' .. step.fingerprint
+    elseif ends_at then
+        digest = digest .. '/' .. ends_at
     end
     return {key = step.targets, digest = digest, expires = limits.NEVER}
 end
@@ -111,7 +115,7 @@ function workflow.save_step(actor, request)
     workflow.put_step(record.id, step_key, {
         targets = earlier and earlier.targets or '', ends = ends, total = request.total, blob = request.blob or '',
         took = earlier and request.blob and math.max(0, wall - earlier.at) or request.took,
-        ends_at = request.timeout and wall + request.timeout,
+        ends_at = request.timeout and wall + request.timeout, fingerprint = request.fingerprint,
     })
 
     if request.blob and not request.is_late then

@@ -49,6 +49,7 @@ pub fn check_name(name: &str) -> Result<()> {
 /// - `only_the_claimer_saves_a_step`.
 /// - `saved_steps_outlive_their_claim`, and a saved result is never replaced.
 /// - `saving_a_step_resets_the_crash_count`.
+/// - `a_step_keeps_its_fingerprint`.
 /// - `saving_a_step_keeps_the_progress_note`.
 /// - `steps_and_waits_record_how_long_they_took`.
 /// - `a_cancelled_run_saves_a_late_step_for_its_cleanup`.
@@ -78,6 +79,9 @@ pub struct SaveStep {
     /// claim, hasn't been retried, and has a cleanup that has never been claimed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_late: bool,
+    /// See [`SavedStep::fingerprint`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fingerprint: Option<String>,
 }
 
 impl SaveStep {
@@ -96,6 +100,7 @@ impl SaveStep {
             value: None,
             took: 0,
             is_late: false,
+            fingerprint: None,
         }
     }
 
@@ -126,6 +131,12 @@ impl Verb for SaveStep {
         check::range("subtasks", self.total.into(), 0, limits::SUBTASKS as u64)?;
         if let Some(timeout) = self.timeout.filter(|timeout| *timeout > limits::DURATION) {
             return Err(Error::invalid("duration", format!("{timeout} ms"), "at most ten years"));
+        }
+        if let Some(fingerprint) = &self.fingerprint {
+            check::name("fingerprint", fingerprint)?;
+            if !fingerprint.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+                return Err(Error::invalid("fingerprint", fingerprint, "ASCII letters and digits"));
+            }
         }
         check::result(self.value.as_deref())
     }

@@ -368,13 +368,13 @@ impl Task {
         }
     }
 
-    /// Ends the run, because the handler needs part of a step's exception that wasn't saved. This always raises.
-    fn start_over(&self, py: Python<'_>, step: &str, reason: &str) -> PyResult<()> {
+    /// Fails the task, because the handler needs part of a step's exception that wasn't saved. This always raises.
+    fn refuse_failure(&self, py: Python<'_>, step: &str, reason: &str) -> PyResult<()> {
         // The handler has returned, so this is something like an error reporter.
         if lock(&self.claim.get(py)?.hold).is_none() {
             return Err(PyAttributeError::new_err(reason.to_owned()));
         }
-        Err(CallError::from(self.claimed(py)?.start_over(step, reason)).raise(py))
+        Err(CallError::from(self.claimed(py)?.refuse_failure(step, reason)).raise(py))
     }
 
     /// Lists the saved calls whose names start with `prefix`, with their targets, and then the failed ones.
@@ -384,6 +384,11 @@ impl Task {
             let calls = task.list_earlier_calls(&prefix).await?;
             Ok((calls.saved, calls.failed))
         }))
+    }
+
+    fn pass_over(&self, py: Python<'_>, prefix: &str) -> PyResult<()> {
+        self.claimed(py)?.pass_over(prefix);
+        Ok(())
     }
 
     fn warn(&self, py: Python<'_>, warning: &Bound<'_, PyString>) -> PyResult<()> {

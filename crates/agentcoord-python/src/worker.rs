@@ -231,7 +231,6 @@ struct Options {
     limit: Option<i64>,
     until_empty: bool,
     until_done: bool,
-    strict: bool,
 }
 
 impl Options {
@@ -281,9 +280,6 @@ impl Options {
         }
         if self.until_done {
             worker = worker.until_done();
-        }
-        if self.strict {
-            worker = worker.strict();
         }
         Ok(worker)
     }

@@ -46,6 +46,7 @@ impl Step {
 #[pymethods]
 impl Step {
     #[new]
+    #[pyo3(signature = (task, kind, name, enclosing, section, fingerprint=None))]
     fn open(
         py: Python<'_>,
         task: &Task,
@@ -53,6 +54,7 @@ impl Step {
         name: &str,
         enclosing: Option<String>,
         section: Option<String>,
+        fingerprint: Option<(String, String, bool)>,
     ) -> PyResult<Py<Self>> {
         let method = match kind {
             "step" => Method::Step,
@@ -68,6 +70,9 @@ impl Step {
         caller.enclosing = enclosing;
         caller.section = section;
         caller.is_detached = read_context_variable(py, "handled_task")?.is_none();
+        if let Some((function, arguments, is_complete)) = fingerprint {
+            caller.identify(&function, &arguments, is_complete);
+        }
 
         let task = task.claimed(py)?;
         let call = task

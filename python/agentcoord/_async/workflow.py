@@ -6,11 +6,12 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast, overload
 
 from .. import _json, _native
-from .._awaiting import hand_over, knows_handled_error, must_be_awaited, resolve, run_in_turn
+from .._awaiting import hand_over, must_be_awaited, require_decided, resolve, run_in_turn
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
 from .._workflow.failures.causes import mark
+from .._workflow.fingerprints import identify_section, identify_step
 from .._workflow.steps import (
     OpenStep,
     find_enclosing_step,
@@ -50,7 +51,7 @@ class WorkflowMethods:
     @overload
     async def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
 
-    @knows_handled_error
+    @must_be_awaited
     async def step(self, name: str, function: Callable[P, Awaitable[T] | T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls `function` and saves its result, unless the task has already saved a step with this name.
 
@@ -75,7 +76,7 @@ class WorkflowMethods:
         """
         return cast(T, await self._run_step(None, name, function, args, kwargs))
 
-    @knows_handled_error
+    @must_be_awaited
     async def step_as(
         self, cls: TypeForm[T], name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs
     ) -> T:
@@ -88,11 +89,12 @@ class WorkflowMethods:
     async def _run_step(
         self, cls: object, name: str, function: Callable[..., Any], args: tuple[object, ...], kwargs: dict[str, object]
     ) -> object:
-        with OpenStep(self._task, name) as step:
+        with OpenStep(self._task, name, identify_step(function, args, kwargs)) as step:
             codec = import_codec()(step, name, cls, function, args, kwargs)
             if (saved := await self._replay(step, name)) is not None:
                 return codec.decode(saved)
 
+            await require_decided(self._task)
             with report_step(self._task, name):
                 codec.check_call()
                 try:
@@ -125,6 +127,7 @@ class WorkflowMethods:
     @overload
     async def section(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
 
+    @must_be_awaited
     async def section(
         self, name: str, function: Callable[P, Awaitable[T] | T], /, *args: P.args, **kwargs: P.kwargs
     ) -> T:
@@ -146,7 +149,7 @@ class WorkflowMethods:
         A deploy can change the function without affecting the tasks that have finished it. The names of the calls
         inside get no prefix, so you can wrap existing code, but they still have to be unique in the task.
         """
-        with open_section(self._task, name) as step:
+        with open_section(self._task, name, identify_section(function, args, kwargs)) as step:
             codec = import_codec()(step, name, None, function, args, kwargs)
             with record_cancellation(step):
                 if (saved := await self._replay(step, name)) is not None:
@@ -224,6 +227,7 @@ class WorkflowMethods:
             raise Denied(summary, status=outcome.status, by=outcome.by, note=outcome.note, outcome=outcome)
         return outcome
 
+    @must_be_awaited
     async def subtasks(
         self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None
     ) -> list[TaskOutcome]:
@@ -237,6 +241,8 @@ class WorkflowMethods:
             return " ".join(outcome.result() for outcome in outcomes)
         ```
 
+        A replay may list them in another order, but the task fails if it lists other subtasks.
+
         Returns their outcomes in the same order, including any failures. After `timeout`, the remaining subtasks carry
         on, and are returned as `unfinished`. Cancelling this task cancels its subtasks too. If you don't catch the
         error from an outcome's `result()`, this task fails without a retry.
@@ -248,6 +254,7 @@ class WorkflowMethods:
             call = step.subtasks(self._session, encoded, parse.timeout("timeout", timeout))
             return await run_in_turn(step, call)
 
+    @must_be_awaited
     async def receive(self, name: str, timeout: Timeout = None) -> Any:
         """Takes the task's oldest unread message, and saves it under `name`. Use `send_to_task` to send one.
 
@@ -263,6 +270,7 @@ class WorkflowMethods:
         with open_call(self._task, "receive", name) as step:
             return _json.decode(await self._receive(step, name, timeout))
 
+    @must_be_awaited
     async def receive_as(self, cls: TypeForm[T], name: str, timeout: Timeout = None) -> T:
         """Like `receive`, but reads the message as `cls`.
 
@@ -296,14 +304,14 @@ class WorkflowMethods:
         link_to_sender(trace_context)
         return message
 
+    @must_be_awaited
     async def sleep(self, name: str, duration: Duration) -> None:
         """Waits until `duration` has passed since the task first made this call.
 
         In a worker, a wait raises `Suspended` to end the handler, which frees its slot without using an attempt. The
         handler runs again when the wait is over. With a task from `claim_task`, a wait simply blocks.
 
-        Raises `Fatal` if you call it from a step's function, at the same time as another wait, or while you hold a lock
-        from `task.lock_file`.
+        Raises `Fatal` if you call it from a step's function, at the same time as another wait, or while you hold a lock.
         """
         with open_wait(self._task, "sleep", name) as step:
             await run_in_turn(step, step.sleep(parse.time_left("duration", duration)))

@@ -7,11 +7,12 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 
 from .. import _json, _native
-from .._waiting import hand_over, resolve, run_in_turn
+from .._waiting import hand_over, require_decided, resolve, run_in_turn
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
 from .._workflow.failures.causes import mark
+from .._workflow.fingerprints import identify_section, identify_step
 from .._workflow.steps import (
     OpenStep,
     find_enclosing_step,
@@ -81,11 +82,12 @@ class WorkflowMethods:
     def _run_step(
         self, cls: object, name: str, function: Callable[..., Any], args: tuple[object, ...], kwargs: dict[str, object]
     ) -> object:
-        with OpenStep(self._task, name) as step:
+        with OpenStep(self._task, name, identify_step(function, args, kwargs)) as step:
             codec = import_codec()(step, name, cls, function, args, kwargs)
             if (saved := self._replay(step, name)) is not None:
                 return codec.decode(saved)
 
+            require_decided(self._task)
             with report_step(self._task, name):
                 codec.check_call()
                 try:
@@ -129,7 +131,7 @@ class WorkflowMethods:
         A deploy can change the function without affecting the tasks that have finished it. The names of the calls
         inside get no prefix, so you can wrap existing code, but they still have to be unique in the task.
         """
-        with open_section(self._task, name) as step:
+        with open_section(self._task, name, identify_section(function, args, kwargs)) as step:
             codec = import_codec()(step, name, None, function, args, kwargs)
             with record_cancellation(step):
                 if (saved := self._replay(step, name)) is not None:
@@ -217,6 +219,8 @@ class WorkflowMethods:
             return " ".join(outcome.result() for outcome in outcomes)
         ```
 
+        A replay may list them in another order, but the task fails if it lists other subtasks.
+
         Returns their outcomes in the same order, including any failures. After `timeout`, the remaining subtasks carry
         on, and are returned as `unfinished`. Cancelling this task cancels its subtasks too. If you don't catch the
         error from an outcome's `result()`, this task fails without a retry.
@@ -282,8 +286,7 @@ class WorkflowMethods:
         In a worker, a wait raises `Suspended` to end the handler, which frees its slot without using an attempt. The
         handler runs again when the wait is over. With a task from `claim_task`, a wait simply blocks.
 
-        Raises `Fatal` if you call it from a step's function, at the same time as another wait, or while you hold a lock
-        from `task.lock_file`.
+        Raises `Fatal` if you call it from a step's function, at the same time as another wait, or while you hold a lock.
         """
         with open_wait(self._task, "sleep", name) as step:
             run_in_turn(step, step.sleep(parse.time_left("duration", duration)))

@@ -11,7 +11,7 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager, asyn
 from typing import Generic, TypeVar
 
 from .. import _native
-from .._awaiting import run
+from .._awaiting import require_decided, run
 from .._bridge.calls import log_warnings
 from .._bridge.current_task import handling
 from .._workflow.failures.severity import is_interruption
@@ -150,7 +150,9 @@ class Pool(Generic[T]):
     async def _handle(self, task: _native.Task) -> _native.Ending:
         try:
             with handling(task), self._reports.report_run(task):
-                return after_return(task, await self._handler(self._wrap(task)))
+                result = await self._handler(self._wrap(task))
+                await require_decided(task)
+                return after_return(task, result)
         except SystemExit as error:
             # Letting this out stops the event loop, which is also right in a child that the handler has forked.
             if is_interruption(error) or os.getpid() != self._process:

@@ -18,6 +18,7 @@ from .failures.causes import find_causes, find_handled, is_cancellation, mark, m
 from .failures.rebuilding import CannotRebuild, rebuild
 from .failures.saving import save
 from .failures.severity import is_interruption, unwrap
+from .fingerprints import Fingerprint
 from .telemetry import report_wait
 from .unawaited import record_used, require_awaited
 
@@ -65,17 +66,18 @@ def keep_handling(error: BaseException) -> Generator[None, None, None]:
         _handled.set(outer)
 
 
-def open_call(task: _native.Task, kind: str, name: str) -> closing[_native.Step]:
-    return closing(_begin_call(task, kind, name))
+def open_call(
+    task: _native.Task, kind: str, name: str, fingerprint: Fingerprint | None = None
+) -> closing[_native.Step]:
+    return closing(_begin_call(task, kind, name, fingerprint))
 
 
-def _begin_call(task: _native.Task, kind: str, name: str) -> _native.Step:
+def _begin_call(task: _native.Task, kind: str, name: str, fingerprint: Fingerprint | None) -> _native.Step:
     name = parse.text("name", name)
-    if kind == "approval":
-        record_used(task, name)
+    record_used(task, name)
     require_awaited(task)
 
-    step = _native.Step(task, kind, name, _step.get(task), _section.get(task))
+    step = _native.Step(task, kind, name, _step.get(task), _section.get(task), fingerprint)
     for handled in (sys.exc_info()[1], _handled.get()):
         if handled is not None:
             if cancelled := step.after_cancelled:
@@ -88,12 +90,13 @@ def _begin_call(task: _native.Task, kind: str, name: str) -> _native.Step:
 class OpenStep:
     """Surrounds a step. This is a class, because nested generators would cost more than the rest of a quick step."""
 
-    def __init__(self, task: _native.Task, name: str) -> None:
+    def __init__(self, task: _native.Task, name: str, fingerprint: Fingerprint | None) -> None:
         self._task = task
         self._name = name
+        self._fingerprint = fingerprint
 
     def __enter__(self) -> _native.Step:
-        self._step = _begin_call(self._task, "step", self._name)
+        self._step = _begin_call(self._task, "step", self._name, self._fingerprint)
         self._outer = _step.enter(self._task, self._name)
         self._has_adopted = adopt(self._task)
         return self._step
@@ -122,8 +125,8 @@ def find_enclosing_step(task: _native.Task) -> str | None:
 
 
 @contextmanager
-def open_section(task: _native.Task, name: str) -> Generator[_native.Step, None, None]:
-    with open_call(task, "section", name) as step:
+def open_section(task: _native.Task, name: str, fingerprint: Fingerprint | None) -> Generator[_native.Step, None, None]:
+    with open_call(task, "section", name, fingerprint) as step:
         outer = _section.enter(task, name)
         try:
             yield step
@@ -178,7 +181,7 @@ def record_failure(step: _native.Step, error: BaseException) -> None:
 def replay_failure(task: _native.Task, step: _native.Step, name: str, saved: str) -> None:
     """Raises a saved exception. This only returns if that can't be rebuilt, and the step may run again instead."""
     try:
-        error = rebuild(saved, functools.partial(task.start_over, name))
+        error = rebuild(saved, functools.partial(task.refuse_failure, name))
     except CannotRebuild as problem:
         step.discard_failure(str(problem))
         return

@@ -1,38 +1,86 @@
-"""Keeps a forgotten `await` from skipping an approval.
+"""Keeps a forgotten `await` from skipping a step or a wait.
 
-A handler that's waiting or failing also discards the coroutines that it has kept for later. So an unawaited approval
-only fails the task if the handler carries on.
+A handler that's waiting or failing also discards the coroutines that it has kept for later. So an unawaited call only
+fails the task if the handler carries on.
 """
 
 from __future__ import annotations
 
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakSet
 
 from .._native import Task
 
-# The approvals that each task's handler has discarded, or has used as a condition, without starting them. This is
-# `None` once the handler has raised an exception.
-_unawaited: WeakKeyDictionary[Task, set[str] | None] = WeakKeyDictionary()
+
+class Request:
+    """An approval that has yet to be decided, and the asyncio task that made the call."""
+
+    def __init__(self, name: str, creator: object) -> None:
+        self.name = name
+        self.creator = creator
+        self.is_handed_over = False
+        """Whether another asyncio task has started it."""
 
 
-def record_unawaited(task: Task, name: str) -> None:
-    if (names := _unawaited.setdefault(task, set())) is not None:
-        names.add(name)
+class WatchedCalls:
+    """What has become of an asyncio handler's calls."""
+
+    def __init__(self) -> None:
+        self.unawaited: dict[str, str] = {}
+        """The method of each call that it has discarded, or has used as a condition, without starting it."""
+        self.requests: WeakSet[Request] = WeakSet()
+        self.errors = 0
+        """How many of its calls have raised an exception."""
+        self.has_raised = False
+        """Whether the handler itself has."""
+
+    def add_request(self, name: str, creator: object) -> Request:
+        self.requests.add(request := Request(name, creator))
+        return request
+
+    def record_error(self) -> None:
+        self.errors += 1
+        # An error ends a `gather` that the handler has awaited, but leaves its other calls running.
+        self.requests.clear()
+
+    def record_decision(self, request: Request) -> None:
+        self.requests.discard(request)
+        # The handler may be acting on each decision in turn, as with `as_completed`.
+        if request.is_handed_over:
+            self.requests -= {other for other in self.requests if other.is_handed_over}
+
+
+_calls: WeakKeyDictionary[Task, WatchedCalls] = WeakKeyDictionary()
+
+
+def get_calls(task: Task) -> WatchedCalls:
+    return _calls.get(task) or _calls.setdefault(task, WatchedCalls())
 
 
 def record_used(task: Task, name: str) -> None:
-    if names := _unawaited.get(task):
-        names.discard(name)
+    if _calls and (calls := _calls.get(task)):
+        calls.unawaited.pop(name, None)
 
 
 def ignore_unawaited(task: Task) -> None:
-    _unawaited[task] = None
+    if calls := _calls.get(task):
+        calls.has_raised = True
 
 
 def require_awaited(task: Task) -> None:
-    """Fails the task, and raises `Fatal`, if its handler has left an approval unawaited."""
-    if _unawaited and (names := _unawaited.get(task)) and not task.is_suspended:
+    """Fails the task, and raises `Fatal`, if its handler has left a call unawaited."""
+    if _calls and (calls := _calls.get(task)) and calls.unawaited and not calls.has_raised and not task.is_suspended:
+        name, method = min(calls.unawaited.items())
         task.halt_fatally(
-            f"the approval `{min(names)}` was never awaited, so nobody was asked; add `await` before "
-            "`task.approval(...)`, or call `close()` on a request that you don't need"
+            f"`{name}` was never awaited, so it hasn't happened; add `await` before `task.{method}(...)`, or call "
+            "`close()` on a call that you don't need"
+        )
+
+
+def require_unhanded(task: Task, creator: object) -> None:
+    """Fails the task, and raises `Fatal`, if another asyncio task is running one of this one's approvals."""
+    requests = get_calls(task).requests
+    if names := [request.name for request in requests if request.is_handed_over and request.creator is creator]:
+        task.halt_fatally(
+            f"the handler has gone on while the approval `{min(names)}` is undecided in another asyncio task; add "
+            "`await` before the `gather` or the task that has it. To run a step beside it, gather both"
         )

@@ -67,6 +67,8 @@ class AgentSteps:
             # Anything with another slash belongs to a run whose name merely starts with this one's.
             own = {name[start:]: ids for name, ids in saved if "/" not in name[start:]}
             self._trail = self._trail or Trail(own, (name[start:] for name in failed if "/" not in name[start:]))
+            if self._trail.is_over:
+                self._task._task.pass_over(self._prefix)
         return self._trail
 
     async def save_reply(self, function: Function, *, is_streamed: bool = False) -> Any:
@@ -184,7 +186,7 @@ class AgentSteps:
     def _stop(self, problem: str, step: str) -> NoReturn:
         self._task._task.halt_fatally(
             f"the agent of run `{self._prefix[:-1]}` has changed, and {problem}. Restore the tool or setting until the "
-            "run has finished, and retry the task. To repeat that call and everything after it instead, run "
+            "run has finished. To repeat that call and everything after it instead, run "
             f"`agentcoord tasks retry {self._task.id} --from-step {shlex.quote(self._prefix + step)}`"
         )
 

@@ -21,7 +21,7 @@ class WorkflowTest:
     """A context manager that runs `handler` on a task and its subtasks, in a temporary workspace.
 
     Methods such as `start` and `approve` return once all the tasks are waiting or finished. The tasks run in a real
-    worker with `strict=True`, which retries a failed attempt at once. Instead of a handler, you can pass definitions,
+    worker, which retries a failed attempt at once. Instead of a handler, you can pass definitions,
     whose cleanups then run too. `around` is the same as for `work`.
     """
 
@@ -65,7 +65,7 @@ class WorkflowTest:
             self.task_id = tasks[0].id
 
         while run(self._driver.has_work()):
-            self.coord.work(self._handler, limit=1, strict=True, around=self._around)
+            self.coord.work(self._handler, limit=1, around=self._around)
 
     def task(self) -> TaskDetail:
         """Returns the task's current state, including what it's waiting for."""

@@ -23,15 +23,14 @@ const MODULES: [(&str, &str); 10] = [
 ];
 
 /// The replacements, in the order they're applied.
-const DIFFERENCES: [(&str, &str); 26] = [
+const DIFFERENCES: [(&str, &str); 25] = [
     ("._awaiting import", "._waiting import"),
     ("..aio import", "..blocking import"),
     ("._async.", "._sync."),
     (".asyncio_pool import", ".thread_pool import"),
-    (" pending, run", " run"),
+    (" pending, require_decided", " require_decided"),
     ("    @pending\n", ""),
-    (" knows_handled_error, must_be_awaited,", ""),
-    ("    @knows_handled_error\n", ""),
+    (" must_be_awaited,", ""),
     ("    @must_be_awaited\n", ""),
     ("import Awaitable, ", "import "),
     (", overload", ""),

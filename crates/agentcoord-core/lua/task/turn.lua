@@ -1,6 +1,6 @@
 -- task/turn: finishes tasks and claims the next ones. Claims nothing if every outcome was refused. A turn is never
 -- withdrawn. Instead, its client repeats it and then releases the claimed tasks.
--- request {ends, claim, checks_history}
+-- request {ends, claim}
 -- returns {ends = {{Ok = {key, status}} | {Err = refusal} ..}, claims = {{key, attempt, token} ..}}
 
 -- Finishes the tasks. Returns the replies, and whether any of them succeeded.
@@ -43,10 +43,6 @@ end
 
 return run_transaction(function(request)
     local actor = require_actor()
-    if not request.checks_history then
-        workflow.new_claims = nil
-    end
-
     local answers, any_ended = end_tasks(actor, request.ends)
     local may_claim = request.claim and (any_ended or #request.ends == 0)
     return {ends = answers, claims = may_claim and claim_best(actor, request.claim) or {}}

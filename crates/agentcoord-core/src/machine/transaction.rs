@@ -110,8 +110,8 @@ pub(crate) struct Transaction<'a> {
     pub(crate) work: PendingWork,
     /// The tasks that this transaction assigned to its caller. They're returned with the reply.
     pub(crate) claimed_tasks: Vec<String>,
-    /// The tokens of those that have no history, or `None` if the caller hasn't asked.
-    pub(crate) new_claims: Option<Vec<Token>>,
+    /// The tokens of those that have no history.
+    pub(crate) new_claims: Vec<Token>,
     /// The positions of the call's blobs that won't be stored, because they belong to parts of it that were refused.
     pub(crate) refused_blobs: BTreeSet<usize>,
 }
@@ -136,7 +136,7 @@ impl<'a> Transaction<'a> {
             changed: 0,
             work: PendingWork::default(),
             claimed_tasks: Vec::new(),
-            new_claims: Some(Vec::new()),
+            new_claims: Vec::new(),
             refused_blobs: BTreeSet::new(),
         };
         if is_new_epoch && txn.state.counts.approvals + txn.state.counts.scheduled > 0 {

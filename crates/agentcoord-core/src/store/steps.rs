@@ -166,6 +166,7 @@ fn build_step(key: &str, record: &StepRecord, value: Option<String>) -> Result<S
         until: record.until,
         deadline: record.deadline(),
         retried_at: None,
+        fingerprint: record.fingerprint.clone(),
     })
 }
 

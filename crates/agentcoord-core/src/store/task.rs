@@ -230,6 +230,13 @@ impl Store {
         self.read_blobs(&names).await
     }
 
+    /// Reads the descriptions of tasks, in the same order.
+    #[doc(hidden)]
+    pub async fn task_descriptions(&self, tasks: &[TaskRecord]) -> Result<Vec<Option<String>>> {
+        let name = |task: &TaskRecord| Blob::name("task", &task.id, task.description_name());
+        self.read_blobs(&Vec::from_iter(tasks.iter().map(name))).await
+    }
+
     /// Reads the payloads of tasks by their short IDs, in the same order. A missing task or payload is `None`.
     #[boxed]
     pub async fn task_payloads(&self, keys: &[String]) -> Result<Vec<Option<String>>> {

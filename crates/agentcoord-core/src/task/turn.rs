@@ -26,21 +26,13 @@ pub struct TurnTasks {
     pub ends: Vec<EndTask>,
     /// What to claim afterward.
     pub claim: Option<NextTasks>,
-    /// Whether to find out which of the claimed tasks have no history, as a single claim always does.
-    #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub checks_history: bool,
 }
 
 impl TurnTasks {
     /// Creates a request that finishes `ends`, and then makes `claim`.
     #[must_use]
     pub fn new(ends: Vec<EndTask>, claim: Option<NextTasks>) -> Self {
-        Self {
-            ends,
-            claim,
-            checks_history: false,
-        }
+        Self { ends, claim }
     }
 }
 

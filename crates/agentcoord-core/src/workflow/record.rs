@@ -129,6 +129,7 @@ pub(crate) struct StepRecord {
     pub(crate) took: u64,
     /// The wall time that corresponds to `until`. Earlier releases don't store it.
     pub(crate) ends_at: Option<WallMs>,
+    pub(crate) fingerprint: Option<String>,
 }
 
 impl StepRecord {
@@ -147,15 +148,18 @@ impl StepRecord {
             blob: blob.to_owned(),
             took: fields.get(5).and_then(|took| took.parse().ok()).unwrap_or(0),
             ends_at: fields.get(6).and_then(|at| at.parse().ok()),
+            fingerprint: fields.get(7).map(|text| (*text).to_owned()),
             targets: record.key,
         })
     }
 
     pub(crate) fn encode(self) -> KeyRecord {
-        let ends_at = self.ends_at.map(|at| format!("/{at}")).unwrap_or_default();
+        let ends_at = self.ends_at.map(|at| at.to_string()).unwrap_or_default();
+        let optional = format!("/{ends_at}/{}", self.fingerprint.unwrap_or_default());
+        let optional = optional.trim_end_matches('/');
         KeyRecord {
             digest: format!(
-                "{}/{}/{}/{}/{}/{}{ends_at}",
+                "{}/{}/{}/{}/{}/{}{optional}",
                 self.seq, self.at, self.until, self.total, self.blob, self.took
             ),
             key: self.targets,
@@ -198,6 +202,9 @@ pub struct SavedStep {
     pub deadline: Deadline,
     /// When the task was retried by hand, if this step is where it had stopped.
     pub retried_at: Option<WallMs>,
+    /// A digest of a Python step's function and arguments. Earlier releases don't store it.
+    #[doc(hidden)]
+    pub fingerprint: Option<String>,
 }
 
 impl SavedStep {
@@ -215,6 +222,7 @@ impl SavedStep {
             until: NEVER,
             deadline: NEVER.into(),
             retried_at: None,
+            fingerprint: None,
         }
     }
 

@@ -89,6 +89,26 @@ pub async fn saved_steps_outlive_their_claim(scene: Scene) {
     assert_eq!(values, [("plan", Some("1")), ("draft/ü", Some("2"))]);
 }
 
+/// Checks that a fingerprint is read back with its step, and can't be mistaken for the record's other fields.
+pub async fn a_step_keeps_its_fingerprint(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let run = ada.start_workflow().await;
+    let save = |fingerprint: &str| {
+        let mut request = run.save_request(StepKind::Step { order: 0 }, "draft");
+        request.fingerprint = Some(fingerprint.to_owned());
+        request.with_value("2".to_owned())
+    };
+
+    run.save("plan", "1").await;
+    assert_invalid(ada.run(save("12/34")).await, "fingerprint");
+    ada.run(save("1234")).await.expect("claimed");
+
+    let steps = run.steps().await;
+    let fingerprints = Vec::from_iter(steps.iter().map(|step| step.fingerprint.as_deref()));
+    assert_eq!(fingerprints, [None, Some("1234")]);
+    assert_eq!(steps[0].deadline, steps[1].deadline);
+}
+
 /// Checks that a task survives any number of crashes while it makes progress. Starting a wait isn't progress.
 pub async fn saving_a_step_resets_the_crash_count(scene: Scene) {
     let key = scene.human("eve").await.create_titled("a workflow").await;

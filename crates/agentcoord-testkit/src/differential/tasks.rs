@@ -207,9 +207,7 @@ impl Generator {
         };
         let claim = if self.random.one_in(4) { None } else { Some(claim) };
 
-        let mut turn = TurnTasks::new(ends, claim);
-        turn.checks_history = self.random.one_in(2);
-        self.encode(actor, turn)
+        self.encode(actor, TurnTasks::new(ends, claim))
     }
 
     /// Returns a change to a task.

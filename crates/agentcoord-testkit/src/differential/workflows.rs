@@ -274,6 +274,7 @@ impl Generator {
             }
         };
         body.took = timeout;
+        body.fingerprint = (timeout >= 10_000).then(|| format!("f{timeout}"));
         body
     }
 

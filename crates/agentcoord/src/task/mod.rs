@@ -373,6 +373,7 @@ impl Task {
     /// Like [`Task::complete`], for a result that's already JSON text.
     #[doc(hidden)]
     pub async fn complete_raw(&self, result: Option<String>) -> Result<()> {
+        self.check_completion().await;
         self.require_unhalted()?;
         let request = self.complete_request(result);
         request.validate()?;

@@ -19,7 +19,7 @@ use crate::worker::{RouteTable, Routes};
 /// A task that a test takes from one wait to the next.
 ///
 /// Each method that acts returns once the task and its subtasks are waiting or finished. They run in a real,
-/// [strict](crate::worker::Worker::strict) worker, which retries a failed attempt at once.
+/// worker, which retries a failed attempt at once.
 ///
 /// ```
 /// use std::sync::Arc;
@@ -98,7 +98,7 @@ impl WorkflowTest {
     /// Runs whatever is ready. You only need this after changing something through [`Self::client`].
     pub async fn run(&mut self) -> Result<()> {
         while self.driver.has_work().await? {
-            let worker = self.client.worker([]).strict().limit(1);
+            let worker = self.client.worker([]).limit(1);
             worker.run_table(self.routes.clone()).await?;
         }
         Ok(())

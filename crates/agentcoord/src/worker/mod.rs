@@ -207,14 +207,8 @@ impl Worker {
         self
     }
 
-    /// Fails a task if its handler makes one of these likely mistakes, which otherwise only get a warning:
-    ///
-    /// - A replay changes a list of subtasks, or the description of an approval that has no payload or diff.
-    /// - A wait would release a lock that the handler has taken through the session.
-    /// - A step's error is returned after a later step has run, which has probably undone something.
-    /// - A saved failure can't be replayed, so its step would run again.
-    pub fn strict(mut self) -> Self {
-        self.mode.is_strict = true;
+    /// Does nothing, because every worker is strict: a replay that could give a wrong result stops before it acts.
+    pub fn strict(self) -> Self {
         self
     }
 

@@ -93,7 +93,7 @@ impl Task {
         call.record(Event::Decided {
             id: &decision.key,
             status: decision.status,
-        })?;
+        });
 
         // This only records that the task has moved on. Each replay verifies the votes again.
         if !is_replay {
@@ -131,7 +131,7 @@ impl Task {
 
     #[boxed]
     async fn wait_for_votes(&self, call: &Call, asked: &Asked) -> Result<Consumed, WorkflowError> {
-        call.record(Event::Saved)?;
+        call.record(Event::Saved);
         let awaited = WaitCause::Approval(asked.id().to_owned());
         self.wait_for(call, awaited, self.read_verdict(asked, None)).await
     }
@@ -163,12 +163,12 @@ impl Task {
             // Without a payload or a diff, the description is all that people saw.
             if request.payload.is_none() && request.diff.is_none() && request.description != stored.approval.description
             {
-                call.record(Event::LikelyMistake(&format!(
+                return Err(call.fail_task(format!(
                     "its description differs from the one that people saw in approval {}; make the details in a step, \
                      and pass them as the payload. To ask again, run {}",
                     stored.approval.key,
                     call.redo_command()
-                )))?;
+                )));
             }
 
             let asked = Asked::with_key(
@@ -220,17 +220,16 @@ fn was_denied_before_retry(saved: &SavedStep, stored: &ApprovalDetail) -> bool {
 
 fn refuse_changed_request(call: &Call, saved: &SavedStep, difference: &str) -> Error {
     // An ordinary retry doesn't reopen a wait that the handler has been past.
-    let remedy = match saved.value {
-        None => "Then retry the task to ask again".to_owned(),
+    let reason = match saved.value {
+        None => format!("{difference}. A retry will ask again"),
         Some(_) => format!(
-            "If a deploy has changed it, undo that and retry the task. To ask again, and repeat everything after it, \
-             run {}",
+            "{difference}. If a deploy has changed it, undo that. To ask again, and repeat everything after it, run {}",
             call.redo_command()
         ),
     };
     Error::Refused {
         policy: "digest_mismatch",
-        reason: format!("{difference}. {remedy}"),
+        reason,
     }
 }
 

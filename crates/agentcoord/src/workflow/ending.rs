@@ -121,8 +121,25 @@ impl Task {
         }
     }
 
+    /// Halts a run that has left the course of the earlier ones, so that it can't complete its task.
+    pub(crate) async fn check_completion(&self) {
+        if self.is_new || self.is_completed() {
+            return;
+        }
+
+        // The handler may have skipped all its calls. If this fails, the session is over, and so is the claim.
+        let load = async { Ok(self.load(self.patient_client()).await?) };
+        if self.within_session(load).await.is_ok() {
+            self.run().replay().check_completion();
+        }
+    }
+
     /// Ends the run of a worker's handler, and returns the outcome to record.
     pub(crate) async fn end_handler(&self, returned: Outcome) -> Outcome {
+        if returned.is_ok() {
+            self.check_completion().await;
+        }
+
         // Frameworks wrap and swallow errors, so a wait or a misuse counts whatever the handler has returned.
         let failure = match self.halt().map_or(returned, Err) {
             Ok(result) => return self.conclude(Ok(result)).await,

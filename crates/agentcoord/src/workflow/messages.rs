@@ -114,7 +114,7 @@ impl Task {
     pub async fn run_receive(&self, call: &Call, timeout: Duration) -> Result<Option<Received>, WorkflowError> {
         let message = self.run_wait(call, self.receive_once(call, timeout)).await?;
         if message.is_none() {
-            call.record(Event::Unsuccessful(call.id()))?;
+            call.record(Event::Unsuccessful(call.id()));
         }
         Ok(message)
     }
@@ -146,7 +146,7 @@ impl Task {
                 .until
                 .into(),
         };
-        call.record(Event::Saved)?;
+        call.record(Event::Saved);
 
         let message = loop {
             // The clock comes first, so that a message that's just in time is never missed.
@@ -165,7 +165,7 @@ impl Task {
 
         let outcome = format!("[{}]", message.as_ref().map_or("", |(json, _)| json));
         self.save_value(request, outcome, 0).await?;
-        call.record(Event::Answered(message.is_some().then_some(number)))?;
+        call.record(Event::Answered(message.is_some().then_some(number)));
         Ok(message)
     }
 

@@ -31,6 +31,7 @@ pub(crate) mod run;
 mod section;
 mod sleep;
 pub(crate) mod step;
+mod subtask_list;
 mod subtasks;
 mod wait;
 
@@ -53,7 +54,6 @@ use crate::backend::connection::streams::StreamWriter;
 use crate::session::CoordinationClient;
 use crate::task::Task;
 use crate::task::claim_check::ConfirmedSave;
-use crate::task::failure::Failure;
 
 #[doc(inline)]
 #[rustfmt::skip]
@@ -78,6 +78,12 @@ impl Task {
         Ok(self.run().replay().history.list_earlier(prefix))
     }
 
+    /// Counts the calls whose names start with `prefix` as reached, along with those between them.
+    #[doc(hidden)]
+    pub fn pass_over(&self, prefix: &str) {
+        self.run().replay().pass_over(prefix);
+    }
+
     /// Adds a warning to the task. Its earlier calls have to have been read.
     #[doc(hidden)]
     pub fn warn(&self, warning: &str) {
@@ -87,7 +93,7 @@ impl Task {
     /// Ends the run, and makes the task fail without a retry.
     #[doc(hidden)]
     pub fn halt_fatally(&self, reason: &str) -> WorkflowError {
-        self.run().replay().halt_with(Failure::fatal(reason))
+        self.run().replay().refuse("", reason)
     }
 
     fn run(&self) -> &Arc<Run> {
@@ -96,7 +102,6 @@ impl Task {
                 task: self.id().to_owned(),
                 attempt: self.attempt(),
                 is_in_worker: self.is_in_worker(),
-                is_strict: self.worker_mode.get().is_some_and(|mode| mode.is_strict),
             })))
         })
     }
@@ -163,7 +168,6 @@ impl Task {
 
         let (id, worker) = (self.detail().task.id.clone(), self.worker_mode.get().cloned());
         let (key, token, is_new) = (self.id().to_owned(), self.token(), self.is_new);
-        client.connection().expect_workflows();
         keep_polling(async move {
             let read = || async {
                 let store = client.store().await?;
@@ -209,6 +213,7 @@ impl Task {
 
     /// Lets a call act, once the failures and the order that have led the handler to it are safely stored.
     async fn start_call(&self, call: &Call) -> Result<(), WorkflowError> {
+        call.require_same_course().await?;
         self.hand_over_if_stopping(call).await?;
         call.start()?;
         let (task, kind) = (&self.detail().task.id, call.method.stored_kind());
@@ -244,12 +249,10 @@ impl Task {
     }
 
     fn save_request(&self, call: &Call, kind: StepKind) -> SaveStep {
-        SaveStep::new(
-            self.detail().task.id.clone(),
-            self.token(),
-            kind,
-            call.name().to_owned(),
-        )
+        let task = self.detail().task.id.clone();
+        let mut request = SaveStep::new(task, self.token(), kind, call.name().to_owned());
+        request.fingerprint = self.run().replay().encode_fingerprint(call.name());
+        request
     }
 
     /// Finishes a step or a wait with a JSON value, which the next run won't have to read back. `took` is how long a

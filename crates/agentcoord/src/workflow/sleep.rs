@@ -55,7 +55,7 @@ impl Task {
                 duration
             }
         };
-        call.record(Event::Saved)?;
+        call.record(Event::Saved);
 
         if !left.is_zero() {
             self.wait_for(call, WaitCause::Sleep, tokio::time::sleep(left).map(Ok))

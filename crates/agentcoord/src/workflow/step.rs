@@ -237,11 +237,10 @@ impl Task {
         }
     }
 
-    /// Ends the run, because the handler needs part of a replayed exception that wasn't saved. The next run
-    /// [discards](Call::discard_failure) it.
+    /// Fails the task, because the handler needs part of a replayed exception that wasn't saved.
     #[doc(hidden)]
-    pub fn start_over(&self, step: &str, reason: &str) -> WorkflowError {
-        self.run().replay().start_over(step, reason)
+    pub fn refuse_failure(&self, step: &str, reason: &str) -> WorkflowError {
+        self.run().replay().refuse_failure(step, reason)
     }
 
     /// Saves a step's result, which is JSON text, and waits until the handler may have it.
@@ -260,7 +259,7 @@ impl Task {
         saved?;
         self.record_progress();
 
-        call.record(Event::Saved)?;
+        call.record(Event::Saved);
         call.wait_for_turn().await;
         Ok(())
     }
@@ -310,6 +309,7 @@ impl Task {
             section: self.read_enclosing(&ENCLOSING_SECTION),
             is_detached,
             poller: if is_detached { Poller::Spawned } else { Poller::Handler },
+            fingerprint: None,
         };
 
         let opened = self.open_call(method, name, caller);

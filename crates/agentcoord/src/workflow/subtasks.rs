@@ -27,8 +27,10 @@ impl Task {
     /// Creates subtasks, and waits until each one has finished or can never run, in the way that [`Task::sleep`]
     /// describes. Returns their outcomes in the same order, including any failures.
     ///
-    /// The subtasks are only created once, and every later run gets the same outcomes. Cancelling this task cancels
-    /// them too. If you return the error from an outcome's [`result`](TaskOutcome::result), this task fails without a
+    /// The subtasks are only created once. A later run may list them in another order, and each still gets its own
+    /// outcome. Cancelling this task cancels them too.
+    ///
+    /// If you return the error from an outcome's [`result`](TaskOutcome::result), this task fails without a
     /// retry.
     ///
     /// In a worker, a Tokio timeout around this can't fire. Use its own [`timeout`](SubtasksBuilder::timeout) instead.
@@ -54,7 +56,8 @@ impl Task {
     /// ```
     ///
     /// # Errors
-    /// `Fatal` if a subtask is invalid, has an idempotency key, or would wait for this task or one above it to leave a
+    /// `Fatal` if a later run lists other subtasks, or
+    /// if one is invalid, has an idempotency key, or would wait for this task or one above it to leave a
     /// [group](crate::NewTask::group). Otherwise, the same as [`Task::sleep`].
     pub fn subtasks(
         &self,
@@ -78,9 +81,17 @@ impl Task {
         tasks: Vec<NewTask>,
         timeout: Duration,
     ) -> Result<Vec<TaskOutcome>, WorkflowError> {
-        let outcomes = self.run_wait(call, self.fan_out_once(call, tasks, timeout)).await?;
+        let fan_out = async {
+            let (places, tasks): (Vec<_>, Vec<_>) = self.arrange_subtasks(call, tasks).await?.into_iter().unzip();
+            let outcomes = self.fan_out_once(call, tasks, timeout).await?;
+
+            let by_place: BTreeMap<_, _> = places.into_iter().zip(outcomes).collect();
+            Ok(Vec::from_iter(by_place.into_values()))
+        };
+
+        let outcomes = self.run_wait(call, fan_out).await?;
         for outcome in outcomes.iter().filter(|outcome| !outcome.is_completed()) {
-            call.record(Event::Unsuccessful(&outcome.id))?;
+            call.record(Event::Unsuccessful(&outcome.id));
         }
         Ok(outcomes)
     }
@@ -91,18 +102,6 @@ impl Task {
         tasks: Vec<NewTask>,
         timeout: Duration,
     ) -> Result<Vec<TaskOutcome>, WorkflowError> {
-        let earlier = self.find_saved(call).await?;
-        let mut digest = digest_list(&tasks);
-        if let Some(earlier) = earlier
-            && self.run().replay().history.has_other_list(call.name(), &digest)
-        {
-            digest = self.digest_without_new_defaults(&tasks, &earlier.targets).await?;
-        }
-        call.record(Event::Listed {
-            count: count(tasks.len()),
-            digest,
-        })?;
-
         let saved = self.prepare_wait(call).await?;
         let saved = saved.as_deref();
         if let Some(saved) = saved
@@ -131,22 +130,6 @@ impl Task {
         Ok(outcomes)
     }
 
-    /// Digests a list as it was before a deploy added fields with defaults to its payloads. `created` are its subtasks.
-    #[boxed]
-    async fn digest_without_new_defaults<'a>(&'a self, tasks: &'a [NewTask], created: &'a [String]) -> Result<String> {
-        let stored = self.patient_client().store().await?.task_payloads(created).await?;
-
-        let mut tasks = tasks.to_vec();
-        for (task, stored) in tasks.iter_mut().zip(stored) {
-            if let (Some(old), Some(new)) = (&stored, &task.payload)
-                && json::is_same_apart_from(old, new, &task.options().payload_defaults)
-            {
-                task.payload = stored;
-            }
-        }
-        Ok(digest_list(&tasks))
-    }
-
     /// Creates the subtasks that don't exist yet and, after a manual retry, retries the ones that failed. Returns all
     /// their IDs, and when the wait times out.
     #[boxed]
@@ -160,21 +143,13 @@ impl Task {
         let client = self.creating_client();
         let saved = saved.filter(|saved| !saved.targets.is_empty());
         let mut keys = saved.map(|saved| saved.targets.clone()).unwrap_or_default();
-        let total = match saved.map(|saved| saved.kind) {
-            Some(StepKind::Subtasks { count }) => count,
-            _ => count(tasks.len()),
-        };
+        let total = count(tasks.len());
 
-        let batches = if count(keys.len()) == total {
+        let batches = if keys.len() == tasks.len() {
             Vec::new()
-        } else if count(tasks.len()) == total {
+        } else {
             self.refuse_group_deadlock(&tasks).await?;
             self.plan_batches(call, skip_created(tasks, &keys))?
-        } else {
-            return Err(call.fail_task(format!(
-                "it was interrupted while creating {total} subtasks, but now has {}; make the list in a step",
-                tasks.len()
-            )));
         };
 
         let until = match saved {
@@ -199,7 +174,7 @@ impl Task {
                     .into()
             }
         };
-        call.record(Event::Saved)?;
+        call.record(Event::Saved);
 
         for mut batch in batches {
             batch.after = keys.last().cloned();
@@ -277,27 +252,6 @@ impl Task {
         require_all_stored(&outcomes)?;
         Ok(outcomes)
     }
-}
-
-/// Identifies the work in a list of subtasks. A deploy may change how they're scheduled.
-fn digest_list(tasks: &[NewTask]) -> String {
-    let parts = tasks.iter().flat_map(|task| {
-        // The keys of a hash map come in a different order each time.
-        let payload = task.payload.as_deref().unwrap_or_default();
-        let payload = match serde_json::from_str::<serde_json::Value>(payload) {
-            Ok(mut value) => {
-                value.sort_all_objects();
-                value.to_string()
-            }
-            Err(_) => payload.to_owned(),
-        };
-        [
-            task.title.clone(),
-            task.description.clone().unwrap_or_default(),
-            payload,
-        ]
-    });
-    agentcoord_util::digest::digest(parts)
 }
 
 /// Converts a number of subtasks. One that doesn't fit is refused later, along with any other that's over the limit.

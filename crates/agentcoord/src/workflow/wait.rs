@@ -11,7 +11,6 @@ use agentcoord_core::workflow::SavedStep;
 use crate::task::Task;
 use crate::task::claim_check::stale_claim_error;
 use crate::workflow::WorkflowError;
-use crate::workflow::replay::Event;
 use crate::workflow::run::Call;
 
 impl Task {
@@ -46,19 +45,14 @@ impl Task {
 
     fn check_locks(&self, call: &Call) -> Result<(), WorkflowError> {
         let locks = self.client().held_locks();
-        let describe = |path| {
-            format!(
-                "a task can't keep its lock on {path} while it waits; release the lock first, and take it again afterwards"
-            )
+        let held = match locks.find_in_lane(&self.owner().lane) {
+            None if self.is_in_worker() => locks.find_taken_by(self.token()),
+            held => held,
         };
-
-        if let Some(path) = locks.find_in_lane(&self.owner().lane) {
-            return Err(call.fail_task(describe(path)));
-        }
-        match locks.find_taken_by(self.token()) {
-            Some(path) if self.is_in_worker() => call.record(Event::LikelyMistake(&describe(path))),
-            _ => Ok(()),
-        }
+        let Some(path) = held else { return Ok(()) };
+        Err(call.fail_task(format!(
+            "a task can't keep its lock on {path} while it waits; release the lock first, and take it again afterwards"
+        )))
     }
 
     /// In a worker, ends the handler until the wait is over. Anywhere else, runs `block` for as long as the claim lasts.

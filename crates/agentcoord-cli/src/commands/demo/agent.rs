@@ -43,7 +43,7 @@ pub(crate) async fn run(_: &Context, args: Args) -> Result<Exit, CliError> {
         let pause = Duration::from_millis(args.pause);
         let handler = move |task, diff| async move { release(task, diff, &args.dir, pause, args.crash).await };
         let routes = Routes::new().route(RELEASE, handler);
-        client.worker([]).until_done().strict().run_routes(routes).await?;
+        client.worker([]).until_done().run_routes(routes).await?;
     } else {
         let worker = client.worker([]).until_empty();
         worker.run(move |task| edit(task, args.clone())).await?;

@@ -31,10 +31,6 @@ pub(in crate::machine) fn fail(txn: &mut Transaction<'_>, request: FailTask) -> 
 /// Completes or fails tasks, and claims the next ones. If all of those were refused, it claims nothing.
 pub(in crate::machine) fn turn(txn: &mut Transaction<'_>, request: TurnTasks) -> TransactionResult<Turned> {
     let actor = txn.require_actor()?;
-    if !request.checks_history {
-        txn.new_claims = None;
-    }
-
     let ends = end_tasks(txn, &actor, request.ends)?;
 
     let may_claim = ends.is_empty() || ends.iter().any(Result::is_ok);

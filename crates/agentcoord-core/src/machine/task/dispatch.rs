@@ -245,8 +245,8 @@ fn store_claim(
     }
     txn.put(&key, &task)?;
     txn.claimed_tasks.push(key.clone());
-    if txn.new_claims.is_some() && !has_history(txn, &task.id)? {
-        txn.new_claims.get_or_insert_default().extend(task.token);
+    if !has_history(txn, &task.id)? {
+        txn.new_claims.extend(task.token);
     }
 
     Ok(ClaimRef {

@@ -63,7 +63,7 @@ impl Transaction<'_> {
             .filter_map(|key| self.cache.get(&(Table::Task, key))?.bytes.as_deref())
             .collect();
         let tasks = [array_header(tasks.len()), tasks.concat()].concat();
-        let new_claims = encode(&self.new_claims.take().unwrap_or_default())?;
+        let new_claims = encode(&self.new_claims)?;
         Ok(with_attachment(answer, [&encode(&self.now)?, &tasks, &new_claims]))
     }
 

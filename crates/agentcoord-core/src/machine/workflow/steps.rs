@@ -34,6 +34,7 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> 
         },
         total: request.total,
         blob: request.blob.as_ref().map(Id::to_string).unwrap_or_default(),
+        fingerprint: request.fingerprint,
         ..earlier.unwrap_or_default()
     };
     put_step(txn, &task.id, &record_key, record)?;

@@ -1,7 +1,5 @@
 //! Acquires locks and claims tasks. If a caller is dropped before it receives them, they're given back.
 
-use std::sync::atomic::Ordering;
-
 use agentcoord_core::error::Refusal;
 use agentcoord_core::ids::Token;
 use agentcoord_core::lock::{Acquire, AcquireLock, WaitLock};
@@ -108,9 +106,8 @@ impl Connection {
     pub(crate) async fn finish_and_claim(
         &self,
         actor: &Actor,
-        mut body: TurnTasks,
+        body: TurnTasks,
     ) -> Result<(Vec<FinishResult>, Vec<UnreadClaim>)> {
-        body.checks_history = self.inner.shared.runs_workflows.load(Ordering::Relaxed);
         let request = self.reserve_request_number().await;
         let number = request.number;
 
@@ -132,11 +129,6 @@ impl Connection {
             .into_iter()
             .map(|claim| UnreadClaim::new(self, actor, claim, &new_claims));
         Ok((reply.ends, claims.collect()))
-    }
-
-    /// Makes later turns find out which of their tasks have no history.
-    pub(crate) fn expect_workflows(&self) {
-        self.inner.shared.runs_workflows.store(true, Ordering::Relaxed);
     }
 
     /// Puts a claimed task back in the background.

@@ -36,7 +36,6 @@ mod writes;
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 pub(crate) use acquire::{FinishResult, UnreadClaim};
@@ -122,8 +121,6 @@ struct Shared {
     cancellations: Cancellations,
     waits: Waits,
     outbox: Outbox,
-    /// Whether any of this client's tasks has needed its history. Until then, turns don't spend time on looking.
-    runs_workflows: AtomicBool,
 }
 
 impl Shared {
@@ -136,7 +133,6 @@ impl Shared {
             cancellations: Cancellations::new(),
             waits: Waits::default(),
             outbox: Outbox::default(),
-            runs_workflows: AtomicBool::new(false),
         }
     }
 }

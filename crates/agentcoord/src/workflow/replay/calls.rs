@@ -9,7 +9,6 @@ use agentcoord_core::workflow::{SavedStep, check_name};
 use super::log::{Fault, Role};
 use super::open_calls::{Caller, Delivery, Method, OpenCall, Opened, Poller};
 use super::{Replay, Stage, WorkflowError};
-use crate::task::failure::Failure;
 
 /// A task gets a warning once it has this many steps and waits.
 const MANY_STEPS: usize = limits::SAVED_STEPS * 4 / 5;
@@ -28,7 +27,7 @@ impl Replay {
             self.require_running(caller.enclosing.is_some())?;
         }
         if let Some(reason) = self.find_misuse(method, name, caller.enclosing.as_deref()) {
-            return Err(self.halt_with(Failure::fatal(reason)));
+            return Err(self.refuse(name, reason));
         }
 
         let sections = self.join_section(name, &mut caller);
@@ -52,6 +51,9 @@ impl Replay {
         is_concurrent |= !method.is_wait() && self.open.concurrent_scopes.contains(&caller.enclosing);
 
         self.names.taken.insert(name.to_owned());
+        if let Some(fingerprint) = caller.fingerprint.take() {
+            self.course.fingerprints.insert(name.to_owned(), fingerprint);
+        }
         if method.is_wait() {
             self.record_blocked_wait(name);
         }
@@ -150,12 +152,10 @@ impl Replay {
             self.mark_members_done(name);
         }
 
-        while let Some(fault) = self.history.replay_failure(name, &id) {
-            match (&fault, self.history.log.unusable.get(name).cloned()) {
-                (Fault::Exception(_), Some(reason)) => self.discard_failure(name, &reason)?,
-                _ => return Ok((Some(fault), None)),
-            }
+        if let Some(fault) = self.history.replay_failure(name, &id) {
+            return Ok((Some(fault), None));
         }
+        self.check_arguments(name)?;
         self.open.get_mut(name).has_result = saved.is_some();
         Ok((None, saved))
     }
@@ -181,6 +181,7 @@ impl Replay {
         }
 
         self.advance(Stage::Acting);
+        self.keep_gates_closed();
         self.waits.blocked.remove(name);
         let dropped = self
             .waits

@@ -87,11 +87,8 @@ impl Replay {
         let reaction = self.find_reacting_step(&waits);
         self.history.set_reaction(reaction.clone());
         if let Some(mistake) = self.find_undo_mistake(&failure) {
-            if self.context.is_strict {
-                self.history.forget_unsettled();
-                return Failure::fatal(format!("{mistake}. The error was: {failure}"));
-            }
-            self.warn(&mistake);
+            self.history.forget_unsettled();
+            return mistake;
         }
 
         self.history.forget_escaped(failure.causes());
@@ -141,19 +138,23 @@ impl Replay {
     }
 
     /// Looks for a step that has reacted to the escaped error, and so may have undone what a retry will skip.
-    fn find_undo_mistake(&self, failure: &Failure) -> Option<String> {
+    fn find_undo_mistake(&self, failure: &Failure) -> Option<Failure> {
         let (step, (undo, poller)) = self.history.find_reaction(failure.causes())?;
         // In concurrent Rust, the next step may just as well be another branch's.
         let is_evidence = *poller == Poller::Python || self.open.concurrent_scopes.is_empty();
         if !is_evidence || !failure.is_retry() {
             return None;
         }
-        Some(format!(
+
+        let undone = self.history.find_work_before(undo)?;
+        let reason = format!(
             "the error of step `{step}` escaped after step `{undo}` had run. If `{undo}` undid an earlier step, a retry \
-             won't repeat that step, so raise a fatal error instead, and retry by hand with `--from-step`. If it only \
-             notifies someone, move it to a cleanup. Otherwise, let the error escape before the next step, or use a \
-             worker that isn't strict"
-        ))
+             wouldn't repeat that step, so raise a fatal error instead, and go back to it, as in {}. If it only logs or \
+             alerts, make it a plain call instead of a step, and run {}. The error was: {failure}",
+            self.redo_command(undone),
+            self.resume_command()
+        );
+        Some(Failure::refusal(undo, reason))
     }
 
     /// Returns the step that has reacted to the denial or the timeout that ended the run.

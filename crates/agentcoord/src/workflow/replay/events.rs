@@ -2,7 +2,6 @@
 
 use agentcoord_core::Error;
 use agentcoord_core::approval::ApprovalStatus;
-use agentcoord_core::workflow::StepKind;
 
 use super::log::{FailedTry, Fault};
 use super::open_calls::Delivery;
@@ -20,19 +19,19 @@ pub(in crate::workflow) enum Event<'a> {
     Answered(Option<u32>),
     /// The wait returns a subtask with this ID that hasn't completed, or has the ID of its own call and no message.
     Unsuccessful(&'a str),
-    /// The handler has asked for `count` subtasks, with this digest.
-    Listed { count: u32, digest: String },
-    /// The handler has probably made this mistake.
-    LikelyMistake(&'a str),
+    /// The handler has asked for the list of subtasks with this digest.
+    Listed(String),
 }
 
 impl Replay {
-    /// Records an event. Fails if that has ended the run.
-    pub(in crate::workflow) fn record(&mut self, name: &str, event: Event<'_>) -> Result<(), WorkflowError> {
+    pub(in crate::workflow) fn record(&mut self, name: &str, event: Event<'_>) {
         match event {
-            Event::Saved => self.history.record_saved(name),
+            Event::Saved => self
+                .history
+                .record_saved(name, self.open.get(name).method.stored_kind()),
             Event::Failed { fault, causes } => self.record_fault(name, fault, causes),
             Event::Decided { id, status } => {
+                self.history.record_decided(name);
                 self.history.record_verdict(name, status == ApprovalStatus::Approved);
                 if status == ApprovalStatus::Rejected {
                     self.waits.rejected.insert(name.to_owned());
@@ -46,10 +45,8 @@ impl Replay {
                 self.history.record_answer(name, number);
             }
             Event::Unsuccessful(id) => drop(self.waits.unsuccessful.insert(id.to_owned(), name.to_owned())),
-            Event::Listed { count, digest } => return self.check_list(name, count, digest),
-            Event::LikelyMistake(mistake) => return self.report_mistake(name, mistake),
+            Event::Listed(digest) => drop(self.history.edit_log().subtask_lists.insert(name.to_owned(), digest)),
         }
-        Ok(())
     }
 
     fn record_fault(&mut self, name: &str, fault: Fault, causes: &[String]) {
@@ -94,8 +91,14 @@ impl Replay {
         } else if self.stage > Stage::Loading {
             // A saved result that had no race to lose can only have been too slow for the handler's timer.
             let could_lose = self.open.get(name).is_concurrent;
-            if !self.cancel_unstarted(tried) && !could_lose && self.context.is_in_worker && self.keeps_order() {
-                self.restart_after_timeout(name);
+            if !self.cancel_unstarted(tried) && !could_lose && self.context.is_in_worker {
+                if self.keeps_order() {
+                    self.restart_after_timeout(name);
+                } else {
+                    let reason = "the handler keeps cancelling it before it gets its saved result; put the timeout \
+                                  inside the step";
+                    self.fail_task(name, reason);
+                }
             }
         } else {
             self.early_cancellations.push(tried);
@@ -115,34 +118,25 @@ impl Replay {
         true
     }
 
-    /// Forgets the failure that a call has been given, so that its step runs again. If that isn't allowed, this fails
-    /// the task.
+    /// Fails the task, because a call's failure can't be replayed. If that was a cancellation whose cause has been
+    /// forgotten, it's forgotten too, and the step runs again.
     pub(in crate::workflow) fn discard_failure(&mut self, name: &str, reason: &str) -> Result<(), WorkflowError> {
-        let problem = format!("its earlier failure can't be rebuilt ({reason})");
         let id = &self.open.get(name).id;
-        let is_mistake = !self.history.may_follow_from_forgotten_failure(id);
-        if (is_mistake && self.context.is_strict) || !self.history.discard_failure(id) {
-            let redo = self.redo_command(name);
-            let reason = format!(
-                "{problem}; catch that error inside the step. To then repeat the step and everything after it, run {redo}"
-            );
-            return Err(self.fail_task(name, reason));
+        if !self.history.may_follow_from_forgotten_failure(id) || !self.history.discard_failure(id) {
+            return Err(self.refuse_failure(name, reason));
         }
-
         self.open.get_mut(name).delivery = Delivery::NotReady;
-        if is_mistake {
-            self.warn(&format!(
-                "step `{name}` runs again, because {problem}; catch that error inside the step"
-            ));
-        }
         Ok(())
     }
 
-    /// Ends the run, because the handler needs part of a replayed exception that wasn't saved. The next run discards
-    /// that failure.
-    pub(in crate::workflow) fn start_over(&mut self, step: &str, reason: &str) -> WorkflowError {
-        self.history.edit_log().unusable.insert(step.into(), reason.into());
-        self.restart(format!("the failure of step `{step}` can't be rebuilt ({reason})"))
+    /// Fails the task, because running a step again could repeat what the handler has done about its failure.
+    pub(in crate::workflow) fn refuse_failure(&mut self, step: &str, reason: &str) -> WorkflowError {
+        let reason = format!(
+            "its earlier failure can't be rebuilt ({reason}); catch that error inside the step. To then repeat the step \
+             and everything after it, run {}",
+            self.redo_command(step)
+        );
+        self.fail_task(step, reason)
     }
 
     /// Records that a wait can't go ahead yet, if any steps are running.
@@ -171,7 +165,7 @@ impl Replay {
             (true, Some(problem)) => {
                 let reason = format!(
                     "an earlier run has acted on its message, which no longer fits its type ({problem}); make the type \
-                     accept it, and retry the task"
+                     accept it"
                 );
                 Err(self.fail_task(name, reason))
             }
@@ -184,35 +178,5 @@ impl Replay {
             }
             _ => Ok(()),
         }
-    }
-
-    /// Records a new list of subtasks, or compares it with the one that the subtasks were created from.
-    fn check_list(&mut self, name: &str, count: u32, digest: String) -> Result<(), WorkflowError> {
-        let saved = self.history.earlier.get(name);
-        let Some(saved) = saved.filter(|saved| saved.value.is_some() || !saved.targets.is_empty()) else {
-            self.history.edit_log().subtask_lists.insert(name.to_owned(), digest);
-            return Ok(());
-        };
-
-        // An earlier release has only saved the length.
-        let has_same_length = saved.kind == StepKind::Subtasks { count };
-        if has_same_length && !self.history.has_other_list(name, &digest) {
-            return Ok(());
-        }
-        let mistake = format!(
-            "its list of subtasks has changed, so the outcomes belong to the earlier one; make the list in a step, and \
-             sort it if it comes from a set or a hash map. To use the new list, run {}",
-            self.redo_command(name)
-        );
-        self.report_mistake(name, &mistake)
-    }
-
-    /// Reports a likely mistake. In a strict worker, that fails the task.
-    fn report_mistake(&mut self, name: &str, mistake: &str) -> Result<(), WorkflowError> {
-        if self.context.is_strict {
-            return Err(self.fail_task(name, mistake));
-        }
-        self.warn(&format!("step `{name}`: {mistake}"));
-        Ok(())
     }
 }

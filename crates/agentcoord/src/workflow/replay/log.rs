@@ -20,7 +20,7 @@ pub(super) struct CallLog {
     pub(super) charges: BTreeMap<u32, String>,
     /// How many steps had been saved when each forgotten failure first happened, for a retry from that step.
     pub(super) forgotten: BTreeMap<String, usize>,
-    /// The steps whose failures can't be rebuilt, and why.
+    /// The steps whose failures can't be rebuilt, and why. Only earlier releases use this.
     pub(super) unusable: BTreeMap<String, String>,
     /// The steps that a replay doesn't reach, among those that an earlier release saved without a number.
     pub(super) unreached: BTreeSet<String>,
@@ -36,6 +36,9 @@ pub(super) struct CallLog {
     /// The names of the calls that each section's function has made.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) sections: BTreeMap<String, BTreeSet<String>>,
+    /// The approvals that a run has gone on without reaching, so that later calls don't show that it was past them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) bypassed: BTreeSet<String>,
     /// The [order](super::order) of concurrent outcomes, by their enclosing step. Earlier releases don't store it.
     pub(super) order: Option<BTreeMap<String, StoredOrder>>,
     /// The concurrent calls whose own numbers don't give their order. If the order doesn't list one, it wasn't delivered.

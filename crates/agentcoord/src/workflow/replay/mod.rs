@@ -7,6 +7,7 @@
 //! |---|---|
 //! | [`open`](Replay::open) | May the handler make this call? |
 //! | [`look_up`](Replay::look_up) | What has an earlier run saved for it? |
+//! | [`find_divergence`](Replay::find_divergence) | Has the run left the [`course`] of the earlier ones? |
 //! | [`start`](Replay::start) | May it act? The [draft](History::draft) of the call log has to be stored first. |
 //! | [`record`](Replay::record) | What follows from what has happened to it? |
 //! | [`turn`](Replay::turn) | May its outcome be delivered to the handler yet? [`turns`] has the rules. |
@@ -15,8 +16,10 @@
 //! [`ending`] decides what the next run gets to see. The locks and timers are in [`super::run`].
 
 mod calls;
+mod course;
 mod ending;
 mod events;
+mod fingerprint;
 mod handover;
 mod history;
 mod log;
@@ -43,7 +46,7 @@ pub use self::open_calls::{Caller, Method};
 pub(super) use self::open_calls::{Opened, Poller};
 pub(super) use self::order::ORDERED_BY_LOG;
 pub(super) use self::state::{Context, Stage};
-use self::state::{Names, Turns, Waits};
+use self::state::{Course, Names, Turns, Waits};
 pub(super) use self::turns::Turn;
 use super::error::WorkflowError;
 use crate::task::failure::{Failure, RetryPolicy};
@@ -63,6 +66,7 @@ pub(super) struct Replay {
     pub(super) open: OpenCalls,
     names: Names,
     waits: Waits,
+    course: Course,
     pub(super) turns: Turns,
     /// The steps that were cancelled before the history had been loaded.
     early_cancellations: Vec<FailedTry>,
@@ -108,9 +112,21 @@ impl Replay {
         self.halt_with(Failure::put_back(format!("{reason}; release the task")))
     }
 
-    /// Ends the run, and makes the task fail without a retry.
+    /// Describes a mistake that stops the task until a person has retried it. `call` is empty if no call is to blame.
+    fn refusal(&self, call: &str, reason: impl Display) -> Failure {
+        let command = format!("agentcoord tasks retry {}", self.context.task);
+        Failure::refusal(call, format!("{reason}. Once the handler is fixed, run `{command}`"))
+    }
+
+    /// Ends the run with a [refusal](Replay::refusal).
+    pub(super) fn refuse(&mut self, call: &str, reason: impl Display) -> WorkflowError {
+        let refusal = self.refusal(call, reason);
+        self.halt_with(refusal)
+    }
+
+    /// The same, for a reason that doesn't name its call.
     pub(super) fn fail_task(&mut self, name: &str, reason: impl Display) -> WorkflowError {
-        self.halt_with(Failure::fatal(format!("step `{name}`: {reason}")))
+        self.refuse(name, format!("step `{name}`: {reason}"))
     }
 
     /// Adds a warning to the task, and logs it, unless an earlier run has.
@@ -143,6 +159,11 @@ impl Replay {
     fn advance_clock(&mut self) -> u64 {
         self.clock += 1;
         self.clock
+    }
+
+    /// Returns the command with which a person overrules a refusal.
+    fn resume_command(&self) -> String {
+        format!("`agentcoord tasks retry {} --resume`", self.context.task)
     }
 
     /// Returns the command that retries the task from a step.

@@ -5,6 +5,8 @@ use std::collections::{BTreeSet, HashSet};
 use agentcoord_core::workflow::{StepKind, StoredKind};
 use hashlink::LinkedHashMap;
 
+use super::fingerprint::Fingerprint;
+
 /// The method of [`Task`](crate::Task) that a handler has called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -62,6 +64,14 @@ pub struct Caller {
     /// Whether it's in a thread or Tokio task of its own, which can't know its enclosing step.
     pub is_detached: bool,
     pub(in crate::workflow) poller: Poller,
+    pub(in crate::workflow) fingerprint: Option<Fingerprint>,
+}
+
+impl Caller {
+    /// Describes a Python step's function and arguments. `is_complete` says that it has some, and that none is left out.
+    pub fn identify(&mut self, function: &str, arguments: &str, is_complete: bool) {
+        self.fingerprint = Some(Fingerprint::new(function, arguments, is_complete));
+    }
 }
 
 /// What drives a call.

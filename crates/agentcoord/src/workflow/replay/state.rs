@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use super::fingerprint::Fingerprint;
+
 /// The facts that are fixed for the whole run.
 #[derive(Default)]
 pub(in crate::workflow) struct Context {
@@ -10,8 +12,6 @@ pub(in crate::workflow) struct Context {
     pub(in crate::workflow) attempt: u32,
     /// Whether a worker runs the handler, and so can run it again.
     pub(in crate::workflow) is_in_worker: bool,
-    /// Whether likely mistakes fail the task.
-    pub(in crate::workflow) is_strict: bool,
 }
 
 /// How close a run is to its end.
@@ -50,6 +50,15 @@ pub(super) struct Waits {
     pub(super) open_receive: Option<String>,
     /// Those that are behind running steps, or that were when the handler dropped them.
     pub(super) blocked: BTreeSet<String>,
+}
+
+/// How this run's Python steps compare with the saved ones.
+#[derive(Default)]
+pub(super) struct Course {
+    /// By the name of their call.
+    pub(super) fingerprints: HashMap<String, Fingerprint>,
+    /// The saved calls whose arguments have changed to those of another one.
+    pub(super) moved: Vec<String>,
 }
 
 /// How this run's deliveries have gone.

@@ -157,14 +157,14 @@ impl Call {
         self.started_at.get().map(Instant::elapsed).unwrap_or_default()
     }
 
-    /// Records what has happened to the call. Fails if that has ended the run.
-    pub(in crate::workflow) fn record(&self, event: Event<'_>) -> Result<(), WorkflowError> {
+    /// Records what has happened to the call.
+    pub(in crate::workflow) fn record(&self, event: Event<'_>) {
         match (self.run.stream.get(), &event) {
             (Some(stream), Event::Saved) => stream.record_saved(&self.name),
             (Some(stream), Event::Failed { .. }) => stream.record_failure(&self.name),
             _ => {}
         }
-        self.run.replay().record(&self.name, event)
+        self.run.replay().record(&self.name, event);
     }
 
     /// Records that Python has made the call while it was handling the exceptions of the calls with these IDs.
@@ -190,7 +190,7 @@ impl Call {
 
     pub(in crate::workflow) fn record_fault(&self, fault: Fault, causes: &[String]) {
         // The handler is about to get this failure. If the run has ended, its next call says so.
-        drop(self.record(Event::Failed { fault, causes }));
+        self.record(Event::Failed { fault, causes });
     }
 
     /// Gives up on the failure that has been replayed, so that the step runs again. If that isn't allowed, this fails

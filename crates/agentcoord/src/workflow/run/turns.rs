@@ -7,14 +7,40 @@ use tokio::sync::Notify;
 
 use super::Call;
 use super::held_calls::TICK;
+use crate::workflow::error::WorkflowError;
 use crate::workflow::replay::{Stage, Turn};
 
 /// How long a replay has to stand still to count as stalled.
 const STALL_TICKS: u32 = 20;
 /// Once it has skipped one call, there are usually more.
 const LATER_STALL_TICKS: u32 = 2;
+/// How long it has to stand still before a new call is refused. That gives a stall time to end first.
+const REFUSAL_TICKS: u32 = STALL_TICKS + 10;
 
 impl Call {
+    /// Fails the task unless this call follows on from the earlier runs. Another branch of the handler may be about to
+    /// make the saved call that's missing, so this waits for as long as the replay is moving.
+    #[boxed]
+    pub(in crate::workflow) async fn require_same_course(&self) -> Result<(), WorkflowError> {
+        let (mut last_clock, mut ticks) = (0, 0);
+        loop {
+            {
+                let mut replay = self.run.replay();
+                let Some(refusal) = replay.find_divergence(self.name()) else {
+                    return Ok(());
+                };
+                replay.require_running(false)?;
+                if replay.clock != last_clock {
+                    (last_clock, ticks) = (replay.clock, 0);
+                }
+                if ticks >= REFUSAL_TICKS {
+                    return Err(replay.halt_with(refusal));
+                }
+            }
+            ticks += u32::from(self.tick().await);
+        }
+    }
+
     /// Waits until the handler may have this call's outcome. Nothing else may be awaited before the call is dropped.
     #[boxed]
     pub async fn wait_for_turn(&self) {

@@ -12,7 +12,6 @@ use super::saves::SaveBatcher;
 /// What a task gets from the worker that's running its handler.
 #[derive(Clone, Default)]
 pub(crate) struct WorkerMode {
-    pub(crate) is_strict: bool,
     /// Whether the worker has been told to stop, so that its handlers may start no new steps.
     pub(crate) is_stopping: Arc<AtomicBool>,
     /// The Tokio task that runs the handler.

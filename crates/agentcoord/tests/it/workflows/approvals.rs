@@ -9,12 +9,13 @@ use agentcoord::task::TaskStatus;
 use agentcoord::workflow::WorkflowError;
 use agentcoord::{Failure, Task};
 
-use super::{ask_model, awaited_request, run_once, vote};
+use super::{ask_model, awaited_request, run_once, step_names, vote};
 use crate::test_env::TestEnv;
 
 on_both_backends!(
     another_worker_continues_after_a_deploy,
     approval_never_covers_another_action,
+    replay_cannot_skip_a_rejected_request,
     retry_only_repeats_the_last_request,
     retry_asks_again_after_an_expiry_or_a_cancellation,
 );
@@ -36,6 +37,30 @@ async fn another_worker_continues_after_a_deploy(env: &TestEnv) {
     vote(&new, &task, Ballot::approve()).await;
     let task = run_once(&new, &id, |task| handle(task, "Publish the page")).await;
     assert_eq!((task.status, task.attempt), (TaskStatus::Completed, 1));
+}
+
+async fn replay_cannot_skip_a_rejected_request(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    for has_step in [true, false] {
+        let id = agent.create_task("job").await.unwrap().key;
+        let ask = async |task: Arc<Task>| Ok(task.approval("review", "Refund it").await?.id);
+        let waiting = run_once(&agent, &id, ask).await;
+        vote(&agent, &waiting, Ballot::reject("fraud")).await;
+
+        // A worker that has never seen a workflow has to notice too.
+        let other = env.session(&format!("other-{has_step}")).await.unwrap();
+        let skip = move |task: Arc<Task>| async move {
+            if has_step {
+                task.step("pay", ask_model).await?;
+            }
+            Ok(())
+        };
+        let task = run_once(&other, &id, skip).await;
+
+        let error = task.error.clone().unwrap();
+        assert!(error.contains("without reaching the approval `review`"), "{error}");
+        assert_eq!(step_names(&agent, &task).await, ["review"]);
+    }
 }
 
 async fn approval_never_covers_another_action(env: &TestEnv) {

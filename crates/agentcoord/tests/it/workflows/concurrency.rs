@@ -93,13 +93,13 @@ async fn a_wait_that_is_raced_against_a_step_gets_a_warning() {
 }
 
 #[tokio::test]
-async fn one_retry_of_a_strict_worker_repeats_all_of_a_streams_failed_steps() {
+async fn one_retry_repeats_all_of_a_streams_failed_steps() {
     let env = TestEnv::sqlite();
     let agent = env.session("worker").await.unwrap();
     let job = NewTask::titled("job").backoff(Duration::from_millis(1));
     let id = agent.create_task(job).await.unwrap().key;
 
-    let worker = agent.worker([]).strict().until_empty().run(async |task| {
+    let worker = agent.worker([]).until_empty().run(async |task| {
         let is_down = task.attempt() == 1;
         let fetch = move |page: u32| async move { if is_down && page < 3 { Err("503") } else { Ok(page) } };
         let steps = stream::iter(0..8).map(|page| task.step(format!("page-{page}"), move || fetch(page)));
@@ -231,7 +231,7 @@ async fn a_step_that_fails_repeats_the_inner_steps_that_its_error_dropped() {
     let job = NewTask::titled("job").backoff(Duration::from_millis(1));
     agent.create_task(job).await.unwrap();
 
-    let worker = agent.worker([]).strict().until_empty().run(async |task| {
+    let worker = agent.worker([]).until_empty().run(async |task| {
         let is_first = task.attempt() == 1;
         let body = async || {
             let dropped = task.step("dropped", async || {

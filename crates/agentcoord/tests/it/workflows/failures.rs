@@ -18,7 +18,7 @@ use crate::test_env::TestEnv;
 
 on_both_backends!(
     an_escaped_failure_is_retried_and_refunded,
-    a_strict_worker_keeps_a_failure_that_was_undone,
+    a_worker_keeps_a_failure_that_was_undone,
     a_retry_reopens_the_subtasks_whose_failure_escaped,
     approvals_take_turns,
 );
@@ -59,11 +59,11 @@ async fn an_escaped_failure_is_retried_and_refunded(env: &TestEnv) {
     assert_eq!(find_task(&agent, &id).await.attempt, 4);
 }
 
-async fn a_strict_worker_keeps_a_failure_that_was_undone(env: &TestEnv) {
+async fn a_worker_keeps_a_failure_that_was_undone(env: &TestEnv) {
     let agent = env.session("worker").await.unwrap();
     let id = create_job(&agent).await;
     let book = async |is_down| {
-        let worker = agent.worker([]).strict().limit(1).run(move |task| async move {
+        let worker = agent.worker([]).limit(1).run(move |task| async move {
             task.step("hotel", ask_model).await?;
             let flight = fail_if(&task, "flight", is_down).await;
             if flight.is_err() {
@@ -121,7 +121,7 @@ async fn approvals_take_turns(env: &TestEnv) {
 }
 
 #[tokio::test]
-async fn a_dropped_step_only_runs_again_if_a_replay_does_not_drop_it() {
+async fn a_dropped_step_never_runs_again_after_its_fallback() {
     let env = TestEnv::sqlite();
     let agent = env.session("worker").await.unwrap();
     create_job(&agent).await;
@@ -138,11 +138,8 @@ async fn a_dropped_step_only_runs_again_if_a_replay_does_not_drop_it() {
     }
 
     let task = claim(&agent).await;
-    wait::for_future("the step", task.step("slow", ask_model))
-        .await
-        .unwrap();
-    let log = agent.store().await.unwrap().call_log(&task.detail().task.id).await;
-    assert!(log.unwrap().warnings[0].starts_with("step `slow` runs again"));
+    let replayed = wait::for_future("the step", task.step("slow", ask_model)).await;
+    assert!(replayed.unwrap_err().to_string().contains("can't be rebuilt"));
 }
 
 #[tokio::test]
@@ -203,7 +200,7 @@ async fn a_fatal_error_may_escape_after_an_undo() {
     let agent = env.session("worker").await.unwrap();
     let id = create_job(&agent).await;
 
-    let worker = agent.worker([]).strict().until_empty().run(async |task| {
+    let worker = agent.worker([]).until_empty().run(async |task| {
         let shipped = task
             .step("ship", async || Err::<(), _>(Failure::fatal("sold out")))
             .await;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord::core::task::CreateTasks;
-use agentcoord::core::workflow::{SaveStep, SpawnSubtasks};
+use agentcoord::core::workflow::{CallLogRecord, SaveCallLog, SaveStep, SpawnSubtasks};
 use agentcoord::task::TaskStatus;
 use agentcoord::workflow::StepKind;
 use agentcoord::{Failure, NewTask, Task};
@@ -20,6 +20,7 @@ on_both_backends!(
     other_errors_after_a_failed_subtask_are_retried,
     outcomes_stay_as_they_were_at_the_timeout,
     interrupted_fan_out_is_finished_and_can_be_cancelled,
+    reordered_subtasks_get_their_own_outcomes,
     subtask_that_would_deadlock_on_an_ancestors_group_is_refused,
 );
 
@@ -176,6 +177,54 @@ async fn interrupted_fan_out_is_finished_and_can_be_cancelled(env: &TestEnv) {
 
     agent.cancel_task(&id, None).await.unwrap();
     assert_eq!(counts().await.cancelled, 251);
+}
+
+async fn reordered_subtasks_get_their_own_outcomes(env: &TestEnv) {
+    let agent = env.session("worker").await.unwrap();
+    let id = agent.create_task("job").await.unwrap().key;
+
+    // This run only provides the call log, for one that's killed after it has created the first subtask.
+    let task = agent.claim_task([]).await.unwrap().unwrap();
+    let listed = task.subtasks("parts", ["ada", "bob", "eve"]).timeout(Duration::ZERO);
+    let created = listed.await.unwrap();
+    let full_id = task.detail().task.id.clone();
+    let log = agent.store().await.unwrap().call_log_with_entries(&full_id).await;
+    let entries = log.unwrap().1.unwrap();
+    task.fail(Failure::fatal("copied")).await.unwrap();
+    agent.restart_task(&id).await.unwrap();
+
+    let task = agent.claim_task([]).await.unwrap().unwrap();
+    let log = SaveCallLog::new(full_id.clone(), task.token(), CallLogRecord::default(), entries);
+    agent.run(log).await.unwrap();
+    let start = SaveStep::new(full_id, task.token(), StepKind::Subtasks { count: 3 }, "parts".into());
+    agent.run(start).await.unwrap();
+    let first = SpawnSubtasks {
+        key: id.clone(),
+        token: task.token(),
+        name: "parts".into(),
+        after: None,
+        tasks: CreateTasks::new(vec!["ada".into()]).tasks,
+        retry: Vec::new(),
+        options: Vec::new(),
+    };
+    agent.run(first).await.unwrap();
+    task.release().await.unwrap();
+
+    let mut seen = Vec::new();
+    for titles in [["eve", "bob", "ada"], ["ada", "bob", "eve"], ["bob", "eve", "ada"]] {
+        let task = agent.claim_task([]).await.unwrap().unwrap();
+        assert_eq!(task.id(), id);
+        let outcomes = task.subtasks("parts", titles).timeout(Duration::ZERO).await.unwrap();
+        task.release().await.unwrap();
+
+        for (title, outcome) in titles.iter().zip(outcomes) {
+            assert_eq!(outcome.title.as_deref(), Some(*title));
+            seen.push(outcome.id);
+        }
+    }
+    seen.sort();
+    seen.dedup();
+    assert_eq!(seen.len(), created.len());
 }
 
 async fn subtask_that_would_deadlock_on_an_ancestors_group_is_refused(env: &TestEnv) {

@@ -55,6 +55,7 @@ impl History {
         });
         log.subtask_lists.retain(|name, _| saved.contains(name));
         log.readings.retain(|name, _| saved.contains(name));
+        log.bypassed.retain(|name| saved.contains(name));
         log.places.retain(|_, name| saved.contains(name));
         log.ordered_by_log.retain(|name| saved.contains(name));
         log.sections.retain(|section, _| !calls.contains(section));

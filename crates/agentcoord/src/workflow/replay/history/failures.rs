@@ -28,6 +28,11 @@ impl History {
             .find(|(_, tried)| tried.calls.iter().any(|id| id == call))
     }
 
+    /// Returns whether a step has failed before, even if that has been forgotten.
+    pub(in crate::workflow::replay) fn has_failed(&self, step: &str) -> bool {
+        self.log.forgotten.contains_key(step) || self.failures().any(|(_, tried)| tried.step == step)
+    }
+
     /// Returns the calls that have settled the failure at `index`, with their places in the log.
     fn settling_calls(&self, index: usize) -> impl Iterator<Item = (usize, &String)> {
         let later = self.log.entries.iter().enumerate().skip(index);

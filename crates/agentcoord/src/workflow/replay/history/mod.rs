@@ -3,6 +3,7 @@
 mod cut;
 mod failures;
 mod formats;
+mod gates;
 mod implied_order;
 mod sections;
 
@@ -11,9 +12,10 @@ use std::sync::Arc;
 
 use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::record::TaskRecord;
-use agentcoord_core::workflow::{CallLogRecord, FailureSite, SavedStep, StepKind};
+use agentcoord_core::workflow::{CallLogRecord, FailureSite, SavedStep, StepKind, StoredKind};
 use agentcoord_core::{Error, Result, json, limits};
 
+use super::fingerprint::Fingerprint;
 use super::log::{CallLog, Fault, Outcome};
 use super::order::Order;
 
@@ -34,6 +36,12 @@ pub(in crate::workflow) struct History {
     pub(super) earlier: HashMap<String, Arc<SavedStep>>,
     /// The steps that have succeeded and the waits that have begun, in order.
     pub(super) saved: Vec<String>,
+    /// The first of those that's a step or a list of subtasks.
+    first_work: Option<String>,
+    /// The names of the saved Python steps, by the digest of their function and arguments.
+    pub(super) by_digest: HashMap<String, Vec<String>>,
+    /// The approvals that no earlier run has moved past.
+    gates: Vec<String>,
     /// The steps whose results have been sent. If one is cancelled then, it may be saved all the same.
     pub(super) saving: HashSet<String>,
     /// The saved approvals that haven't been granted.
@@ -93,18 +101,26 @@ impl History {
             read_messages: SavedStep::list_read_messages(&steps),
             ..Self::default()
         };
+        history.gates = history.list_gates(&steps);
+        for step in &steps {
+            if matches!(step.kind, StepKind::Step { .. } | StepKind::Subtasks { .. }) {
+                history.first_work.get_or_insert_with(|| step.name.clone());
+            }
+            if let Some(Fingerprint { digest, .. }) = Fingerprint::read(step) {
+                history.by_digest.entry(digest).or_default().push(step.name.clone());
+            }
+        }
+
         let by_name = steps.into_iter().map(|step| (step.name.clone(), Arc::new(step)));
         history.earlier = by_name.collect();
         history.load_order(entries.is_some());
         Ok(history)
     }
 
-    /// Lists the approvals whose [verdicts](History::record_verdict) have to be read. A failure may be replayed before
-    /// the handler gets to them.
+    /// Lists the approvals whose [verdicts](History::record_verdict) have to be read. The handler may replay a
+    /// failure before it gets to them, or never get to them.
     pub(in crate::workflow) fn list_unread_verdicts(&self) -> Vec<Arc<SavedStep>> {
-        let has_failures = self.failures().next().is_some();
-        let is_unread =
-            |step: &&Arc<SavedStep>| has_failures && step.kind == StepKind::Approval && step.value.is_none();
+        let is_unread = |step: &&Arc<SavedStep>| step.kind == StepKind::Approval && step.value.is_none();
         self.earlier.values().filter(is_unread).cloned().collect()
     }
 
@@ -233,12 +249,25 @@ impl History {
     }
 
     /// Records that a step has succeeded, or that a wait has begun.
-    pub(super) fn record_saved(&mut self, name: &str) {
+    pub(super) fn record_saved(&mut self, name: &str, kind: StoredKind) {
+        if matches!(kind, StoredKind::Step | StoredKind::Subtasks) {
+            self.first_work.get_or_insert_with(|| name.to_owned());
+        }
         if !self.is_saved(name) {
             self.saved.push(name.to_owned());
             self.order.remove_scope(name);
             self.update_refund();
         }
+    }
+
+    /// Returns the first call that a step could have undone.
+    pub(super) fn find_work_before(&self, step: &str) -> Option<&str> {
+        self.first_work.as_deref().filter(|first| *first != step)
+    }
+
+    /// Returns the call whose refusal a person has overruled with `--resume`.
+    pub(super) fn accepted_call(&self) -> Option<&str> {
+        self.record.accepted_call()
     }
 
     /// Records where a wait was among the steps, before it's saved again.

@@ -20,7 +20,7 @@ const ROWS: &[Row] = &[
     ("Other steps are still running", "+a +sleep:w blockers:w -a blockers:w", "A W behind=a"),
     ("Other steps are still running", "+a drain a/b c", "A A/B suspended"),
     ("A Rust handler ignores", "a a b", "A fatal(…twice…) fatal(…twice…)"),
-    ("A later run passes other", "subtasks:w | other:w", "w"),
+    ("A later run passes other", "subtasks:w | subtasks:w", "w"),
     ("It's retried by hand", "no:w a error:w ended", "W A Retry(…a retry asks for `w` again…) ended=w"),
     ("It's retried from a step", "a b c | from:b | a b c", "a B C"),
     ("It's retried from a step", "a b! c b | from:b | a b c", "a B C"),
@@ -64,7 +64,8 @@ const ROWS: &[Row] = &[
     ("An error or a snooze ends", "a! b | a b error", "a! b Retry(…an earlier failure of step `a` was replayed…)"),
     ("The handler cancels a step", "a~ b | a~ b", "a~ b"),
     ("The handler cancels a step", "+a +b -a! -b~ c error:a | a b c", "A B c"),
-    ("The handler cancels a step", "a~ b | +a unusable:a done warnings", "step `a` runs again…"),
+    ("The handler cancels a step", "a~ b | +a unusable:a", "fatal(…its earlier failure can't be rebuilt…)"),
+    ("The handler cancels a step", "+a +b -a! c -b~ d error:a | +a +b unusable:b done warnings", "A"),
     ("A step panics", "a!panic b error | a b", "a! b"),
     ("A step panics", "a!panic b!panic c quote:a | a b c", "A b! c"),
     ("The claim is lost, or", "+a +b shutdown -a! -b~ done | a b", "A B"),
@@ -108,7 +109,7 @@ const ROWS: &[Row] = &[
     ("A timeout fires while", "+a +b -b -a c | +b a -a~ error | +b a -a~ error | +b a -a~ error | a b c", "a b c"),
     ("A timeout fires while", "+a +b -b -a c | +b a -a~ error | +b a -a~ error | +b a -a~ error warnings", "a? PutBack(…) …another course…"),
     ("A timeout fires while", "worker a b | a~ c error", "suspended PutBack(step `a` was cancelled while…)"),
-    ("A timeout fires while", "worker a b | a~ error | a~ error | a~ error | a~ c", "C"),
+    ("A timeout fires while", "worker a b | a~ error | a~ error | a~ error | a~ c", "fatal(…keeps cancelling it…)"),
     ("A timeout fires while", "worker a~ b | a~ b c", "a~ b C"),
     ("A timeout fires while", "+a +b -b -a c | +b a -a~ error | +b a -a~ error | +b a -a~ error | from:c | a", "a?"),
     ("The handler isn't polling", "+a +b =a | +a b skip:b -b -a c | +a +b -a -b -a", "a? b a"),
@@ -116,18 +117,31 @@ const ROWS: &[Row] = &[
     ("An earlier release saved", "older +a +b -b -a | upgrade +a +b -a -b -a", "a? b a"),
     ("An earlier release saved", "older +a +b -b -a! no:w | upgrade +a +b -a -b no:w -a", "a? b w? a!"),
 
-    ("A replay changes the description", "yes:w | reworded:w done warnings", "w …its description differs…"),
-    ("A replay changes the titles", "subtasks:w +a | other:w done warnings", "w …its list of subtasks has changed…sort…"),
-    ("An error escapes after", "a! except:a b error:a warnings", "A B Retry(down) the error of step `a` escaped after step `b`…cleanup…"),
-    ("An error escapes after", "a! except:a b | a except:a b error:a warnings", "a! b Retry(down) the error of step `a` escaped…"),
-    ("An error escapes after", "+a +c -c -a! except:a b error:a warnings", "A C B Retry(down) the error of step `a` escaped…"),
-    ("An error escapes after", "a! b error:a warnings", "A B Retry(down)"),
-    ("An error escapes after", "a! c! except:c b error:a warnings", "A C B Retry(down)"),
-    ("An error escapes after", "a! except:a b! error:a warnings", "A B Retry(down)"),
-    ("An error escapes after", "a! except:a b fatal:a warnings", "A B Fatal(down)"),
-    ("An error escapes after", "inline a! b error:a warnings", "A B Retry(down) the error of step `a` escaped…"),
-    ("An error escapes after", "inline a! b +c +d -c -d error:a warnings", "A B C D Retry(down)"),
-    ("An error escapes after", "spawned a! b error:a warnings", "A B Retry(down)"),
+    ("A replay skips an approval", "+yes:w | a", "fatal(step `a` would run without reaching the approval `w`…--from-step w…)"),
+    ("A replay skips an approval", "no:w | subtasks:v", "fatal(step `v` would run without reaching…)"),
+    ("A replay skips an approval", "a +yes:w | b", "fatal(step `b` would run without reaching…--resume…)"),
+    ("A replay skips an approval", "+yes:w | done", "Fatal(the task would complete without reaching the approval `w`…)"),
+    ("A replay skips an approval", "+yes:w +a -a | +a -a b", "a fatal(step `b` would run…)"),
+    ("A replay skips an approval", "no:w | sleep:v | sleep:v a", "v fatal(step `a` would run…)"),
+    ("A replay skips an approval", "a no:w | begin:s a end:s no:w b | c", "C"),
+    ("A replay skips an approval", "no:w a | b done", "B"),
+    ("A replay skips an approval", "yes:w | a done", "A"),
+    ("A replay skips an approval", "+yes:w | from:w | a", "A"),
+    ("An error escapes after", "z a! except:a b error:a", "Z A B Fatal(the error of step `a` escaped after step `b`…--from-step z…plain call…)"),
+    ("An error escapes after", "z a! except:a b | z a except:a b error:a", "z a! b Fatal(the error of step `a` escaped…)"),
+    ("An error escapes after", "z a! except:a b error:a | z a b", "z a! b"),
+    ("An error escapes after", "subtasks:z a! except:a b error:a", "Z A B Fatal(the error of step `a` escaped…)"),
+    ("An error escapes after", "+a +c -c -a! except:a b error:a", "A C B Fatal(the error of step `a` escaped…)"),
+    ("An error escapes after", "a! except:a b c error:a", "A B C Retry(down)"),
+    ("An error escapes after", "yes:w a! except:a b error:a", "W A B Retry(down)"),
+    ("An error escapes after", "a! except:a b error:a | a c! except:c b error:c", "A C b Retry(down)"),
+    ("An error escapes after", "z a! b error:a", "Z A B Retry(down)"),
+    ("An error escapes after", "z a! c! except:c b error:a", "Z A C B Retry(down)"),
+    ("An error escapes after", "z a! except:a b! error:a", "Z A B Retry(down)"),
+    ("An error escapes after", "z a! except:a b fatal:a", "Z A B Fatal(down)"),
+    ("An error escapes after", "inline z a! b error:a", "Z A B Fatal(the error of step `a` escaped…)"),
+    ("An error escapes after", "inline z a! b +c +d -c -d error:a", "Z A B C D Retry(down)"),
+    ("An error escapes after", "spawned z a! b error:a", "Z A B Retry(down)"),
     ("The handler drops a wait", "+a queue:w -a leave:w done warnings", "A the handler dropped `w`…timeout of zero…"),
     ("The handler drops a wait", "+a queue:w -a leave:w b warnings", "A B the handler dropped `w`…"),
     ("The handler drops a wait", "+a queue:w -a done warnings", "A the handler dropped `w`…"),
@@ -141,18 +155,6 @@ const ROWS: &[Row] = &[
     ("A `receive` follows one", "+receive:v -v~ receive:w", "V fatal(…`v` was cancelled, and may have taken…)"),
     ("Two waits overlap", "+sleep:v yes:w", "V fatal(`w` waits at the same time as `v`…)"),
     ("A step's function waits", "+a sleep:a/w", "A fatal(`a/w` waits inside step `a`…)"),
-];
-
-/// What a strict worker does instead.
-#[rustfmt::skip]
-const STRICT_ROWS: &[Row] = &[
-    ("The handler cancels a step", "a~ b | +a unusable:a", "fatal(…its earlier failure can't be rebuilt…)"),
-    ("A replay changes the description", "yes:w | reworded:w", "fatal(…its description differs…)"),
-    ("A replay changes the titles", "subtasks:w +a | other:w", "fatal(…its list of subtasks has changed…)"),
-    ("An error escapes after", "a! except:a b error:a", "A B Fatal(the error of step `a` escaped…)"),
-    ("An error escapes after", "a! except:a b error:a | a b", "a! b"),
-    ("The handler cancels a step", "+a +b -a! c -b~ d error:a | +a +b unusable:b done warnings", "A"),
-    ("The handler drops a wait", "+a queue:w -a leave:w b", "A B"),
 ];
 
 /// The rows that depend on the backend, on a clock or on what a call contains. Integration tests cover those.
@@ -169,7 +171,10 @@ const OTHER_ROWS: &[&str] = &[
     "A message arrives after",
     "A `key` is repeated",
     "The task has finished or",
-    "A wait releases a lock",
+    "A replay lists the same subtasks",
+    "A replay changes the titles",
+    "A saved Python step",
+    "A new Python step",
     "A result can't be stored",
     "A result doesn't fit",
     "The task has used four fifths",
@@ -198,12 +203,10 @@ fn matches(transcript: &str, pattern: &str) -> bool {
 #[test]
 fn every_row_holds() {
     let mut wrong = Vec::new();
-    for (rows, is_strict) in [(ROWS, false), (STRICT_ROWS, true)] {
-        for (row, script, expected) in rows {
-            let transcript = Player::new(is_strict).play(script);
-            if !matches(&transcript, expected) {
-                wrong.push(format!("{row}: `{script}` gave `{transcript}`"));
-            }
+    for (row, script, expected) in ROWS {
+        let transcript = Player::default().play(script);
+        if !matches(&transcript, expected) {
+            wrong.push(format!("{row}: `{script}` gave `{transcript}`"));
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
@@ -219,11 +222,7 @@ fn the_rows_are_those_of_the_reference() {
         (is_row && !text.starts_with("When |")).then_some(text)
     });
     let rows = Vec::from_iter(rows);
-    let tested = ROWS
-        .iter()
-        .chain(STRICT_ROWS)
-        .map(|(start, ..)| start)
-        .chain(OTHER_ROWS);
+    let tested = ROWS.iter().map(|(start, ..)| start).chain(OTHER_ROWS);
 
     for row in &rows {
         assert!(tested.clone().any(|start| row.starts_with(start)), "no test for: {row}");

@@ -38,7 +38,6 @@ use crate::workflow::replay::{Caller, Context, Event, Fault, History, Method, Po
 
 #[derive(Default)]
 pub(super) struct Player {
-    is_strict: bool,
     is_in_worker: bool,
     /// Whether to store things as release 9 did, until the word `upgrade`.
     is_older: bool,
@@ -64,13 +63,6 @@ enum Found {
 }
 
 impl Player {
-    pub(super) fn new(is_strict: bool) -> Self {
-        Self {
-            is_strict,
-            ..Self::default()
-        }
-    }
-
     /// Returns the transcript of the last run.
     pub(super) fn play(mut self, script: &str) -> String {
         for run in script.split('|') {
@@ -79,9 +71,12 @@ impl Player {
                 task: "7".to_owned(),
                 attempt: self.attempt,
                 is_in_worker: self.is_in_worker,
-                is_strict: self.is_strict,
             });
-            self.replay.load(self.read());
+            let mut history = self.read();
+            for pending in history.list_unread_verdicts() {
+                history.record_verdict(&pending.name, false);
+            }
+            self.replay.load(history);
             self.transcript.clear();
             self.handled.clear();
 
@@ -167,6 +162,9 @@ impl Player {
     }
 
     fn start(&mut self, name: &str) -> Result<(), WorkflowError> {
+        if let Some(refusal) = self.replay.find_divergence(name) {
+            return Err(self.replay.halt_with(refusal));
+        }
         self.replay.start(name)?;
         self.store_log();
         self.transcript.push(name.to_uppercase());
@@ -179,6 +177,7 @@ impl Player {
             section: name.rsplit_once('.').map(|(outer, _)| outer.to_owned()),
             is_detached: self.poller == Poller::Spawned,
             poller: self.poller,
+            fingerprint: None,
         };
         let id = self.replay.open(method, name, caller)?.id;
         self.replay.open.get_mut(name).handled_failures = self.handled.clone();
@@ -221,7 +220,7 @@ impl Player {
             }
         }
         if let Some(fault) = fault {
-            self.replay.record(name, Event::Failed { fault, causes: &[] }).unwrap();
+            self.replay.record(name, Event::Failed { fault, causes: &[] });
         }
         self.replay.close(name);
     }
@@ -247,15 +246,7 @@ impl Player {
                 Some(decided(name, ApprovalStatus::Rejected)),
                 "\"rejected\"",
             ),
-            "reworded" => (
-                Method::Approval,
-                Some(Event::LikelyMistake("its description differs")),
-                "\"approved\"",
-            ),
-            digest => {
-                let digest = digest.to_owned();
-                (Method::Subtasks, Some(Event::Listed { count: 1, digest }), "{}")
-            }
+            _ => (Method::Subtasks, Some(Event::Listed("list".to_owned())), "{}"),
         };
         self.open(method, name)?;
         let is_open = verb.starts_with('+');
@@ -264,7 +255,9 @@ impl Player {
         }
 
         if !is_open {
-            event.map(|event| self.replay.record(name, event)).transpose()?;
+            if let Some(event) = event {
+                self.replay.record(name, event);
+            }
             // A failure that ends the handler names the approval or the call.
             self.calls.get_mut(name).unwrap().0 = name.to_owned();
             self.finish(name, "");
@@ -274,7 +267,7 @@ impl Player {
 
     fn save(&mut self, method: Method, name: &str, value: Option<&str>) {
         self.send(method, name, value);
-        self.replay.record(name, Event::Saved).unwrap();
+        self.replay.record(name, Event::Saved);
     }
 
     fn send(&mut self, method: Method, name: &str, value: Option<&str>) {
@@ -315,8 +308,12 @@ impl Player {
                 format!("\"{cause}\" is\ndown")
             )),
             _ => {
-                self.replay.end_with_success();
-                return self.store_log();
+                self.replay.check_completion();
+                let Some(halt) = self.replay.halt.clone() else {
+                    self.replay.end_with_success();
+                    return self.store_log();
+                };
+                halt
             }
         };
 
