@@ -234,7 +234,7 @@ def test_a_cleanup_starts_when_a_cancelled_thread_stops_even_after_its_slot_has_
         coord.work([index, carry_on], until_empty=True)
         assert journal == ["stopped", "cancelled"]
         # Otherwise, it would only have started after its ten seconds.
-        while events.next(PATIENCE).verb != "task/wake":
+        while events.next(PATIENCE).verb != "task/vacate":
             pass
 
 

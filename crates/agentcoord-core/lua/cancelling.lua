@@ -20,6 +20,7 @@ function task.cancel_task(key, record, reason, task_reason)
         record.attempt = math.max(0, record.attempt - 1)
     end
 
+    task.begin_stopping(key, record)
     task.finish_task(key, record, 'cancelled')
     workflow.cue(workflow.abandon, key)
     task.notify_claim(ticket, is_offer)

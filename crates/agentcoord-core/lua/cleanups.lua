@@ -74,9 +74,10 @@ function cleanups.follow_ending(key, record, member, stopping)
         max_attempts = kept.cleanup_attempts or limits.MAX_ATTEMPTS,
         has_default_attempts = not kept.cleanup_attempts or nil,
         created_by = record.created_by, created_at = wall, key = 'cleanup-of/' .. key, reason = task.PLAIN,
-        -- The run's worker wakes it sooner.
         retry_at = stopping and now + limits.CLEANUP_DELAY,
     })
+    task.wait_for_run(key, new_key, cleanup)
+
     local options = {}
     groups.choose_companion(member, cleanup, options)
     groups.enroll(new_key, cleanup, options)
@@ -95,16 +96,21 @@ function cleanups.follow_ending(key, record, member, stopping)
     end
 end
 
--- Returns the task (read-only) if it was cancelled under this claim, and a step's result can still reach its cleanup.
--- Otherwise returns a refusal as the third value.
+-- Returns the task (read-only) if it was cancelled under this claim, and a step's result can still reach its cleanup,
+-- or its next run if it has none. Otherwise returns a refusal as the third value.
 function cleanups.require_stopping_claim(id, token)
     local key, record = find('task', id)
     if not key then
         return nil, nil, {not_found = {noun = 'task', id = normalize_id(id)}}
     end
 
-    -- A retry changes the status, and any later ending replaces the token.
     local kept = task.get_extras(record)
+    local run = not kept.cleanup and key_table.get(key_kinds.Stopping, key)
+    if run and run.token == token and not run.is_outdated then
+        return key, record
+    end
+
+    -- A retry changes the status, and any later ending replaces the token.
     local cleanup = record.status == 'cancelled' and kept.stopping == token and get('task', kept.last_cleanup)
     if cleanup and task.get_extras(cleanup).is_unclaimed then
         return key, record

@@ -69,6 +69,7 @@ end
 function task.wait_for_ending(earlier_key, earlier, key, cleanup)
     local awaited = earlier_key
     if FINAL_STATUSES[earlier.status] then
+        task.wait_for_run(earlier_key, key, cleanup)
         awaited = task.get_extras(earlier).last_cleanup
     end
     if awaited and not groups.has_finished(awaited) then

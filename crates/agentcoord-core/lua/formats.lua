@@ -23,24 +23,6 @@ function formats.start_group_history(seq)
     end
 end
 
--- Frees the places of the tasks that a release without groups has finished.
-function formats.free_finished_places(group)
-    local unfinished = {}
-    for _, key in ipairs(group.admitted) do
-        if not groups.has_finished(key) then
-            unfinished[#unfinished + 1] = key
-        end
-    end
-    group.admitted = unfinished
-end
-
--- Does the same, but usually with a single read, because a place that was never freed soon becomes the oldest.
-function formats.check_oldest_place(group)
-    if group.admitted[1] and groups.has_finished(group.admitted[1]) then
-        formats.free_finished_places(group)
-    end
-end
-
 -- Returns whether a step has followed the rejection that ended a task, if an earlier release has stored its call log.
 function formats.has_reacted_to_rejection(log)
     return log.is_rejected and log.advice ~= '' and log.ended_by[1] ~= nil

@@ -81,7 +81,10 @@ function groups.join(key, record, member)
         group.limit = member.limit
         group.limit_seq = member.seq
     end
-    formats.check_oldest_place(group)
+    -- A place that an earlier release has failed to free soon becomes the oldest, so one read is usually enough.
+    if group.admitted[1] and groups.has_left(member.group, group.admitted[1]) then
+        groups.free_unused_places(member.group, group)
+    end
 
     record.seq = member.seq
     lines.add(lines.new('group', member.group), groups.rank(record, member), key, record)
@@ -111,9 +114,39 @@ end
 function groups.refill(name)
     local group = key_table.get(key_kinds.Group, name)
     if group then
-        formats.free_finished_places(group)
+        groups.free_unused_places(name, group)
         groups.admit(name, group)
     end
+end
+
+function groups.free_unused_places(name, group)
+    local in_use = {}
+    for _, key in ipairs(group.admitted) do
+        if not groups.has_left(name, key) then
+            in_use[#in_use + 1] = key
+        end
+    end
+    group.admitted = in_use
+end
+
+function groups.has_left(name, key)
+    return groups.has_finished(key) and not groups.keep_place_while_stopping(name, key)
+end
+
+-- Returns whether a task's cancelled run may still be going. If so, the group is refilled when that run's time is up.
+function groups.keep_place_while_stopping(name, key)
+    local run = key_table.get(key_kinds.Stopping, key)
+    if not run then
+        return false
+    end
+
+    local reminder = key_kinds.Sweep.prefix .. groups.TAG_PREFIX .. name
+    local earlier = get('key', reminder)
+    if not earlier or earlier.expires > run.ends then
+        wake('leader')
+        put('key', reminder, {key = '', digest = '', expires = run.ends})
+    end
+    return true
 end
 
 function groups.has_finished(key)
@@ -124,11 +157,12 @@ end
 -- Gives the free places to the first tasks in line, and stores the group.
 function groups.admit(name, group)
     group.has_cleanups = group.has_cleanups and groups.has_unfinished_cleanup(name)
+    group.is_draining = group.is_draining and #group.admitted > 0
 
     local line = lines.new('group', name)
     local is_first = true
 
-    while not group.has_cleanups and #group.admitted < group.limit do
+    while not group.has_cleanups and not group.is_draining and #group.admitted < group.limit do
         local position = lines.front(line, 1)[1]
         if not position then
             break
@@ -266,5 +300,12 @@ function groups.replace_tasks(name, new_key, by)
         for _, cleanup in ipairs(cleanups.list_own_unfinished(key, get('task', key))) do
             groups.wait_for_cleanup(name, cleanup)
         end
+    end
+
+    -- Only the runs that are still stopping have places now.
+    local group = key_table.get(key_kinds.Group, name)
+    if group then
+        group.is_draining = true
+        groups.admit(name, group)
     end
 end

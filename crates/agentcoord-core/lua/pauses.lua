@@ -89,5 +89,6 @@ function pauses.sweep_tag(tag)
     if group then
         groups.refill(group)
     end
-    return get('key', reminder) ~= nil
+    local next_sweep = get('key', reminder)
+    return next_sweep ~= nil and next_sweep.expires == 0
 end

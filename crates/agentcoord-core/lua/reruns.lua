@@ -116,14 +116,18 @@ function reruns.wait_for(other, key, record)
     return true
 end
 
-function reruns.link(predecessor_key, predecessor, key, record)
+function reruns.set_predecessor(record, predecessor_key)
     local extras = task.get_extras(record)
     extras.predecessor = predecessor_key
     task.put_extras(record, extras)
+end
+
+function reruns.link(predecessor_key, predecessor, key, record)
+    reruns.set_predecessor(record, predecessor_key)
 
     -- If the request itself depends on that task, it wants that to complete.
     if reruns.wait_for(predecessor_key, key, record) then
-        extras = task.get_extras(predecessor)
+        local extras = task.get_extras(predecessor)
         extras.successor = key
         task.put_extras(predecessor, extras)
     end
@@ -149,6 +153,11 @@ function reruns.follow(holder, key, record)
             break
         end
 
+        if task.wait_for_run(earlier_key, key, record) then
+            -- As with a dependency, this lets its group find it while it waits.
+            record.has_dependencies = true
+            reruns.set_predecessor(record, earlier_key)
+        end
         for _, cleanup in ipairs(cleanups.list_unfinished(earlier_key, earlier)) do
             reruns.wait_for(cleanup, key, record)
         end

@@ -73,6 +73,7 @@ end
 function task.requeue(key, record, resume)
     task.unpark(key, record)
     cleanups.prepare_retry(key, record)
+    task.wait_for_run(key, key, record)
 
     task.end_claim(key, record)
     record.attempt = 0

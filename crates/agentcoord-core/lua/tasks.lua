@@ -137,7 +137,9 @@ function task.finish_task(key, record, status)
         elseif groups.may_wait_outside(record, member) then
             groups.remove_from_roster('outside', member.group, key)
         end
-        groups.free_place(key, member)
+        if not (status == 'cancelled' and groups.keep_place_while_stopping(member.group, key)) then
+            groups.free_place(key, member)
+        end
     end
 end
 
@@ -187,7 +189,7 @@ function task.wait_outside(key, record, member)
     if member and groups.may_wait_outside(record, member) then
         groups.add_to_roster('outside', member.group, key)
     end
-    if member and member.limit > 1 then
+    if member and member.limit > 1 and not groups.keep_place_while_stopping(member.group, key) then
         groups.free_place(key, member)
     end
     return status

@@ -357,6 +357,7 @@ function workflow.start_over(typed_id, keep)
         workflow.delete_step(record.id, step_key)
     end
     workflow.delete_call_log(record.id)
+    task.outdate_run(key)
 
     record.retry_at = nil
     return {key = key, status = task.requeue(key, record)}, record.id

@@ -86,7 +86,7 @@ key_kinds! {
 
     /// `line/LINE/RANK/TASK` is the position of a task that a group or a pause is holding back.
     Position = "line/",
-    /// `sweep/TAG` is due at once, and says that more tasks with this tag have to join or leave a line.
+    /// `sweep/TAG` is due when more tasks with this tag have to join or leave a line, which is usually at once.
     Sweep = "sweep/",
     /// `roster/ROSTER/GROUP/TASK` lists a task in one of a group's rosters. See `task/group.rs`.
     Roster = "roster/",
@@ -119,6 +119,8 @@ key_kinds! {
     Extras = "extras/" as crate::task::TaskExtras,
     /// `ending/TASK_ID` is the ending that a cleanup task was created for.
     Ending = "ending/" as crate::task::TaskEnding,
+    /// `stopping/TASK` is the run of a cancelled task, until it has stopped.
+    Stopping = "stopping/" as crate::task::StoppingRun,
     /// `pause/tag/TAG` says who has paused the tasks with a tag.
     Pause = "pause/" as crate::task::Pause,
     /// `worker/SESSION` has the tags that a live session claims tasks by. Every process has one.

@@ -43,7 +43,7 @@ pub use create::{CreateTasks, NewTask};
 pub use created::{Created, CreatedTask};
 pub use dependency::{Blocker, Dependency, DependencyRecord, DependencyState, Dependent};
 pub use edit::EditTask;
-pub(crate) use extras::TaskExtras;
+pub(crate) use extras::{StoppingRun, TaskExtras};
 #[doc(inline)]
 pub use facts::{Hold, TaskFacts};
 pub use group::{Group, Membership, split_companion};
@@ -142,6 +142,15 @@ claim_verb! {
     /// # Behavior
     /// - `released_task_keeps_its_place`.
     ReleaseTask, "task/release" {} |_this| Ok(())
+}
+claim_verb! {
+    /// Says that the run of a cancelled claim has stopped, so that whatever follows it can start.
+    ///
+    /// # Behavior
+    /// - `nothing_follows_a_cancelled_run_until_it_has_stopped`.
+    /// - `a_stopping_run_only_holds_its_own_place`.
+    /// - `a_stopping_run_saves_its_step_unless_its_task_has_started_over`.
+    VacateTask, "task/vacate" {} |_this| Ok(())
 }
 claim_verb! {
     /// Returns the task to its place in the queue after a delay, without counting the attempt.

@@ -38,6 +38,7 @@ macro_rules! with_all_verbs {
             task/release: ReleaseTask,
             task/snooze: SnoozeTask,
             task/wake: WakeTask,
+            task/vacate: VacateTask,
             task/pause: PauseTasks,
             task/resume: ResumeTasks,
             task/sweep: SweepTasks,

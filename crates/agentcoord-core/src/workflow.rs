@@ -76,7 +76,7 @@ pub struct SaveStep {
     #[serde(default)]
     pub took: u64,
     /// Whether the step has returned after its claim ended. It's then only saved if the task was cancelled under that
-    /// claim, hasn't been retried, and has a cleanup that has never been claimed.
+    /// claim, and the result can still reach its cleanup, or its next run if it has none.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_late: bool,
     /// See [`SavedStep::fingerprint`].

@@ -3,10 +3,11 @@
 //! The worker runs on the runtime and never calls Python. It queues [`Order`]s, which an event loop takes in batches
 //! and threads take one at a time. Python responds through [`Job::finish`], which never blocks.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
+use agentcoord::core::limits;
 use agentcoord::worker::{ClaimLost, HandlerResult, WorkerSummary};
 use agentcoord::{CoordinationClient, Error, Failure};
 use pyo3::prelude::*;
@@ -37,6 +38,9 @@ const TIME_TO_STOP: Duration = Duration::from_secs(2);
 /// How long the handlers get after SIGTERM, unless `grace` is finite. Kubernetes and ECS allow 30 seconds in all.
 const DEFAULT_TERMINATION_GRACE: Duration = Duration::from_secs(20);
 
+/// How long it may run before its thread is interrupted. That has to happen just before other tasks stop waiting for it.
+const TIME_TO_INTERRUPT: Duration = Duration::from_millis(limits::CLEANUP_DELAY - 250);
+
 /// What Python should do next.
 #[derive(IntoPyObject)]
 enum Order {
@@ -56,12 +60,19 @@ struct Handlers {
     is_tracing: bool,
 }
 
+/// What a job holds until its handler has returned.
+struct Reply {
+    sender: oneshot::Sender<Ending>,
+    is_running: Box<dyn Send>,
+}
+
 /// One run of the handler. If Python drops it unfinished, its task is released.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Job {
     claim: Owned<Arc<Claim>>,
-    reply: Owned<std::sync::Mutex<Option<oneshot::Sender<Ending>>>>,
-    is_abandoned: Arc<AtomicBool>,
+    reply: Owned<std::sync::Mutex<Option<Reply>>>,
+    /// When to interrupt the handler. This is set once it has been abandoned.
+    deadline: Arc<OnceLock<Instant>>,
     phase: Owned<watch::Receiver<Phase>>,
     trace_context: Option<String>,
 }
@@ -76,7 +87,14 @@ impl Job {
     /// Whether the handler took so long to stop that its slot has moved on.
     #[getter]
     fn is_abandoned(&self) -> bool {
-        self.is_abandoned.load(Ordering::Relaxed)
+        self.deadline.get().is_some()
+    }
+
+    /// How many seconds are left until an abandoned handler should be interrupted.
+    #[getter]
+    fn time_left(&self) -> Option<f64> {
+        let deadline = self.deadline.get()?;
+        Some(deadline.saturating_duration_since(Instant::now()).as_secs_f64())
     }
 
     /// Whether the worker has been asked to stop. Its slots hear of that a moment later, and can still claim a task.
@@ -106,8 +124,9 @@ impl Job {
 
         let reply = lock(self.reply.get(py)?).take();
         if let Some(reply) = reply {
+            drop(reply.is_running);
             // Nobody is listening if the worker has released the task in the meantime.
-            drop(reply.send(ending));
+            drop(reply.sender.send(ending));
         }
         Ok(())
     }
@@ -141,12 +160,13 @@ async fn handle(task: Arc<agentcoord::Task>, mut claim_over: ClaimLost, handlers
     }
 
     let claim = Claim::new(Arc::clone(&task), &handlers.open);
-    let (reply, mut returned) = oneshot::channel();
-    let is_abandoned = Arc::new(AtomicBool::new(false));
+    let (sender, mut returned) = oneshot::channel();
+    let is_running = Box::new(task.mark_running());
+    let deadline = Arc::new(OnceLock::new());
     let job = Job {
         claim: Owned::new(Arc::clone(&claim)),
-        reply: Owned::new(Some(reply).into()),
-        is_abandoned: Arc::clone(&is_abandoned),
+        reply: Owned::new(Some(Reply { sender, is_running }).into()),
+        deadline: Arc::clone(&deadline),
         phase: Owned::new(handlers.phase),
         trace_context,
     };
@@ -167,20 +187,14 @@ async fn handle(task: Arc<agentcoord::Task>, mut claim_over: ClaimLost, handlers
         _ = claim_over => drop(cancel),
     }
 
+    let lost_at = Instant::now();
     if tokio::time::timeout(TIME_TO_STOP, &mut returned).await.is_err() {
         tracing::warn!(
             "the handler of task {} is still running after losing its task or timing out; continuing without it",
             task.id()
         );
-        is_abandoned.store(true, Ordering::Relaxed);
+        deadline.get_or_init(|| lost_at + TIME_TO_INTERRUPT);
         handlers.abandoned.fetch_add(1, Ordering::Relaxed);
-
-        // The task's cleanup is still waiting for it.
-        let is_running = task.mark_running();
-        tokio::spawn(async move {
-            let _is_running = is_running;
-            drop(returned.await);
-        });
     }
     Err(Failure::put_back("the claim is over"))
 }

@@ -4,7 +4,7 @@ use super::transaction::{Transaction, TransactionResult};
 use crate::approval::CalendarStart;
 use crate::key_table::KeyKind;
 use crate::record::ApprovalRecord;
-use crate::task::{Group, HistoryStart};
+use crate::task::HistoryStart;
 use crate::time::NEVER;
 use crate::workflow::CallLogRecord;
 
@@ -31,24 +31,6 @@ pub(super) fn start_group_history(txn: &mut Transaction<'_>, seq: u64) -> Transa
     let has_earlier_members = !txn.scan(&KeyKind::Membership.all_entries(), 1)?.is_empty();
     let seq = if has_earlier_members { seq } else { 0 };
     txn.put_typed("", &HistoryStart { seq }, NEVER)
-}
-
-/// Frees the places of the tasks that a release without groups has finished.
-pub(super) fn free_finished_places(txn: &mut Transaction<'_>, group: &mut Group) -> TransactionResult<()> {
-    for key in std::mem::take(&mut group.admitted) {
-        if !txn.has_finished(&key)? {
-            group.admitted.push(key);
-        }
-    }
-    Ok(())
-}
-
-/// Does the same, but usually with a single read, because a place that was never freed soon becomes the oldest.
-pub(super) fn check_oldest_place(txn: &mut Transaction<'_>, group: &mut Group) -> TransactionResult<()> {
-    match group.admitted.first() {
-        Some(oldest) if txn.has_finished(oldest)? => free_finished_places(txn, group),
-        _ => Ok(()),
-    }
 }
 
 /// Returns whether a step has followed the rejection that ended a task. Releases up to 6d425f0a don't store

@@ -32,6 +32,7 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     limits::CLAIMS_COMPARED,
     limits::CLAIM_TAGS,
     limits::CLEANUP_DELAY,
+    limits::RUN_FOLLOWERS,
     limits::CRASH_GAP,
     limits::DEPENDENCIES,
     limits::DURATION,

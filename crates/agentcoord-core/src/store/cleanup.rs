@@ -3,7 +3,7 @@
 use super::Store;
 use crate::boxed;
 use crate::error::Result;
-use crate::ids::{Id, Token};
+use crate::ids::Id;
 use crate::key_table::KeyKind;
 use crate::record::TaskRecord;
 use crate::task::{Roster, TaskEnding, TaskExtras, TaskStatus};
@@ -18,13 +18,6 @@ impl Store {
         }
         let key = KeyKind::Ending.key(&cleanup.id);
         Ok(self.get_typed(vec![key]).await?.pop().flatten())
-    }
-
-    /// Returns the short ID of the cleanup that was delayed for the run with this token.
-    #[boxed]
-    pub async fn delayed_cleanup(&self, task: &Id, token: Token) -> Result<Option<String>> {
-        let kept = self.read_extras(task).await?;
-        Ok(kept.last_cleanup.filter(|_| kept.stopping == Some(token.0)))
     }
 
     /// Lists the first of the cleanups that a group is waiting for.

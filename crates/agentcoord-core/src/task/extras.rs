@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::time::WallMs;
+use crate::time::{LeaseMs, WallMs};
 
 /// What a task's own record has no room for: the options that it needs later, what has come of them, and when it was
 /// requeued. Most tasks have none of these.
@@ -30,4 +30,17 @@ pub(crate) struct TaskExtras {
     pub(crate) trace_context: Option<String>,
     /// When it last began to wait for a worker, unless that was when it was created.
     pub(crate) ready_since: Option<WallMs>,
+}
+
+/// A worker's run whose task has been cancelled, but that may still be going. The record expires when its time is up.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct StoppingRun {
+    /// The token of its claim.
+    pub(crate) token: u64,
+    /// When its time is up.
+    pub(crate) ends: LeaseMs,
+    /// The short IDs of the tasks that have been delayed until then.
+    pub(crate) followers: Vec<String>,
+    /// Whether its task has started over since, and has no use for its steps.
+    pub(crate) is_outdated: bool,
 }

@@ -19,11 +19,13 @@ pub struct Group {
     pub(crate) limit_seq: u64,
     /// Whether it may be waiting for cleanups, which saves other groups from looking for them.
     pub(crate) has_cleanups: bool,
+    /// Whether it's waiting for all the runs that a task has replaced to stop.
+    pub(crate) is_draining: bool,
 }
 
 impl Group {
     pub(crate) fn has_room(&self) -> bool {
-        !self.has_cleanups && self.admitted.len() < self.limit as usize
+        !self.has_cleanups && !self.is_draining && self.admitted.len() < self.limit as usize
     }
 }
 

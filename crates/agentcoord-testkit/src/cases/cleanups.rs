@@ -120,20 +120,17 @@ pub async fn only_a_claim_that_names_its_tag_gets_a_cleanup(scene: Scene) {
     assert_invalid(ada.run(misnamed).await, "cleanup");
 }
 
-/// Checks the delay, and that the run's worker can find the cleanup in order to wake it.
+/// Checks the delay for a claim that isn't a worker's.
 pub async fn a_cleanup_gives_a_cancelled_run_time_to_stop(scene: Scene) {
     let ada = scene.agent("ada").await;
     let key = ada.create(review()).await;
-    let claim = ada.claim().await;
+    ada.claim().await;
     ada.cancel(&key, None).await.expect("claimed");
-
-    let id = scene.task(&key).await.record.id;
-    let delayed = scene.store().delayed_cleanup(&id, claim.token).await.expect("readable");
 
     scene.advance(limits::CLEANUP_DELAY - 1).await;
     assert!(has_no_cleanup(&ada).await);
     scene.advance(1).await;
-    assert_eq!(Some(claim_cleanup(&ada).await.key), delayed);
+    assert_eq!(run_cleanup(&scene, &key).await.0, TaskStatus::Cancelled);
 }
 
 /// Checks everything that can happen between the start of a step and its save.

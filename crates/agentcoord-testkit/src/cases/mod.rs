@@ -46,6 +46,7 @@ pub mod saved_steps;
 pub mod schedules;
 pub mod short_ids;
 pub mod snoozing;
+pub mod stopping;
 pub mod subtasks;
 pub mod successors;
 pub mod task_messages;

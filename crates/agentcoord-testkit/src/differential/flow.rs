@@ -1,6 +1,6 @@
 //! Random groups, pauses and other options of tasks.
 
-use agentcoord_core::task::{
+use agentcoord_core::task::{VacateTask, 
     CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, PauseTasks, ResumeTasks, SweepTasks,
     TaskScope, TaskStatus,
 };
@@ -48,12 +48,16 @@ impl Generator {
         batch
     }
 
-    /// Cancels a recent claim's task, or saves a step under the claim if that has been done.
+    /// Cancels a recent claim's task, or saves a step or vacates the claim if that has been done.
     pub(super) fn late_step_request(&mut self) -> Option<Request> {
+        let is_any = self.random.one_in(2);
         let tasks = &self.known.cleanups.tasks;
         let claim = self.known.claims.find(|claim| {
             let task = tasks.get(&claim.key);
-            task.is_some_and(|task| self.known.cleanups.asking.contains(task.id.as_str()))
+            task.is_some_and(|task| {
+                let has_followers = task.key.is_some() || task.facts().group().is_some();
+                self.known.cleanups.asking.contains(task.id.as_str()) || (is_any && has_followers)
+            })
         })?;
         let task = tasks[&claim.key].clone();
         let actor = self.pick_owner(claim.session);
@@ -61,6 +65,10 @@ impl Generator {
         if task.status != TaskStatus::Cancelled && task.token == Some(claim.token) {
             let (key, reason) = (claim.key, None);
             return Some(self.encode(actor, CancelTask::new(key, reason)));
+        }
+        if self.random.one_in(2) {
+            let (key, token) = (claim.key, claim.token);
+            return Some(self.encode(actor, VacateTask { key, token }));
         }
         let mut body = SaveStep::new(task.id, claim.token, StepKind::Step { order: 0 }, LATE_STEP.to_owned())
             .with_value("1".to_owned());

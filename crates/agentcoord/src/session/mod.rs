@@ -423,6 +423,14 @@ impl CoordinationClient {
         }
     }
 
+    /// Records that this session has a worker. Its next claim tells the backend, even if it has used those tags before.
+    pub(crate) fn add_worker(&self) {
+        if !self.handlers().has_had_worker() {
+            self.session.enlisted_tags.lock().clear();
+        }
+        self.handlers().add_worker();
+    }
+
     /// Records that this session claims tasks by these tags, so that people hear about it if it's lost. They also do
     /// if it's a [service](agentcoord_core::agent::LiveWorker::is_service) that exits cleanly.
     pub(crate) async fn enlist(&self, tags: &[String], wait: Option<u64>, is_service: bool) -> Result<()> {

@@ -1,9 +1,10 @@
-//! What a cleanup task knows about the ending before it, and how a cancelled run lets its cleanup start.
+//! What a cleanup task knows about the ending before it, and how a cancelled run lets it and other tasks start.
 
 use std::time::Duration;
 
-use agentcoord_core::task::WakeTask;
-use agentcoord_core::{Error, Result, boxed, limits};
+use agentcoord_core::task::VacateTask;
+use agentcoord_core::{Result, boxed, limits};
+use tokio::time::Instant;
 
 use super::outcome::kind_without_result;
 use super::{Task, TaskOutcome};
@@ -44,26 +45,18 @@ impl Task {
         self.running.subscribe()
     }
 
-    /// Starts the cleanup that was delayed when this run was cancelled, if there is one, as soon as the run has
-    /// stopped. Returns early if that's still to come when `give_up` resolves.
-    pub(crate) async fn start_cleanup_once_stopped(&self, give_up: impl Future<Output = ()>) -> Result<()> {
-        let store = self.client.store().await?;
-        let Some(key) = store.delayed_cleanup(&self.detail.task.id, self.token()).await? else {
-            return Ok(());
+    /// Waits until the handler's code has stopped, and returns whether that was in time. It was told to at `since`.
+    pub(crate) async fn wait_until_stopped(&self, since: Instant) -> bool {
+        let deadline = since + Duration::from_millis(limits::CLEANUP_DELAY);
+        tokio::time::timeout_at(deadline, self.running.closed()).await.is_ok()
+    }
+
+    /// Says that the run has stopped, in case its task was cancelled and others are waiting for that.
+    pub(crate) async fn vacate(&self) -> Result<()> {
+        let request = VacateTask {
+            key: self.key(),
+            token: self.token(),
         };
-
-        tokio::select! {
-            biased;
-            () = self.running.closed() => {}
-            // It starts by itself at this point.
-            () = tokio::time::sleep(Duration::from_millis(limits::CLEANUP_DELAY)) => return Ok(()),
-            () = give_up => return Ok(()),
-        }
-
-        match self.client.run(WakeTask { key }).await {
-            // It has already started, or has been cancelled.
-            Ok(_) | Err(Error::WrongState { .. } | Error::NotFound { .. }) => Ok(()),
-            Err(error) => Err(error),
-        }
+        self.update(request).await.map(drop)
     }
 }

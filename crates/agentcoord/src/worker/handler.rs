@@ -110,7 +110,7 @@ impl Handler {
                     _ => fate = Some(found),
                 },
                 failure = &mut overdue, if fate.is_none() && timeout.is_none() => {
-                    timeout = Some(failure.clone());
+                    timeout = Some((failure.clone(), Instant::now()));
                     if !self.stops_itself {
                         abort(running, task).await;
                         break Err(failure);
@@ -127,7 +127,14 @@ impl Handler {
 
         let has_timed_out = timeout.is_some();
         let result = match timeout {
-            Some(failure) if fate.is_none() => Err(task.conclude_failure(failure).await),
+            Some((failure, timed_out_at)) if fate.is_none() => {
+                // The claim is kept, so that no other run starts beside this one, and its last step can still be saved.
+                tokio::select! {
+                    _ = task.wait_until_stopped(timed_out_at) => {}
+                    () = phases.wait_for(Phase::Releasing) => {}
+                }
+                Err(task.conclude_failure(failure).await)
+            }
             _ => result,
         };
         match fate {

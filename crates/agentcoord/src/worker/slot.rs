@@ -70,7 +70,7 @@ impl SlotConfig {
 
     /// Puts the worker into a session.
     fn new_recorder(&self, client: CoordinationClient, phases: &Phases) -> Recorder {
-        client.handlers().add_worker();
+        client.add_worker();
         Recorder::new(client, self.claim.clone(), self.concurrency, phases.clone())
     }
 }
@@ -380,7 +380,7 @@ impl Slots {
             self.report(task, &fate);
         }
         if matches!(fate, Fate::Lost { .. }) {
-            delegated.spawn(self.start_cleanup(Arc::clone(task)).in_current_span());
+            delegated.spawn(self.vacate(Arc::clone(task)).in_current_span());
         }
         permit.finish(task, &fate);
         Ok(next)
@@ -416,18 +416,26 @@ impl Slots {
         }
     }
 
-    /// Lets the cleanup of a task that may have been cancelled start, once its handler has stopped.
-    fn start_cleanup(self: &Arc<Self>, task: Arc<Task>) -> impl Future<Output = ()> + use<> {
+    /// Lets whatever follows a task that may have been cancelled start, once its handler has stopped.
+    fn vacate(self: &Arc<Self>, task: Arc<Task>) -> impl Future<Output = ()> + use<> {
         let slots = Arc::clone(self);
         let delegation = self.pace.delegate();
 
         async move {
-            // Whatever goes wrong, the cleanup only starts a little later.
-            tokio::select! {
+            let has_stopped = tokio::select! {
                 biased;
-                () = task.client().lost() => {}
-                _ = task.start_cleanup_once_stopped(slots.phases.wait_for(Phase::Finishing)) => {}
-                () = slots.stalled() => {}
+                has_stopped = task.wait_until_stopped(tokio::time::Instant::now()) => has_stopped,
+                () = task.client().lost() => false,
+                () = slots.phases.wait_for(Phase::Finishing) => false,
+            };
+            if has_stopped {
+                // Whatever goes wrong, the other tasks only start a little later.
+                tokio::select! {
+                    biased;
+                    () = task.client().lost() => {}
+                    _ = task.vacate() => {}
+                    () = slots.stalled() => {}
+                }
             }
             drop(delegation);
         }

@@ -254,7 +254,7 @@ impl Task {
 
         let saved = self.save_under_claim(call, result.clone()).await;
         if call.method == Method::Step && matches!(saved, Err(WorkflowError::Backend(Error::Stale { .. }))) {
-            self.save_for_cleanup(call, result).await;
+            self.save_late(call, result).await;
         }
         saved?;
         self.record_progress();
@@ -273,9 +273,10 @@ impl Task {
         self.within_session(save).await.map_err(|error| call.escalate(error))
     }
 
-    /// Saves the result of a step that was running when its task was cancelled, so that the cleanup can undo it.
+    /// Saves the result of a step that was running when its task was cancelled, so that a cleanup can undo it, and a
+    /// retry needn't repeat it.
     #[boxed]
-    async fn save_for_cleanup(&self, call: &Call, result: String) {
+    async fn save_late(&self, call: &Call, result: String) {
         // The handler never gets this result, so it has no place in the order.
         let kind = StepKind::Step { order: ORDERED_BY_LOG };
         let mut request = self.save_request(call, kind).with_value(result);
@@ -284,10 +285,10 @@ impl Task {
 
         let save = async { Ok(self.patient_client().run(request).await?) };
         match self.within_session(save).await {
-            // The refusal means that the claim was lost for another reason, or that no cleanup is waiting for it.
+            // The refusal means that the claim was lost for another reason, or that it's too late.
             Ok(_) | Err(WorkflowError::Backend(Error::Stale { .. })) => {}
             Err(error) => {
-                tracing::warn!(task = self.id(), %error, "could not save step `{}` for its cleanup", call.name());
+                tracing::warn!(task = self.id(), %error, "could not save step `{}` of a cancelled task", call.name());
             }
         }
     }

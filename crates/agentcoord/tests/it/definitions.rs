@@ -115,7 +115,7 @@ async fn a_newer_push_replaces_a_running_review_once_that_is_cleaned_up(env: &Te
 
         // The worker has woken the cleanup, which didn't have to wait for its ten seconds.
         let events = coord.store().await.unwrap().events(before, 1_000).await.unwrap();
-        assert!(events.iter().any(|event| event.verb == "task/wake"));
+        assert!(events.iter().any(|event| event.verb == "task/vacate"));
         coord.wait_task(&id).await.unwrap()
     };
     let (summary, outcome) = tokio::join!(worker, webhooks);

@@ -9,6 +9,7 @@ use super::claimed::{changed_reply, end_claim, wrong_state};
 use super::dispatch::notify_claim;
 use super::ending::finish_task;
 use super::placement::leave_line;
+use super::stopping;
 use crate::engine::LEADER;
 use crate::error::Noun;
 use crate::key_table::KeyKind;
@@ -76,6 +77,7 @@ pub(super) fn cancel_task(
         task.attempt = task.attempt.saturating_sub(1);
     }
 
+    stopping::begin(txn, key, &task)?;
     finish_task(txn, key, task, TaskStatus::Cancelled)?;
     txn.work.cue(Cue::Abandoned, key);
     notify_claim(txn, ticket, is_offer)

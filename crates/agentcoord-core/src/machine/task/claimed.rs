@@ -47,15 +47,19 @@ pub(super) fn require_claim_by(
 
     // The session alone proves nothing, because it may have lost the task and claimed it again.
     if task.token != Some(token) || task.session.as_ref() != Some(&actor.id) {
-        return Err(Refusal::Stale {
-            noun: Noun::Task,
-            id: key,
-            owner: holder_name(&task),
-            current: task.token,
-        }
-        .into());
+        return Err(stale_claim(key, &task));
     }
     Ok((key, task))
+}
+
+pub(super) fn stale_claim(key: String, task: &TaskRecord) -> TransactionError {
+    Refusal::Stale {
+        noun: Noun::Task,
+        id: key,
+        owner: holder_name(task),
+        current: task.token,
+    }
+    .into()
 }
 
 /// Returns the name of a task's holder. A finished task has no holder, although it keeps the last one's name.

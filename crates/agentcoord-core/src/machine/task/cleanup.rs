@@ -5,11 +5,12 @@
 //!
 //! [`Roster::Cleanups`]: crate::task::Roster::Cleanups
 
-use super::claimed::holder_name;
+use super::claimed::stale_claim;
 use super::dependency::{add_dependency, wait_for_ending};
 use super::extras::get_extras;
 use super::group;
 use super::placement::enqueue;
+use super::stopping::wait_for_run;
 use crate::error::{Noun, Refusal};
 use crate::ids::{Id, SHORT_ID, Token};
 use crate::key_table::KeyKind;
@@ -18,7 +19,7 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{DependencyRecord, KeyRecord, TaskRecord};
 use crate::table::index;
 use crate::task::facts::cleanup::{CLEANUP_CAPABILITY, cleanup_key};
-use crate::task::{DependencyState, Membership, TaskEnding, TaskExtras, TaskOptions, TaskReason, TaskStatus};
+use crate::task::{DependencyState, Membership, StoppingRun, TaskEnding, TaskExtras, TaskOptions, TaskReason, TaskStatus};
 use crate::time::NEVER;
 
 /// Stores the options that a new task will need later, if it has any.
@@ -86,11 +87,12 @@ pub(super) fn follow_ending(
         created_by: task.created_by.clone(),
         created_at: txn.wall,
         key: Some(cleanup_key(key)),
-        // The run's worker wakes it sooner.
         retry_at: stopping.map(|_| txn.now + limits::CLEANUP_DELAY),
         reason: Some(TaskReason::Plain),
         ..TaskRecord::default()
     };
+    wait_for_run(txn, key, &new_key, &mut cleanup)?;
+
     let mut options = TaskOptions::default();
     group::choose_companion(member, &mut cleanup.tags, &mut options);
     group::enroll(txn, &new_key, &cleanup, &options)?;
@@ -130,7 +132,8 @@ fn choose_id(txn: &mut Transaction<'_>, task: &Id) -> TransactionResult<(Id, u64
     }
 }
 
-/// Finds a task that was cancelled under this claim, provided that a step's result can still reach its cleanup.
+/// Finds a task that was cancelled under this claim, provided that a step's result can still reach its cleanup, or
+/// its next run if it has none.
 pub(in crate::machine) fn require_stopping_claim(
     txn: &mut Transaction<'_>,
     id: &str,
@@ -139,6 +142,14 @@ pub(in crate::machine) fn require_stopping_claim(
     txn.require_actor()?;
     let (key, task) = txn.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
     let kept = get_extras(txn, &task)?;
+
+    if kept.cleanup.is_none()
+        && let Some(run) = txn.get_typed::<StoppingRun>(&key)?
+        && run.token == token.0
+        && !run.is_outdated
+    {
+        return Ok((key, task));
+    }
 
     // A retry changes the status, and any later ending replaces the token.
     if task.status == TaskStatus::Cancelled
@@ -149,13 +160,7 @@ pub(in crate::machine) fn require_stopping_claim(
     {
         return Ok((key, task));
     }
-    Err(Refusal::Stale {
-        noun: Noun::Task,
-        id: key,
-        owner: holder_name(&task),
-        current: task.token,
-    }
-    .into())
+    Err(stale_claim(key, &task))
 }
 
 /// Lets the group that was waiting for a cleanup continue.

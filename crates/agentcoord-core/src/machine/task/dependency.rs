@@ -6,6 +6,7 @@
 use super::extras::get_extras;
 use super::group;
 use super::placement::enqueue;
+use super::stopping::wait_for_run;
 use crate::engine::LEADER;
 use crate::error::Noun;
 use crate::limits;
@@ -136,6 +137,7 @@ pub(super) fn wait_for_ending(
     cleanup: &mut TaskRecord,
 ) -> TransactionResult<()> {
     let awaited = if earlier.status.is_final() {
+        wait_for_run(txn, earlier_key, key, cleanup)?;
         get_extras(txn, earlier)?.last_cleanup
     } else {
         Some(earlier_key.to_owned())

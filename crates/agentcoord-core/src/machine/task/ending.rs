@@ -59,5 +59,8 @@ pub(super) fn finish_task(
     } else if group::may_wait_outside(&task, member) {
         Roster::Outside.remove(txn, &member.group, key)?;
     }
+    if status == TaskStatus::Cancelled && group::keep_place_while_stopping(txn, &member.group, key)? {
+        return Ok(());
+    }
     group::free_place(txn, key, member)
 }

@@ -4,7 +4,8 @@
 //! That one rule limits a group, keeps it in order, and makes groups take turns.
 
 use super::dispatch::make_ready;
-use super::line::{Line, sweep_later};
+use super::line::{Line, marker, sweep_later};
+use crate::engine::LEADER;
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::formats;
@@ -12,7 +13,7 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::table::pad;
 use crate::task::facts::flow::{group_tag, set_group_tag};
-use crate::task::{Group, Hold, Membership, Roster, TaskOptions, TaskStatus};
+use crate::task::{Group, Hold, Membership, Roster, StoppingRun, TaskOptions, TaskStatus};
 use crate::time::NEVER;
 
 /// Puts a new subtask or cleanup in the companion of its parent's group, unless it has a group of its own.
@@ -80,7 +81,12 @@ pub(super) fn join(
         group.limit = member.limit;
         group.limit_seq = member.seq;
     }
-    formats::check_oldest_place(txn, &mut group)?;
+    // A place that an earlier release has failed to free soon becomes the oldest, so one read is usually enough.
+    if let Some(oldest) = group.admitted.first()
+        && has_left(txn, &member.group, oldest)?
+    {
+        free_unused_places(txn, &member.group, &mut group)?;
+    }
 
     task.seq = member.seq;
     Line::new(Hold::Group, &member.group).add(txn, &rank(&task, member), key, task)?;
@@ -125,8 +131,45 @@ pub(super) fn refill(txn: &mut Transaction<'_>, name: &str) -> TransactionResult
     let Some(mut group) = txn.get_typed::<Group>(name)? else {
         return Ok(());
     };
-    formats::free_finished_places(txn, &mut group)?;
+    free_unused_places(txn, name, &mut group)?;
     admit(txn, name, group)
+}
+
+fn free_unused_places(txn: &mut Transaction<'_>, name: &str, group: &mut Group) -> TransactionResult<()> {
+    for key in std::mem::take(&mut group.admitted) {
+        if !has_left(txn, name, &key)? {
+            group.admitted.push(key);
+        }
+    }
+    Ok(())
+}
+
+fn has_left(txn: &mut Transaction<'_>, name: &str, key: &str) -> TransactionResult<bool> {
+    Ok(txn.has_finished(key)? && !keep_place_while_stopping(txn, name, key)?)
+}
+
+/// Returns whether a task's cancelled run may still be going. If so, the group is refilled when that run's time is up.
+pub(super) fn keep_place_while_stopping(txn: &mut Transaction<'_>, name: &str, key: &str) -> TransactionResult<bool> {
+    let Some(run) = txn.get_typed::<StoppingRun>(key)? else {
+        return Ok(false);
+    };
+
+    let reminder = KeyKind::Sweep.key(group_tag(name));
+    let earlier = txn.get::<KeyRecord>(&reminder)?;
+    if earlier.is_none_or(|earlier| earlier.expires > run.ends) {
+        // The leader is asleep until the next deadline that it knew about.
+        txn.wake(LEADER);
+        txn.put(&reminder, &marker(run.ends))?;
+    }
+    Ok(true)
+}
+
+/// Keeps a group from admitting any task until all its places are free.
+pub(super) fn drain(txn: &mut Transaction<'_>, name: &str) -> TransactionResult<()> {
+    match txn.get_typed::<Group>(name)? {
+        Some(group) => admit(txn, name, Group { is_draining: true, ..group }),
+        None => Ok(()),
+    }
 }
 
 /// Returns whether `replace` may have to find a task while it has no place, and isn't in line.
@@ -180,6 +223,7 @@ fn has_unfinished_cleanup(txn: &mut Transaction<'_>, name: &str) -> TransactionR
 /// Gives the free places to the first tasks in line, and stores the group.
 fn admit(txn: &mut Transaction<'_>, name: &str, mut group: Group) -> TransactionResult<()> {
     group.has_cleanups = group.has_cleanups && has_unfinished_cleanup(txn, name)?;
+    group.is_draining = group.is_draining && !group.admitted.is_empty();
 
     let line = Line::new(Hold::Group, name);
     let mut is_first = true;

@@ -5,6 +5,7 @@
 //! [`cancelling`] cancels one task or many, as [`replacing`] does, and a [`cleanup`] follows one that hasn't completed.
 //! A [`rerun`] merges into the task that had its key, or becomes its [`successor`]. A task whose replay has refused a
 //! call may be [`parked`], and [`unsafe_retry`] keeps a retry from building on undone work.
+//! Whatever follows a cancelled run waits while that's still [`stopping`].
 
 mod assign;
 mod cancel_lists;
@@ -30,6 +31,7 @@ mod replacing;
 mod rerun;
 mod retry;
 mod roster;
+mod stopping;
 mod successor;
 mod unsafe_retry;
 mod untagged;
@@ -37,7 +39,7 @@ mod wait_queues;
 
 pub(super) use assign::assign;
 pub(super) use cancelling::{cancel, cancel_list, cancel_many, continue_cancelling};
-use claimed::changed_reply;
+use claimed::{changed_reply, stale_claim};
 pub(super) use claimed::{end_claim, require_claim, wrong_state};
 pub(super) use cleanup::{
     delete_options, is_needed_by_cleanup, list_unfinished as list_unfinished_cleanups, require_stopping_claim,
@@ -56,6 +58,7 @@ pub(super) use placement::enqueue;
 use placement::leave_line;
 pub(super) use rerun::{delete_texts, supersede_if_failed};
 pub(super) use retry::{delay_task, handle_crash, redrive, requeue};
+pub(super) use stopping::outdate_run;
 pub(super) use successor::has_unfinished_predecessor;
 pub(super) use unsafe_retry::{find_undone, require_latest};
 
@@ -65,11 +68,11 @@ use crate::limits;
 use crate::machine::lock;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
-use crate::record::TaskRecord;
+use crate::record::{KeyRecord, TaskRecord};
 use crate::task::facts::timeout::TIMED_OUT;
 use crate::task::{
     CreateTasks, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ProlongTask, Prolonged,
-    ReleaseTask, SettleTask, SnoozeTask, StartTask, TaskChanged, TaskOptions, TaskStatus, WakeTask,
+    ReleaseTask, SettleTask, SnoozeTask, StartTask, StoppingRun, TaskChanged, TaskOptions, TaskStatus, VacateTask, WakeTask,
 };
 
 pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTasks) -> TransactionResult<Created> {
@@ -241,6 +244,38 @@ pub(super) fn wake(txn: &mut Transaction<'_>, request: WakeTask) -> TransactionR
     task.retry_at = None;
     task.set_note(None);
     let status = enqueue(txn, &key, task)?;
+    Ok(changed_reply(key, status))
+}
+
+pub(super) fn vacate(txn: &mut Transaction<'_>, request: VacateTask) -> TransactionResult<TaskChanged> {
+    txn.require_actor()?;
+    let (key, task) = txn.resolve::<TaskRecord>(Noun::Task, &request.key, |record| &record.id)?;
+    let run = txn.get_typed::<StoppingRun>(&key)?;
+    let Some(run) = run.filter(|run| run.token == request.token.0) else {
+        return Err(stale_claim(key, &task));
+    };
+    txn.delete::<KeyRecord>(&KeyKind::Stopping.key(&key))?;
+
+    for follower_key in &run.followers {
+        let follower = txn.get::<TaskRecord>(follower_key)?;
+        let Some(mut follower) = follower.filter(|follower| follower.retry_at == Some(run.ends)) else {
+            continue;
+        };
+        follower.retry_at = None;
+        if follower.status == TaskStatus::Scheduled {
+            enqueue(txn, follower_key, follower)?;
+        } else {
+            txn.put(follower_key, &follower)?;
+        }
+    }
+
+    // If it has been retried, it needs the place itself.
+    if task.status.is_final()
+        && let Some(member) = find_membership(txn, &task)?
+    {
+        group::free_place(txn, &key, &member)?;
+    }
+    let status = txn.get::<TaskRecord>(&key)?.unwrap_or(task).status;
     Ok(changed_reply(key, status))
 }
 

@@ -63,7 +63,8 @@ pub(in crate::machine) fn sweep_tag(txn: &mut Transaction<'_>, tag: &str) -> Tra
     if let Some(name) = parse_group_tag(tag) {
         group::refill(txn, name)?;
     }
-    Ok(txn.get::<KeyRecord>(&reminder)?.is_some())
+    let next = txn.get::<KeyRecord>(&reminder)?;
+    Ok(next.is_some_and(|next| next.expires == 0))
 }
 
 fn set_ready_tasks_aside(txn: &mut Transaction<'_>, tag: &str) -> TransactionResult<()> {

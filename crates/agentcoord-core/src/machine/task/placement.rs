@@ -54,7 +54,7 @@ pub(super) fn wait_outside(
         if group::may_wait_outside(task, member) {
             Roster::Outside.add(txn, &member.group, key)?;
         }
-        if !member.is_ordered() {
+        if !member.is_ordered() && !group::keep_place_while_stopping(txn, &member.group, key)? {
             group::free_place(txn, key, member)?;
         }
     }

@@ -2,7 +2,7 @@
 
 use super::cancelling::{cancel_task, describe_cancellation};
 use super::cleanup;
-use super::group::wait_for_cleanup;
+use super::group::{drain, wait_for_cleanup};
 use super::line::Line;
 use crate::error::{Noun, Refusal};
 use crate::limits;
@@ -33,7 +33,9 @@ pub(super) fn replace_tasks(txn: &mut Transaction<'_>, name: &str, new_key: &str
             wait_for_cleanup(txn, name, &cleanup)?;
         }
     }
-    Ok(())
+
+    // Only the runs that are still stopping have places now.
+    drain(txn, name)
 }
 
 /// Lists a group's unfinished tasks, or at least more than can be replaced. Those in line come first, so that they

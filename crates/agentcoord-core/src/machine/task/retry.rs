@@ -7,6 +7,7 @@ use super::dispatch::make_ready;
 use super::ending::finish_task;
 use super::parked::unpark;
 use super::placement::enqueue;
+use super::stopping::wait_for_run;
 use super::unsafe_retry::{require_intact, require_latest};
 use crate::agent::PulseRecord;
 use crate::error::Noun;
@@ -139,6 +140,7 @@ pub(in crate::machine) fn requeue(
 ) -> TransactionResult<TaskStatus> {
     unpark(txn, key, &task)?;
     cleanup::prepare_retry(txn, key, &mut task)?;
+    wait_for_run(txn, key, key, &mut task)?;
 
     // A finished task has no claim, but still has its last holder's name.
     end_claim(txn, key, &mut task)?;

@@ -7,6 +7,7 @@ use super::cleanup;
 use super::dependency::{add_dependency, remove_dependency};
 use super::extras::{get_extras, put_extras};
 use super::placement::enqueue;
+use super::stopping::wait_for_run;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::{DependencyRecord, TaskRecord};
@@ -40,6 +41,11 @@ pub(super) fn follow(
             break;
         }
 
+        if wait_for_run(txn, earlier_key, key, task)? {
+            // As with a dependency, this lets its group find it while it waits.
+            task.has_dependencies = Some(true);
+            set_predecessor(txn, task, earlier_key)?;
+        }
         for cleanup in cleanup::list_unfinished(txn, earlier_key, &earlier)? {
             wait_for(txn, &cleanup, key, task)?;
         }
@@ -57,9 +63,7 @@ fn link(
     key: &str,
     task: &mut TaskRecord,
 ) -> TransactionResult<()> {
-    let mut extras = get_extras(txn, task)?;
-    extras.predecessor = Some(predecessor_key.to_owned());
-    put_extras(txn, task, &extras)?;
+    set_predecessor(txn, task, predecessor_key)?;
 
     // If the request itself depends on that task, it wants that to complete.
     if wait_for(txn, predecessor_key, key, task)? {
@@ -68,6 +72,12 @@ fn link(
         put_extras(txn, predecessor, &extras)?;
     }
     Ok(())
+}
+
+fn set_predecessor(txn: &mut Transaction<'_>, task: &TaskRecord, predecessor: &str) -> TransactionResult<()> {
+    let mut extras = get_extras(txn, task)?;
+    extras.predecessor = Some(predecessor.to_owned());
+    put_extras(txn, task, &extras)
 }
 
 /// Adds a dependency on an unfinished task. Returns `false` if there already is one.

@@ -146,6 +146,7 @@ fn start_over(txn: &mut Transaction<'_>, typed_id: &str, keep: &[String]) -> Tra
         delete_step(txn, &task.id, entry.key())?;
     }
     delete_call_log(txn, &task.id)?;
+    task::outdate_run(txn, &key)?;
 
     let id = task.id.clone();
     task.retry_at = None;
