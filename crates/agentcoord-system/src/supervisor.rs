@@ -1,5 +1,6 @@
 //! Runs unattended commands, and makes sure that nothing they start outlives them or this process.
 
+use std::convert::Infallible;
 use std::io::Result;
 use std::process::ExitStatus;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -37,6 +38,12 @@ impl Supervisor {
     pub fn with_open_files(files: u64) -> Self {
         Groups::allow_open_files(files);
         Self(Arc::default())
+    }
+
+    /// Reaps what the commands leave behind, if this is a container's first process. It must be the only supervisor.
+    pub async fn reap_orphans(&self) -> Infallible {
+        Groups::reap_orphans(&self.0).await;
+        std::future::pending().await
     }
 
     /// Starts a command.

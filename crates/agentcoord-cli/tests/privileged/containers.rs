@@ -65,6 +65,30 @@ fn remote_url(server: &RedisServer) -> String {
     format!("redis://127.1:{}/0?namespace=shop", server.port())
 }
 
+/// Runs three tasks. Each command leaves a helper in its group, and a daemon outside it.
+#[test]
+fn worker_that_is_pid_1_reaps_its_orphans() {
+    let repository = Repository::new();
+    let terminal = repository.bare();
+    for title in ["one", "two", "three"] {
+        let mut add = terminal.program(env!("CARGO_BIN_EXE_agentcoord"));
+        assert!(add.args(["tasks", "add", title]).output().unwrap().status.success());
+    }
+
+    let script = "zombies() { grep -ls '^State:.Z' /proc/[0-9]*/status | wc -l; }
+        for _ in $(seq 300); do [ $(zombies) = 0 ] && break; sleep 0.1; done
+        zombies >> zombies; (setsid true &); sleep 600 > /dev/null 2>&1 &";
+    let mut command = terminal.program("unshare");
+    command.args(["--map-root-user", "--pid", "--fork", "--mount-proc", "--kill-child"]);
+    command.arg(env!("CARGO_BIN_EXE_agentcoord"));
+    command.args(["tasks", "work", "--until-empty", "--", "sh", "-c", script]);
+
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let zombies = std::fs::read_to_string(repository.root().join("zombies")).unwrap();
+    assert_eq!(zombies, "0\n0\n0\n");
+}
+
 #[test]
 fn read_only_containers_share_a_workspace_through_one_variable() {
     let server = RedisServer::start();

@@ -31,7 +31,8 @@ impl Detail {
 
     pub(super) fn shows_action(self, event: &Event) -> bool {
         let is_bookkeeping = match event.verb.as_str() {
-            "lock/renew" | "task/extend" | "task/prolong" | "task/delegate" | "task/vacate" | "board/read" | "board/inherit" => true,
+            "lock/renew" | "task/extend" | "task/prolong" | "task/delegate" | "task/vacate" | "board/read"
+            | "board/inherit" => true,
             // This thread only repeats what the landing's own entry says.
             "board/open" | "board/update" if event.actor == Actor::System => written_records::<ThreadRecord>(event)
                 .any(|thread| thread.tags.iter().any(|tag| tag == FAILED_LANDING_TAG)),

@@ -7,10 +7,14 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{PipeWriter, Result, Write, pipe};
 use std::process::Stdio;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
-use rustix::process::{Resource, getrlimit, setrlimit, setsid, test_kill_process_group};
+use rustix::process::{Resource, WaitOptions, getrlimit, setrlimit, setsid, test_kill_process_group, waitpid};
 use tokio::process::{Child, Command};
+use tokio::signal::unix::{SignalKind, signal};
 
+use super::processes::list_with_groups;
 use super::signals::to_pid;
 
 /// Each line of input lists all the groups, so the script kills the ones on the last line. It ignores signals because a
@@ -18,6 +22,9 @@ use super::signals::to_pid;
 const WATCHDOG_SCRIPT: &str = r#"trap '' HUP INT TERM
 while read -r line; do groups=$line; done
 for group in $groups; do kill -9 "-$group"; done"#;
+
+/// How long a zombie is left to whoever has started it. A child in a group of its own looks just like an orphan.
+const REAPING_DELAY: Duration = Duration::from_millis(100);
 
 /// The groups that are being guarded.
 #[derive(Debug, Default)]
@@ -64,9 +71,46 @@ impl Groups {
         self.update_watchdog();
     }
 
-    /// Returns whether any process is left in a group.
+    /// Returns whether any process is left in a group, apart from zombies, which nobody may ever reap.
     pub(crate) fn is_running(group: u32) -> bool {
-        to_pid(group).is_some_and(|group| test_kill_process_group(group).is_ok())
+        if to_pid(group).is_none_or(|group| test_kill_process_group(group).is_err()) {
+            return false;
+        }
+
+        let mut members = list_with_groups();
+        members.retain(|(_, in_group, _)| *in_group == group);
+        // If there are none, they're hidden.
+        members.is_empty() || members.iter().any(|(_, _, stat)| !stat.ended)
+    }
+
+    /// Reaps the orphans that this process inherits if it's PID 1. Otherwise, this returns at once.
+    pub(crate) async fn reap_orphans(groups: &Mutex<Self>) {
+        if std::process::id() != 1 {
+            return;
+        }
+        // Without the signal, the zombies only stay until this process exits.
+        let Ok(mut exits) = signal(SignalKind::child()) else {
+            return;
+        };
+
+        while exits.recv().await.is_some() {
+            let processes = list_with_groups();
+            let own_group = processes.iter().find(|(pid, ..)| *pid == 1).map(|(_, group, _)| *group);
+            tokio::time::sleep(REAPING_DELAY).await;
+
+            let commands = groups.lock().unwrap_or_else(PoisonError::into_inner);
+            for (pid, group, stat) in processes {
+                // Reaping a child that this process has started would take its exit status from whoever waits for it.
+                let is_orphan = stat.parent == 1 && Some(group) != own_group && !commands.ids.contains(&pid);
+                if stat.ended
+                    && is_orphan
+                    && let Some(pid) = to_pid(pid)
+                {
+                    // This only fails if it has been reaped already.
+                    waitpid(Some(pid), WaitOptions::NOHANG).unwrap_or_default();
+                }
+            }
+        }
     }
 
     fn update_watchdog(&mut self) {
@@ -105,4 +149,27 @@ fn start_watchdog() -> Result<PipeWriter> {
         .stderr(Stdio::null())
         .spawn()?;
     Ok(writer)
+}
+
+#[cfg(all(test, target_os = "linux", not(feature = "portable")))]
+mod tests {
+    use std::os::unix::process::CommandExt;
+
+    use super::*;
+    use crate::processes::Stat;
+
+    #[test]
+    fn group_of_zombies_is_not_running() {
+        let mut command = std::process::Command::new("sleep");
+        let mut child = command.arg("600").process_group(0).spawn().expect("a child");
+        assert!(Groups::is_running(child.id()));
+
+        child.kill().expect("it's running");
+        while !Stat::read(child.id()).expect("it hasn't been reaped").ended {
+            std::thread::yield_now();
+        }
+
+        assert!(!Groups::is_running(child.id()));
+        child.wait().expect("it has exited");
+    }
 }

@@ -14,6 +14,7 @@ use tokio::io::unix::AsyncFd;
 #[cfg_attr(any(target_os = "macos", feature = "portable"), path = "processes_portable.rs")]
 mod kernel;
 
+pub(crate) use self::kernel::list_with_groups;
 pub use self::kernel::{command_line, cpu_times, end_of, list, list_detached};
 
 /// Returns whether no process has this PID. On a system that hides other users' processes, a hidden process looks like

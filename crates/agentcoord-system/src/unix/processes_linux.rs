@@ -23,6 +23,7 @@ const KILL_BIT: u64 = 1 << 8;
 // The fields of /proc/PID/stat, numbered from 1 as in proc_pid_stat(5).
 const STATE_FIELD: usize = 3;
 const PARENT_FIELD: usize = 4;
+const GROUP_FIELD: usize = 5;
 const FLAGS_FIELD: usize = 9;
 const USER_TIME_FIELD: usize = 14;
 const START_TIME_FIELD: usize = 22;
@@ -77,6 +78,16 @@ pub fn list() -> Vec<Listed> {
         let command = command_line(pid);
         let stat = Stat::read(pid)?;
         Some(Listed { pid, stat, command })
+    };
+    visible_pids().filter_map(read).collect()
+}
+
+/// Returns each visible process's ID, its group and its state.
+pub(crate) fn list_with_groups() -> Vec<(u32, u32, Stat)> {
+    let read = |pid| {
+        let stat = String::from_utf8_lossy(&read_proc_file(pid, "stat")?).into_owned();
+        let group = fields_from(&stat, GROUP_FIELD)?.next()?.parse().ok()?;
+        Some((pid, group, Stat::parse(&stat)?))
     };
     visible_pids().filter_map(read).collect()
 }

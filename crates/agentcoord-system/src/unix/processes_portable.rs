@@ -49,6 +49,11 @@ pub fn list() -> Vec<Listed> {
     system.processes().values().filter_map(describe).collect()
 }
 
+/// Returns nothing. This is for finding zombies, which macOS hides, and whose first process always reaps them.
+pub(crate) fn list_with_groups() -> Vec<(u32, u32, Stat)> {
+    Vec::new()
+}
+
 /// Lists the processes that run below `dir` and have `variable` in their environment, whichever group they're in.
 #[must_use]
 pub fn list_detached(dir: &Path, variable: &str) -> Vec<u32> {

@@ -43,4 +43,9 @@ impl Groups {
     pub(crate) fn is_running(_: u32) -> bool {
         false
     }
+
+    /// Does nothing, because Windows has no zombies.
+    pub(crate) fn reap_orphans(_: &std::sync::Mutex<Self>) -> impl Future<Output = ()> + use<> {
+        std::future::ready(())
+    }
 }

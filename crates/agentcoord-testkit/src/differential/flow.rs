@@ -1,8 +1,8 @@
 //! Random groups, pauses and other options of tasks.
 
-use agentcoord_core::task::{VacateTask, 
+use agentcoord_core::task::{
     CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, PauseTasks, ResumeTasks, SweepTasks,
-    TaskScope, TaskStatus,
+    TaskScope, TaskStatus, VacateTask,
 };
 use agentcoord_core::workflow::{SaveStep, StepKind};
 

@@ -19,7 +19,9 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{DependencyRecord, KeyRecord, TaskRecord};
 use crate::table::index;
 use crate::task::facts::cleanup::{CLEANUP_CAPABILITY, cleanup_key};
-use crate::task::{DependencyState, Membership, StoppingRun, TaskEnding, TaskExtras, TaskOptions, TaskReason, TaskStatus};
+use crate::task::{
+    DependencyState, Membership, StoppingRun, TaskEnding, TaskExtras, TaskOptions, TaskReason, TaskStatus,
+};
 use crate::time::NEVER;
 
 /// Stores the options that a new task will need later, if it has any.

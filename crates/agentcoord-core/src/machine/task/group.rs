@@ -167,7 +167,14 @@ pub(super) fn keep_place_while_stopping(txn: &mut Transaction<'_>, name: &str, k
 /// Keeps a group from admitting any task until all its places are free.
 pub(super) fn drain(txn: &mut Transaction<'_>, name: &str) -> TransactionResult<()> {
     match txn.get_typed::<Group>(name)? {
-        Some(group) => admit(txn, name, Group { is_draining: true, ..group }),
+        Some(group) => admit(
+            txn,
+            name,
+            Group {
+                is_draining: true,
+                ..group
+            },
+        ),
         None => Ok(()),
     }
 }

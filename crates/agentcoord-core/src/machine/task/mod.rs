@@ -72,7 +72,8 @@ use crate::record::{KeyRecord, TaskRecord};
 use crate::task::facts::timeout::TIMED_OUT;
 use crate::task::{
     CreateTasks, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ProlongTask, Prolonged,
-    ReleaseTask, SettleTask, SnoozeTask, StartTask, StoppingRun, TaskChanged, TaskOptions, TaskStatus, VacateTask, WakeTask,
+    ReleaseTask, SettleTask, SnoozeTask, StartTask, StoppingRun, TaskChanged, TaskOptions, TaskStatus, VacateTask,
+    WakeTask,
 };
 
 pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTasks) -> TransactionResult<Created> {

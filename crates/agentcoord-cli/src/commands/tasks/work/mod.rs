@@ -212,6 +212,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let outcome = tokio::select! {
         outcome = job.run(worker) => outcome,
         never = job.shutdown.listen(signals.0, announce_shutdown) => match never {},
+        never = job.supervisor.reap_orphans() => match never {},
         never = supervise_workers(context, &job.merge_queue, submitted) => match never {},
     };
     // Close the session before returning an error, so that its tasks go straight back to the queue.
