@@ -30,7 +30,7 @@ from ._native import Ending, Message
 from ._new_task import NewTask, encode, require_same_classes
 from ._session import absolute, create_temporary, delete_temporary, name_crash
 from ._worker import sigterm as _sigterm
-from ._worker.around import check_around, warn_about_shared_context
+from ._worker.around import check_around
 from ._worker.asyncio_pool import (
     CANCELS_HANDLERS,
     IS_ASYNC,
@@ -41,6 +41,7 @@ from ._worker.asyncio_pool import (
     check_arguments,
     wait_forever,
 )
+from ._worker.web_frameworks import list_setups
 from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
 from ._workflow.telemetry import is_collecting_spans, report_sending, report_worker
@@ -587,8 +588,7 @@ class CoordinationClient:
             routes = build_routes(handler, parse.words("tags", tags))
             check_arguments(routes.handler, until)
             check_around(around, is_async=IS_ASYNC)
-            if around is None:
-                warn_about_shared_context(parse.integer("concurrency", concurrency))
+            handle = functools.reduce(surround, list_setups(is_async=IS_ASYNC), surround(routes.handler, around))
             self._has_worked = True
             is_stopped = until is not None and until.is_set()
             options = {
@@ -606,7 +606,7 @@ class CoordinationClient:
         try:
             start = functools.partial(_native.Worker, self._session, options)
             with report_worker(), _sigterm.protect(start, has_until=until is not None) as worker:
-                return await Pool(worker, surround(routes.handler, around), functools.partial(Task, self), until).run()
+                return await Pool(worker, handle, functools.partial(Task, self), until).run()
         finally:
             if _sigterm.is_terminating():
                 await wait_forever()

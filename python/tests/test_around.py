@@ -227,22 +227,29 @@ def test_a_mistake_is_refused_before_any_task_is_claimed(coord, around):
 
 
 @both_clients
-@pytest.mark.parametrize(
-    ("has_context", "options", "is_shared"),
-    [
-        (True, {"concurrency": 2}, True),
-        (True, {"concurrency": 1}, False),
-        (True, {"concurrency": 2, "around": nullcontext}, False),
-        (False, {"concurrency": 2}, False),
-    ],
-)
-def test_only_a_shared_flask_context_gets_a_warning(home, caplog, client, has_context, options, is_shared):
-    with flask.Flask("shop").app_context() if has_context else nullcontext():
-        work_until_empty(client, print, **options)
-    assert ("share one Flask application context" in caplog.text) == is_shared
+def test_each_run_gets_a_new_flask_context_if_the_worker_was_started_in_one(home, client):
+    app = flask.Flask("shop")
+    seen, torn_down = [], []
+    app.teardown_appcontext(lambda error: torn_down.append((flask.g.get("title"), type(error))))
+
+    def handle(task):
+        seen.append(flask.has_app_context() and flask.g.setdefault("title", task.title))
+        if task.title == "declined":
+            raise Fatal("no")
+
+    with CoordinationClient.session("shop") as coord:
+        coord.create_task("outside")
+        work_until_empty(client, handle)
+        coord.create_tasks(["declined", "paid"])
+        with app.app_context():
+            work_until_empty(client, handle)
+            assert torn_down == [("declined", Fatal), ("paid", type(None))]
+
+    assert seen == [False, "declined", "paid"]
 
 
-def test_concurrent_handlers_get_their_own_flask_contexts(home):
+@pytest.mark.parametrize("passes_around", [False, True])
+def test_concurrent_handlers_get_their_own_flask_contexts(home, passes_around):
     app = flask.Flask("shop")
     both_are_running = threading.Barrier(2)
 
@@ -253,5 +260,6 @@ def test_concurrent_handlers_get_their_own_flask_contexts(home):
 
     with app.app_context(), CoordinationClient.session("shop") as coord:
         tasks = coord.create_tasks(["a", "b"])
-        coord.work(handle, concurrency=2, until_empty=True, around=lambda task: app.app_context())
+        around = (lambda task: app.app_context()) if passes_around else None
+        coord.work(handle, concurrency=2, until_empty=True, around=around)
         assert [outcome.result() for outcome in coord.wait_tasks(tasks)] == ["a", "b"]
