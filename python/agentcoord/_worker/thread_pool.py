@@ -20,6 +20,7 @@ from .._workflow.telemetry import RunReports
 from ..errors import LeaseLost, SessionEnded
 from ..records import Worked
 from .endings import after_raise, after_return
+from .interruption import HandlerThread
 
 T = TypeVar("T")
 
@@ -85,6 +86,7 @@ class Pool(Generic[T]):
         self._context = contextvars.copy_context()
         self._reports = RunReports(worker)
         self._started_threads = 0
+        self._running: set[HandlerThread] = set()
         self._finished = threading.Event()
         self._aborted_by: BaseException | None = None
         self._inbox: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
@@ -98,6 +100,7 @@ class Pool(Generic[T]):
             worked = self._record_endings()
         finally:
             self._finished.set()
+            self._interrupt_abandoned()
             run(self._worker.shut_down())
             self._reports.close()
 
@@ -111,6 +114,11 @@ class Pool(Generic[T]):
             # These are daemon threads, or such a handler would keep the program alive after Ctrl-C.
             threading.Thread(target=self._serve, name=f"agentcoord-worker-{self._started_threads}", daemon=True).start()
             self._started_threads += 1
+            self._interrupt_abandoned()
+
+    def _interrupt_abandoned(self) -> None:
+        for thread in self._running.copy():
+            thread.interrupt_when_due()
 
     def _record_endings(self) -> Worked:
         """Passes the handlers' endings on to the worker until it has finished.
@@ -165,13 +173,16 @@ class Pool(Generic[T]):
 
         # This keeps the end of the slot's last run ahead of this one's start in the log.
         self._reports.report_endings()
+        self._running.add(thread := HandlerThread(job))
         try:
-            result = self._context.copy().run(self._call_handler, task)
+            result = self._context.copy().run(self._call_handler, task, thread)
         except BaseException as error:
             # This is how a thread finds out that it should stop, so it isn't worth a traceback.
             if task.is_lost and isinstance(error, LeaseLost | SessionEnded):
                 return _native.Ending.release()
             return self._abort(error) if is_interruption(error) else after_raise(task, error)
+        finally:
+            self._running.discard(thread)
 
         # A lambda or a decorator can hide an asynchronous handler until it's called.
         if inspect.iscoroutine(result):
@@ -179,8 +190,8 @@ class Pool(Generic[T]):
             return self._abort(_asynchronous_handler(self._handler))
         return after_return(task, result)
 
-    def _call_handler(self, task: _native.Task) -> object:
-        with handling(task), self._reports.report_run(task):
+    def _call_handler(self, task: _native.Task, thread: HandlerThread) -> object:
+        with handling(task), self._reports.report_run(task), thread:
             return self._handler(self._wrap(task))
 
     def _abort(self, error: BaseException) -> _native.Ending:
