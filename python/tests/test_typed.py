@@ -180,17 +180,16 @@ CHANGED_BY_JSON = [
     (list[dict[str, dict[bool, int]]], [{"votes": {True: 3}}]),
     (Counter[int], Counter([7, 7])),
     (list[Risk], [Risk.HIGH]),
-    (dict[str, Decimal], {"total": Decimal("19.90")}),
     (Pair, Pair(1, 2)),
     (list[Cat], [Cat("Tom")]),
-    (tuple[date, date], (NOON.date(), NOON.date())),
+    (tuple[Risk, Risk], (Risk.HIGH, Risk.HIGH)),
 ]
 
 
 @pytest.mark.parametrize(("cls", "value"), CHANGED_BY_JSON)
 def test_a_result_that_json_would_change_needs_its_exact_type(coord, cls, value):
     task_id = coord.create_task("quote")
-    vague = tuple[date, Any] if type(value) is tuple else list if isinstance(value, list | tuple) else dict
+    vague = tuple[Risk, Any] if type(value) is tuple else list if isinstance(value, list | tuple) else dict
     for function in [lambda: value, lambda: pytest.fail(), returning(vague, None)]:
         assert coord.work(lambda task, function=function: task.step("get", function), until_empty=True).failed == 1
         assert "Its result is saved" in coord.tasks.get(task_id).error
@@ -211,7 +210,7 @@ class Report(BaseModel):
         (dict, {7: "a"}, "has a key of type int, which", {"7": "a"}),
         (dict[str, str], {7: "a"}, "has a key of type int, which", {"7": "a"}),
         (dict, {7: "a", "7": "b"}, "has a key of type int, which", {"7": "b"}),
-        (dict[str, Any], {"day": NOON.date()}, "has date, which", {"day": "2030-01-02"}),
+        (dict[str, Any], {"day": NOON.date(), "ids": {7}}, "has set, which", {"day": "2030-01-02", "ids": [7]}),
         (Report, Report(details={"by": {7: 1}}), "int in `details`", {"details": {"by": {"7": 1}}}),
     ],
 )
@@ -236,6 +235,17 @@ def test_ordinary_results_need_no_type(coord, caplog):
     for value in values:
         assert run_twice(coord, lambda task, value=value: task.step("get", lambda: value)) == value
     assert not caplog.messages
+
+
+def test_standard_types_come_back_under_a_vague_type(coord, caplog):
+    row = {"id": uuid4(), "at": [NOON, NOON.date(), "2030-01-02"], "total": Decimal("19.90"), "photo": PNG}
+    for cls, value in [(dict, row), (list[dict[str, Any]], [row]), (Report, Report(details=row))]:
+        function = returning(cls, value)
+        assert run_twice(coord, lambda task, function=function: task.step("get", function)) == value
+
+    task = new_task(coord, payload=Report(details=row))
+    assert task.payload_as(Report).details == row and not caplog.messages
+    assert task.payload_as(dict)["details"]["id"] == str(row["id"])
 
 
 def test_step_as_converts_a_result(coord, caplog):

@@ -98,10 +98,9 @@ def _judge_new_type(before: Any, after: Any, path: str) -> Change:
     # The program's own annotation or validator has converted it.
     if old in (*SCALARS, dict, list) or not isinstance(after, str | int | float | list | dict):
         return harmless
-    # SDKs put these in untyped fields, which nobody else can fix. They keep all their data.
-    if path and (has_fields(old) or isinstance(before, SEQUENCES) or (isinstance(before, Enum) and before == after)):
-        return harmless
-    return harmful
+    # SDKs put these in untyped fields, which nobody else can fix.
+    keeps_data = has_fields(old) or isinstance(before, SEQUENCES) or (issubclass(old, Enum) and before == after)
+    return harmless if path and keeps_data else harmful
 
 
 def _compare_dicts(before: dict[Any, Any], after: dict[Any, Any], path: str) -> Iterator[Change]:

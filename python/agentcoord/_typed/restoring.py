@@ -12,6 +12,7 @@ A shape is a JSON object. All its members are optional:
 | `undeclared` | The fields of that type that hold a list or an enum all the same, as Gemini's `parsed` may. |
 | `items`, `order` | The distinct shapes of a container's items and, if there are several, which one each item has. |
 | `zone` | The time zone of a `datetime`. |
+| `standard` | Whether the class is one of `STANDARD_TYPES`, which can come back even where any type is allowed. |
 | `required` | In a step's result, the types that didn't come back in the first run. |
 """
 
@@ -19,8 +20,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
-from datetime import datetime
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
 from typing import Any, Literal, NoReturn, get_origin
+from uuid import UUID
 from zoneinfo import ZoneInfo
 
 from ..errors import InvalidInput
@@ -43,15 +46,21 @@ from .decoding import has_union_rule, read_as
 
 Shape = dict[str, Any]
 
+STANDARD_TYPES = (bytes, date, datetime, Decimal, time, timedelta, UUID)
+"""The types that a program doesn't have to declare."""
+
 _TAG_ADVICE = "give each class in the union a `Literal` field that tells them apart"
 
 
-def read_with_shape(cls: object, name: str, plain: object, shape: Shape | None, hints: Members = ()) -> Any:
+def read_with_shape(
+    cls: object, name: str, plain: object, shape: Shape | None, hints: Members = (), *, is_exact: bool = False
+) -> Any:
     """Like `read_as`, for JSON that has a shape. `cls` may be a union, from which the shape selects a member.
 
-    `hints` are the types to choose from for a field that's only declared as `BaseModel`.
+    `hints` are the types to choose from for a field that's only declared as `BaseModel`. Outside an object's fields,
+    a type such as `dict` asks for JSON, unless `is_exact` says to restore the standard types there too.
     """
-    value = _Reader(name, hints).read(cls, plain, shape) if shape else read_as(cls, name, plain)
+    value = _Reader(name, hints, is_exact).read(cls, plain, shape) if shape else read_as(cls, name, plain)
     guess = next(_find_guesses(value, list_members(cls), plain, shape or {}), None)
     if guess and not has_union_rule(cls):
         _refuse(name, f"doesn't name its class, and fits {guess}", _TAG_ADVICE)
@@ -77,9 +86,10 @@ def find_other_class(old: Shape, new: Shape) -> tuple[str, str] | None:
 
 
 class _Reader:
-    def __init__(self, name: str, hints: Members) -> None:
+    def __init__(self, name: str, hints: Members, is_exact: bool) -> None:
         self._name = name
         self._hints = hints
+        self._is_exact = is_exact
 
     def read(self, cls: object, plain: object, shape: Shape) -> Any:
         return self._restore(self._validate(cls, plain, shape), list_members(cls), plain, shape)
@@ -99,6 +109,8 @@ class _Reader:
         if cls is not None:
             if "value" in shape or _needs_reading(value, cls, declared):
                 value = self._read_member(value, cls, plain, shape)
+        elif "standard" in shape and self._is_exact and (not declared or Any in declared or object in declared):
+            value = self._read_member(value, _select(STANDARD_TYPES, shape["class"]) or Any, plain, shape)
         elif "class" in shape and has_base_model(declared) and isinstance(plain, dict):
             # pydantic has made an empty `BaseModel` of it, which is of no use to anyone.
             return self._read_undeclared(plain, shape)
@@ -106,7 +118,8 @@ class _Reader:
             _check_class(self._name, shape["class"].partition("[")[0], value, declared, plain)
 
         if has_fields(type(value)):
-            self._restore_fields(value, cls, plain, shape)
+            reader = self if self._is_exact else _Reader(self._name, self._hints, is_exact=True)
+            reader._restore_fields(value, cls, plain, shape)
         elif "items" in shape:
             return self._restore_items(value, declared, plain, shape)
         elif "zone" in shape and isinstance(value, datetime) and value.tzinfo:
@@ -215,7 +228,7 @@ def _check_class(name: str, written: str, value: Any, declared: Members, plain: 
         warn_once(f"{written} comes back as {label}, because the type that it's read as has no {written}")
     elif len(classes) > 1:
         # A tag identifies a class even after it has been renamed.
-        has_tag = any(get_origin(member) is Literal for field in fields.keys() & stored for member in fields[field])
+        has_tag = Literal in {get_origin(member) for field in fields.keys() & stored for member in fields[field]}
         if not has_tag or _list_rivals(value, declared, plain):
             _refuse(name, f"has a {written}, which isn't in the union that it's read as", "add that class to the union")
 

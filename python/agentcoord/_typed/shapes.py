@@ -27,7 +27,7 @@ from .classes import (
 )
 from .encoding import to_plain
 from .plain import SCALARS
-from .restoring import Shape, list_item_shapes, read_with_shape
+from .restoring import STANDARD_TYPES, Shape, list_item_shapes, read_with_shape
 
 
 def describe(value: object, plain: object) -> Shape:
@@ -63,6 +63,8 @@ class _Describer:
         if is_thorough and cls not in (list, dict):
             shape["class"] = cls.__name__
             self.has_doubts |= isinstance(value, set | frozenset)
+        if is_thorough and cls in STANDARD_TYPES:
+            shape["standard"] = True
         if is_thorough and isinstance(value, datetime) and isinstance(value.tzinfo, ZoneInfo) and value.tzinfo.key:
             shape["zone"] = value.tzinfo.key
         return shape

@@ -318,9 +318,10 @@ async def test_a_reply_that_a_guardrail_rejects_is_reset(llm, ticket):
         return agents.GuardrailFunctionOutput(None, tripwire_triggered=True)
 
     async def handle(task):
+        agent = Agent("Support", model=agents.OpenAIChatCompletionsModel("scripted", AsyncOpenAI()))
         with pytest.raises(agents.OutputGuardrailTripwireTriggered):
-            await run_durably(task, "blocked", agents.Agent("Support", output_guardrails=[refuse]), "help", stream=True)
-        return (await run_durably(task, "support", agents.Agent("Support"), "help", stream=True)).final_output
+            await run_durably(task, "blocked", agent.clone(output_guardrails=[refuse]), "help", stream=True)
+        return (await run_durably(task, "support", agent, "help", stream=True)).final_output
 
     assert await ticket.finish(handle) == "done"
     assert [(chunk.step, chunk.value) for chunk in ticket.coord.stream(ticket.id)] == [("support/model-1", "done")]
@@ -330,7 +331,10 @@ async def test_a_reply_that_a_guardrail_rejects_is_reset(llm, ticket):
 async def test_a_reply_that_does_not_fit_the_output_type_is_reset(llm, ticket, monkeypatch):
     replies = ["{", '{"response": 7}']
     monkeypatch.setattr("model.final_text", lambda _: replies[len(llm.requests) - 1])
-    handler = run(output_type=int, stream=True)
+
+    async def handler(task):
+        agent = Agent("Support", model=agents.OpenAIChatCompletionsModel("scripted", AsyncOpenAI()), output_type=int)
+        return (await run_durably(task, "support", agent, "help", stream=True)).final_output
 
     assert (await work_once(handler)).retried == 1
     assert await ticket.finish(handler) == 7

@@ -13,6 +13,7 @@ from pydantic_ai import Agent, ApprovalRequired, FunctionToolset, ModelRetry, Ru
 from pydantic_ai.capabilities import Hooks, Instrumentation, LocalWorkspace, ModelFallback
 from pydantic_ai.exceptions import RetryModelRequest, UsageLimitExceeded
 from pydantic_ai.mcp import MCPToolset
+from pydantic_ai.messages import ModelMessage
 from pydantic_ai.models.function import FunctionModel
 from pydantic_ai.models.instrumented import InstrumentationSettings
 from shop import call, effects, look_up, record, refund, work_once
@@ -213,8 +214,9 @@ async def test_a_retry_stays_within_the_usage_limit(llm, ticket):
     llm.scripts["help"] = [call("research")] * 5
     handler = run(Agent(MODEL, tools=[research]), usage_limits=UsageLimits(request_limit=4))
     for _ in range(2):
-        assert (await work_once(handler)).retried == 1
+        assert "UsageLimitExceeded" in await ticket.fail(handler)
         assert len(llm.requests) == 4
+        ticket.coord.retry_task(ticket.id)
 
 
 @async_test
@@ -325,3 +327,14 @@ async def test_a_handler_can_still_catch_a_permanent_error(llm, ticket):
             return "too long"
 
     assert await ticket.finish(handle) == "too long"
+
+
+@async_test
+async def test_a_section_can_return_a_runs_messages(llm, ticket):
+    async def ask(task) -> list[ModelMessage]:
+        result = await Agent(MODEL, tools=[look_up]).run("help", capabilities=[Durable(task, "support")])
+        return result.all_messages()
+
+    llm.scripts["help"] = [call("look_up")]
+    messages = await ticket.finish(lambda task: task.section("turn", ask, task))
+    assert messages[-1].text == "done"

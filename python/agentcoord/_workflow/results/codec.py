@@ -2,7 +2,7 @@
 
 A plain result, which JSON doesn't change, is saved as it is, and comes back as decoded JSON, whatever its function
 declares. Any other result is labelled with the name of its class, so that a replay can tell the two apart. A label only
-ever selects one of the types that the program has declared, or one of `_STANDARD_TYPES`.
+ever selects one of the types that the program has declared, or one of `STANDARD_TYPES`.
 """
 
 from __future__ import annotations
@@ -11,10 +11,7 @@ import inspect
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import date, datetime, time, timedelta
-from decimal import Decimal
 from typing import Any
-from uuid import UUID
 
 from ... import _json, _native
 from ..._typed import providers
@@ -22,14 +19,11 @@ from ..._typed.changes import Change, is_pure_json, list_changes
 from ..._typed.classes import get_label
 from ..._typed.decoding import check_type
 from ..._typed.plain import SCALARS
-from ..._typed.restoring import Shape, read_with_shape
+from ..._typed.restoring import STANDARD_TYPES, Shape, read_with_shape
 from ..._typed.trailer import encode_trailer, find_shape
 from ...errors import InvalidInput
 from .annotations import find_return_type, list_members, list_type_arguments
 from .changes import Required, describe_missing, list_required, warn_about_changes
-
-# Functions such as `datetime.now` and `uuid4` have no annotations at run time.
-_STANDARD_TYPES = (bytes, date, datetime, Decimal, time, timedelta, UUID)
 
 # The label of a step whose function has returned, but whose result couldn't be stored.
 _LOST = "(lost)"
@@ -150,7 +144,8 @@ class ResultCodec:
 
     def _read(self, label: str | None, plain: object, shape: Shape) -> Any:
         hints = list_type_arguments([*self.args, *self.kwargs.values()])
-        return read_with_shape(self._choose_type(label), "its saved result", plain, shape, hints)
+        cls = self._choose_type(label)
+        return read_with_shape(cls, "its saved result", plain, shape, hints, is_exact=self.cls is None)
 
     def _require_types(self, result: object, required: Required) -> None:
         if self.cls is not None and required:
@@ -160,7 +155,7 @@ class ResultCodec:
         if missing := describe_missing(result, required):
             raise TypeError(
                 f"its result has {missing}, which its type doesn't restore; declare the exact type, as in "
-                "`-> dict[int, Decimal]`, or ask for the JSON with `task.step_as(dict, ...)`"
+                "`-> dict[int, str]`, or ask for the JSON with `task.step_as(dict, ...)`"
             )
 
     def _find_type(self) -> object:
@@ -175,7 +170,8 @@ class ResultCodec:
         declared = self._find_type()
         is_unknown = self.cls is None and declared in (Any, object)
 
-        candidates = _STANDARD_TYPES if is_unknown else list_members(declared)
+        # Functions such as `datetime.now` and `uuid4` have no annotations at run time.
+        candidates = STANDARD_TYPES if is_unknown else list_members(declared)
         matches = [cls for cls in candidates if get_label(cls) == label]
         if len(matches) == 1:
             return matches[0]
