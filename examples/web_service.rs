@@ -50,7 +50,7 @@ pub(crate) async fn main() -> anyhow::Result<()> {
     let address = listener.local_addr()?;
     let server = axum::serve(listener, app).with_graceful_shutdown(shutdown_signal()?);
     let worker = coord.worker("orders").concurrency(8).until(shutdown_signal()?);
-    let worker = worker.grace(Duration::from_secs(20)).run(fulfill);
+    let worker = worker.run(fulfill);
     println!("Listening on {address}");
 
     // Close the session last, because requests and handlers need it to finish.

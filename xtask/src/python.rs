@@ -105,7 +105,16 @@ pub(crate) const SUPPORT_PAGE: Suite = Suite {
 
 /// The recipes for Django, Flask and FastAPI. One of their tests needs Chromium.
 pub(crate) const WEB: Suite = Suite {
-    packages: &["django", "flask-sqlalchemy", "gunicorn", "psycopg[binary]", "selenium"],
+    packages: &[
+        "django",
+        "fastapi-cli",
+        "flask-sqlalchemy",
+        "gunicorn",
+        "psycopg[binary]",
+        "pyuwsgi",
+        "selenium",
+        "uvicorn-worker",
+    ],
     programs: &[
         NGINX,
         Program {

@@ -5,6 +5,7 @@ mod batches;
 mod concurrency;
 mod failures;
 mod first_runs;
+mod handover;
 mod messages;
 mod oracle;
 mod sections;
