@@ -137,6 +137,21 @@ def test_creating_a_workspace_in_the_home_directory_is_logged(home, tmp_path, mo
     assert count_warnings(directory="/") == 1
 
 
+def test_session_keeps_its_tasks_after_git_init_or_says_where_they_are(home, caplog):
+    directories = [home, home / "billing"]
+    for directory in directories:
+        directory.mkdir(exist_ok=True)
+        with CoordinationClient.session("web", directory=directory) as coord:
+            coord.create_task(directory.name)
+    subprocess.run(["git", "init", "--quiet"], check=True)
+
+    for directory in directories:
+        assert "git init" not in caplog.text
+        with CoordinationClient.session("worker", directory=directory) as coord:
+            assert [task.title for task in coord.tasks.list()] == ["shop"]
+    assert "from before `git init`" in caplog.text
+
+
 def test_durability_is_checked(home, monkeypatch):
     with pytest.raises(InvalidInput, match="process, power"):
         CoordinationClient.session("heron", durability="full")

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use agentcoord::backend::{Connection, Durability, ProcessLifetime, Store};
 use agentcoord::core::boxed;
-use agentcoord::settings::Settings;
+use agentcoord::settings::{Channel, Settings};
 use agentcoord_util::environment::Environment;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
@@ -169,6 +169,12 @@ impl Invocation {
         connection.record_retention(&self.settings);
         self.report_if_copied(&connection);
         for advisory in connection.advisories().await {
+            self.report(&Notice::Workspace(advisory));
+        }
+        // A hook wouldn't show this, so it doesn't spend time on looking.
+        if self.reporter.channel() == Channel::Terminal
+            && let Some(advisory) = self.settings.find_tasks_before_git()
+        {
             self.report(&Notice::Workspace(advisory));
         }
 

@@ -167,7 +167,8 @@ impl Workspace {
     }
 }
 
-fn state_dir_outside_git(directory: &Path, state_home: &Path) -> PathBuf {
+/// Returns the state directory of a directory that isn't in a repository.
+pub(crate) fn state_dir_outside_git(directory: &Path, state_home: &Path) -> PathBuf {
     let hash = agentcoord_core::op::sha256(directory.as_os_str().as_encoded_bytes());
     state_home.join(STATE_DIR_NAME).join(&hash[..16])
 }

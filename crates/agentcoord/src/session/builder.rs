@@ -25,7 +25,7 @@ use super::options::ConnectionOptions;
 use super::{BuilderFuture, CoordinationClient, HeldLocks, Session, Standing};
 use crate::approval::approver::Approvers;
 use crate::backend::config::{BackendChoice, Durability};
-use crate::backend::connection::Connection;
+use crate::backend::connection::{Connection, warn_once};
 use crate::backend::host::machine_name;
 
 /// Builds a session. Await it to open the session.
@@ -232,6 +232,9 @@ impl SessionBuilder {
         let (config, settings) = self.options.over_settings()?;
         let connection = Connection::for_session(config).await?;
         connection.record_retention(&settings);
+        if let Some(advisory) = settings.find_tasks_before_git() {
+            warn_once(&advisory.to_string());
+        }
 
         // A program that cron starts here would queue tasks that its application's workers never see.
         if settings.is_in_home_or_root()

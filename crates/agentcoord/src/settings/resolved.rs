@@ -24,8 +24,10 @@ use super::temporary_state::find_temporary_state_dir;
 use super::trust::Trust;
 use crate::approval::approver::{Approvers, KeyList};
 use crate::backend::config::{BackendChoice, Config, Durability};
+use crate::backend::connection::Advisory;
+use crate::backend::host::left_behind::has_unfinished_tasks;
 use crate::backend::host::naming;
-use crate::paths::workspace::Workspace;
+use crate::paths::workspace::{Workspace, state_dir_outside_git};
 
 /// What hooks do about an edit to a file that another agent has locked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -358,6 +360,17 @@ impl Settings {
     pub(crate) fn is_in_home_or_root(&self) -> bool {
         let is_home = || self.environment.home().and_then(|home| real(&home).ok()).as_ref() == Some(&self.cwd);
         self.discovered.is_some() && (self.cwd.parent().is_none() || is_home())
+    }
+
+    /// Points to the tasks that the working directory had before `git init`, if the repository has another workspace.
+    #[must_use]
+    pub fn find_tasks_before_git(&self) -> Option<Advisory> {
+        self.discovered.as_ref()?.git_dir.as_ref()?;
+        let state_dir = state_dir_outside_git(&self.cwd, &self.environment.state_home()?);
+
+        // A workspace that's no longer used mustn't get in the way if it can't be read.
+        let has_tasks = state_dir != self.state_dir && has_unfinished_tasks(&state_dir).unwrap_or(false);
+        has_tasks.then_some(Advisory::BeforeGit { state_dir })
     }
 
     /// The backend to pass to a command that's given this workspace's namespace. A name alone would make a private

@@ -95,6 +95,21 @@ fn git_init_in_a_parent_directory_keeps_the_workspace() {
 }
 
 #[test]
+fn directory_that_joins_another_workspace_says_where_its_tasks_are() {
+    let machine = Repository::new();
+    let [parent, app] = ["shop", "shop/app"].map(|name| machine.outside_git(name));
+    app.data(&["tasks", "add", "Refund"]);
+    parent.git(&["init", "--quiet"]);
+    assert_tasks(&parent, 0);
+
+    let said = app.run(&["tasks"]);
+    let (_, advice) = said.stderr.split_once("AGENTCOORD_STATE_DIR=").expect(&said.stderr);
+    let earlier = app.clone().variable("AGENTCOORD_STATE_DIR", advice.trim());
+    earlier.data(&["tasks", "cancel", "1"]);
+    assert_eq!(app.run(&["locks"]).stderr, "");
+}
+
+#[test]
 fn git_init_keeps_the_default_namespace_on_a_shared_server() {
     let machine = Repository::new();
     let server = RedisServer::start();

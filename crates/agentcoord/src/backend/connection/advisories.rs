@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use agentcoord_core::{Result, boxed};
@@ -33,6 +34,8 @@ pub enum Advisory {
     Neighbor { url: String, neighbor: ActiveNamespace },
     /// The namespace is new here, and the directory has tasks in another one.
     LeftBehind(LeftBehind),
+    /// The directory has tasks from before it joined a repository that has another workspace.
+    BeforeGit { state_dir: PathBuf },
     /// The server doesn't have a workspace that this machine has seen there.
     Lost { url: String, namespace: String },
 }
@@ -62,6 +65,12 @@ impl fmt::Display for Advisory {
                  tasks, give every program the same namespace (AGENTCOORD_NAMESPACE=shared)"
             ),
             Self::LeftBehind(tasks) => tasks.fmt(f),
+            Self::BeforeGit { state_dir } => write!(
+                f,
+                "this directory has unfinished tasks in its workspace from before `git init`; to finish or cancel \
+                 them, set AGENTCOORD_STATE_DIR={}",
+                state_dir.display()
+            ),
             Self::Lost { url, namespace } => write!(
                 f,
                 "the namespace `{namespace}` disappeared from {url}, so its earlier data was lost or deleted"
@@ -132,8 +141,6 @@ impl Connection {
     /// Logs the advisories and the server's risks as warnings, each once per process.
     #[boxed]
     pub(crate) async fn log_advisories(&self) {
-        static LOGGED: PerProcess<Mutex<BTreeSet<String>>> = PerProcess::new();
-
         let advisories = self.advisories().await.into_iter().chain(self.loss_advisory());
         let mut warnings: Vec<String> = advisories.map(|advisory| advisory.to_string()).collect();
         if let Ok(opened) = self.opened().await {
@@ -144,10 +151,17 @@ impl Connection {
         }
 
         for warning in warnings {
-            if LOGGED.get_or_init(Mutex::default).lock().insert(warning.clone()) {
-                tracing::warn!("{warning}");
-            }
+            warn_once(&warning);
         }
+    }
+}
+
+/// Logs a warning, unless this process already has.
+pub(crate) fn warn_once(warning: &str) {
+    static LOGGED: PerProcess<Mutex<BTreeSet<String>>> = PerProcess::new();
+
+    if LOGGED.get_or_init(Mutex::default).lock().insert(warning.to_owned()) {
+        tracing::warn!("{warning}");
     }
 }
 

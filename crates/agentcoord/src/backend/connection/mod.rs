@@ -40,6 +40,7 @@ use std::time::{Duration, Instant};
 
 pub(crate) use acquire::{FinishResult, UnreadClaim};
 pub use advisories::Advisory;
+pub(crate) use advisories::warn_once;
 use agentcoord_core::engine::{Channel, EngineKind};
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::{Disposition, Error, Result, boxed};

@@ -1,11 +1,12 @@
-//! Finds the tasks that a directory leaves behind when it's given another namespace.
+//! Finds the tasks that a directory leaves behind when it's given another namespace, or joins a repository.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use agentcoord_core::engine::Engine;
+use agentcoord_core::record::Counts;
 use agentcoord_core::{Result, boxed};
-use agentcoord_fs::{ModeEngine, Namespace};
+use agentcoord_fs::{ModeEngine, Namespace, StateDir};
 
 use super::Host;
 use super::servers::{is_shared, remembers};
@@ -66,8 +67,7 @@ pub(crate) async fn find_left_behind(host: &Host) -> Result<Option<LeftBehind>> 
             state = current;
         }
 
-        let counts = state.counts;
-        let tasks = counts.blocked + counts.scheduled + counts.pending + counts.claimed + counts.in_progress;
+        let tasks = count_unfinished(&state.counts);
         if tasks > 0 {
             return Ok(Some(LeftBehind {
                 tasks,
@@ -77,4 +77,26 @@ pub(crate) async fn find_left_behind(host: &Host) -> Result<Option<LeftBehind>> 
         }
     }
     Ok(None)
+}
+
+/// Returns whether SQLite has unfinished tasks in the state directory at `path`, if there is one.
+pub(crate) fn has_unfinished_tasks(path: &Path) -> Result<bool> {
+    if !StateDir::exists(path) {
+        return Ok(false);
+    }
+
+    let state_dir = StateDir::open(path)?;
+    for name in state_dir.namespaces()? {
+        let namespace = Namespace::open(&state_dir, &name)?;
+        if namespace.mode_row()?.is_some_and(|row| !is_shared(&row))
+            && count_unfinished(&namespace.open_reader()?.state()?.counts) > 0
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn count_unfinished(counts: &Counts) -> i64 {
+    counts.blocked + counts.scheduled + counts.pending + counts.claimed + counts.in_progress
 }
