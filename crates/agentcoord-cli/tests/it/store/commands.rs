@@ -79,10 +79,10 @@ fn shared_workspace_is_not_created_on_a_server_that_evicts() {
     let server = RedisServer::start_with(&RedisServer::binaries()[0], &["--maxmemory", "100mb"]);
     let set_policy = |policy: &str| server.command(&["CONFIG", "SET", "maxmemory-policy", policy]);
     let (fresh, local) = (Repository::new(), Repository::new());
-    local.bare().data(&["tasks", "add", "From SQLite"]);
+    let on_sqlite = local.bare().variable("AGENTCOORD_NAMESPACE", "shared");
+    on_sqlite.data(&["tasks", "add", "From SQLite"]);
     let terminal = fresh.on_redis(&server.url());
-    let moving = local.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
-    let moving = moving.variable("AGENTCOORD_BACKEND", "redis");
+    let moving = local.on_redis(&server.url());
     let has_incident = || terminal.data(&["inbox"]).to_string().contains("redis_evicts");
 
     set_policy("allkeys-lru");
@@ -94,7 +94,7 @@ fn shared_workspace_is_not_created_on_a_server_that_evicts() {
         assert!(stderr.contains("can't create a shared workspace"), "{stderr}");
         assert!(stderr.contains("`maxmemory-policy noeviction`"), "{stderr}");
     }
-    assert_eq!(local.bare().data(&["tasks"])["items"][0]["title"], "From SQLite");
+    assert_eq!(on_sqlite.data(&["tasks"])["items"][0]["title"], "From SQLite");
 
     set_policy("volatile-lru");
     terminal.data(&["tasks", "add", "First"]);
