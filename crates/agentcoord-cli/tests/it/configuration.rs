@@ -193,5 +193,7 @@ fn fake_repository_in_a_parent_directory_is_ignored() {
 
     std::fs::remove_dir_all(shared.join(".git")).unwrap();
     std::fs::write(shared.join(".git"), "gitdir: nowhere\n").unwrap();
+    terminal.run(&["tasks"]).assert_exit(5, "a person must approve");
+    std::fs::remove_dir_all(shared.join(".agentcoord")).unwrap();
     terminal.run(&["tasks"]).assert_exit(5, "this directory has used");
 }

@@ -53,10 +53,11 @@ fn copied_repository_shares_no_state_with_the_original() {
 }
 
 #[test]
-fn copy_cannot_join_the_originals_namespace() {
+fn copy_cannot_join_the_originals_private_namespace() {
     let server = RedisServer::start();
     let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
+    let terminal = terminal.variable("AGENTCOORD_BACKEND", "fallback");
     let original = terminal.variable("AGENTCOORD_NAMESPACE", "shop");
     let destination = repository.root().with_file_name("copy");
 

@@ -19,6 +19,11 @@ fn assert_tasks(terminal: &Terminal, count: u64) {
     assert_eq!(terminal.data(&["tasks"])["total"], count);
 }
 
+fn cancel_first_task(terminal: &Terminal) {
+    let ids = terminal.run(&["-o", "id", "tasks"]).expect_success();
+    terminal.data(&["tasks", "cancel", ids.trim()]);
+}
+
 fn commit(terminal: &Terminal) {
     let identity = ["-c", "user.name=Ann", "-c", "user.email=ann@example.org"];
     terminal.git(&[&identity[..], &["commit", "--quiet", "--allow-empty", "-m", "Start"]].concat());
@@ -105,7 +110,7 @@ fn directory_that_joins_another_workspace_says_where_its_tasks_are() {
     let said = app.run(&["tasks"]);
     let (_, advice) = said.stderr.split_once("AGENTCOORD_STATE_DIR=").expect(&said.stderr);
     let earlier = app.clone().variable("AGENTCOORD_STATE_DIR", advice.trim());
-    earlier.data(&["tasks", "cancel", "1"]);
+    cancel_first_task(&earlier);
     assert_eq!(app.run(&["locks"]).stderr, "");
 }
 
@@ -157,7 +162,7 @@ fn move_to_a_newly_named_namespace_is_refused_while_tasks_would_stay_behind() {
         named.run(&["tasks"]).assert_exit(0, "1 unfinished task");
         named.run(&["store", "use", "redis"]).assert_exit(5, place);
 
-        earlier.data(&["tasks", "cancel", "1"]);
+        cancel_first_task(&earlier);
         named.data(&["store", "use", "redis"]);
     }
 }

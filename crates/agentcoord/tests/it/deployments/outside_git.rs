@@ -55,3 +55,25 @@ async fn raw_request_creates_the_workspace_too() {
 
     assert_eq!(store.state().await.unwrap().counts.pending, 1);
 }
+
+#[tokio::test]
+async fn session_follows_the_settings_unless_its_workspace_is_temporary() {
+    let server = RedisServer::start();
+    let dir = TempDir::new().unwrap();
+    let url = server.url();
+    let environment = Environment::fixed([
+        ("XDG_STATE_HOME", dir.path().to_str().unwrap()),
+        ("REDIS_URL", url.as_str()),
+        ("AGENTCOORD_NAMESPACE", "shop"),
+    ]);
+
+    let session = CoordinationClient::session("worker").dir(dir.path());
+    let coord = session.environment(environment).await.unwrap();
+    assert_eq!(coord.connection().namespace(), "shop");
+    assert_eq!(coord.store().await.unwrap().kind().word(), "redis");
+
+    let workspace = agentcoord::testing::TempWorkspace::new().unwrap();
+    std::fs::create_dir(workspace.path().join(".agentcoord")).unwrap();
+    std::fs::write(workspace.path().join(".agentcoord/config.toml"), "namespace = ").unwrap();
+    workspace.session("test").await.unwrap();
+}
