@@ -228,8 +228,8 @@ def _check_class(name: str, written: str, value: Any, declared: Members, plain: 
         warn_once(f"{written} comes back as {label}, because the type that it's read as has no {written}")
     elif len(classes) > 1:
         # A tag identifies a class even after it has been renamed.
-        has_tag = Literal in {get_origin(member) for field in fields.keys() & stored for member in fields[field]}
-        if not has_tag or _list_rivals(value, declared, plain):
+        origins: set[object] = {get_origin(member) for field in fields.keys() & stored for member in fields[field]}
+        if Literal not in origins or _list_rivals(value, declared, plain):
             _refuse(name, f"has a {written}, which isn't in the union that it's read as", "add that class to the union")
 
 

@@ -150,6 +150,20 @@ async def test_a_lost_claim_stops_the_agent(chat, llm, ticket, coord):
 
 
 @async_test
+async def test_a_tool_that_finds_its_task_lost_stops_the_agent(chat, llm, ticket, coord):
+    async def handle(task):
+        async def report(order: str) -> None:
+            coord.cancel_task(ticket.id)
+            await task.progress("Looking")
+
+        await chat(report, refund).ask(task, "support", "help")
+
+    llm.scripts["help"] = [call("report"), call("refund")]
+    assert (await work_once(handle)).lost == 1
+    assert len(llm.requests) == 1 and not effects()
+
+
+@async_test
 async def test_a_failed_model_call_is_retried_without_the_tools(chat, llm, ticket):
     def unplug(order: str) -> str:
         llm.refusal = (503, {"x-should-retry": "false"}, {"message": "overloaded"})

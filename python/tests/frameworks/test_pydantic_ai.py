@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from agentcoord import Fatal
 from agentcoord.frameworks.pydantic_ai import Durable
 from clients import async_test
 from opentelemetry.sdk.metrics import MeterProvider
@@ -11,7 +12,7 @@ from opentelemetry.sdk.trace import TracerProvider
 from pydantic import BaseModel
 from pydantic_ai import Agent, ApprovalRequired, FunctionToolset, ModelRetry, RunContext, Tool, UsageLimits, UserError
 from pydantic_ai.capabilities import Hooks, Instrumentation, LocalWorkspace, ModelFallback
-from pydantic_ai.exceptions import RetryModelRequest, UsageLimitExceeded
+from pydantic_ai.exceptions import RetryModelRequest, UnexpectedModelBehavior, UsageLimitExceeded
 from pydantic_ai.mcp import MCPToolset
 from pydantic_ai.messages import ModelMessage
 from pydantic_ai.models.function import FunctionModel
@@ -338,3 +339,24 @@ async def test_a_section_can_return_a_runs_messages(llm, ticket):
     llm.scripts["help"] = [call("look_up")]
     messages = await ticket.finish(lambda task: task.section("turn", ask, task))
     assert messages[-1].text == "done"
+
+
+@async_test
+async def test_a_retry_resets_what_was_streamed_before_a_rejected_reply(ticket):
+    greetings = ["Hi", "Hello"]
+
+    async def reply(messages, info):
+        yield "not a number"
+
+    async def handle(task):
+        await task.step("greet", lambda: task.emit(greetings.pop(0)))
+        if greetings:
+            agent = Agent(FunctionModel(stream_function=reply), output_type=int, retries=0)
+            with pytest.raises(UnexpectedModelBehavior):
+                await agent.run("help", capabilities=[Durable(task, "support", stream=True)])
+            raise Fatal("no answer")
+
+    await ticket.fail(handle)
+    ticket.coord.retry_task(ticket.id, from_step="greet")
+    await work_once(handle)
+    assert [chunk.value for chunk in ticket.coord.stream(ticket.id)] == ["Hello"]
