@@ -156,7 +156,7 @@ def test_durability_is_checked(home, monkeypatch):
     with pytest.raises(InvalidInput, match="process, power"):
         CoordinationClient.session("heron", durability="full")
     monkeypatch.setenv("AGENTCOORD_DURABILITY", "full")
-    with pytest.raises(InvalidInput, match="process, power"):
+    with pytest.raises(InvalidInput, match="set by AGENTCOORD_DURABILITY"):
         CoordinationClient.session("heron")
 
 
