@@ -332,7 +332,8 @@ impl From<NewTask> for TaskRecord {
 /// - `a_guarded_old_key_refuses_different_content`.
 /// - `a_definitions_key_only_covers_its_name_and_payload`.
 /// - `a_rerun_frees_the_key_of_a_finished_task`.
-/// - `a_rerun_replaces_a_task_whose_dependency_is_lost`.
+/// - `a_rerun_replaces_a_task_whose_dependency_is_lost`; `a_request_with_other_dependencies_replaces_a_rerun`.
+/// - `a_cancelled_successors_cleanup_waits_for_the_predecessor`; `a_waiting_cleanup_does_not_hold_its_group`.
 /// - `queued_reruns_merge_until_the_first_claim`; `a_merge_keeps_the_earliest_start_time`.
 /// - `a_request_for_other_work_is_not_merged`.
 /// - `a_successor_waits_for_any_ending_and_its_cleanup`.

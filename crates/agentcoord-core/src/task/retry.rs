@@ -84,6 +84,7 @@ impl Verb for FailTask {
 /// - `a_plain_retry_never_follows_a_cleanup`; `a_plain_retry_never_follows_a_reaction`.
 /// - `a_retry_never_revives_a_subtask_that_was_undone`; `a_subtask_is_not_retried_after_its_parents_cleanup`.
 /// - `a_superseded_task_is_never_retried`.
+/// - `continuing_a_parked_task_only_reopens_the_refused_wait`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RedriveTask {
     /// The task's ID, as the user typed it.

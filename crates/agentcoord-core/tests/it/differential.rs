@@ -34,6 +34,7 @@ fn derived_rows_match_the_records() {
             report.late_steps > 0 && report.merges > 0 && report.successions > 0,
             "{report:?}"
         );
+        assert!(report.parked > 0 && report.refused_retries > 0, "{report:?}");
 
         for (verb, done) in report.verbs {
             *successes.entry(verb).or_default() += done;

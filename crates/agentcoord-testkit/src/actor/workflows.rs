@@ -3,9 +3,9 @@
 use agentcoord_core::approval::{ApprovalStatus, RequestApproval};
 use agentcoord_core::ids::Id;
 use agentcoord_core::op::Verb;
-use agentcoord_core::task::{ClaimRef, CreateTasks, NewTask, TaskChanged, TaskStatus, WaitCause};
+use agentcoord_core::task::{ClaimRef, CreateTasks, FailTask, NewTask, RedriveTask, TaskChanged, TaskStatus, WaitCause};
 use agentcoord_core::workflow::{
-    AskApproval, ParkTask, RestartTask, SaveStep, SavedStep, SpawnSubtasks, StepKind, Wait,
+    AskApproval, CallLogRecord, ParkTask, RestartTask, SaveCallLog, SaveStep, SavedStep, SpawnSubtasks, StepKind, Wait,
 };
 use agentcoord_core::{Result, limits};
 
@@ -34,6 +34,10 @@ impl TestClient {
             id: task.record.id,
             claim,
         }
+    }
+
+    pub(crate) async fn resume(&self, key: &str) -> Result<TaskChanged> {
+        self.run(RedriveTask::resuming(key.to_owned())).await
     }
 
     pub(crate) async fn restart(&self, key: &str) -> Result<TaskChanged> {
@@ -148,6 +152,26 @@ impl Run<'_> {
     /// Fails the task without a retry.
     pub(crate) async fn fail(&self) {
         self.client.fail(&self.claim, "no luck", false).await.expect("claimed");
+    }
+
+    /// Stores a change to the call log.
+    pub(crate) async fn edit_log(&self, edit: impl FnOnce(&mut CallLogRecord)) {
+        let mut log = self.client.store().call_log(&self.id).await.expect("readable");
+        log.revision += 1;
+        edit(&mut log);
+        let request = SaveCallLog::new(self.id.clone(), self.claim.token, log, "{}".to_owned());
+        self.client.run(request).await.expect("claimed");
+    }
+
+    /// Ends the run as a replay does when it refuses a call, and returns the task's status.
+    pub(crate) async fn refuse(&self, call: &str) -> TaskStatus {
+        self.edit_log(|log| log.refused_call = Some(call.to_owned())).await;
+        let reason = format!("`{call}` has changed");
+        let request = FailTask {
+            is_refusal: true,
+            ..FailTask::new(self.claim.key.clone(), self.claim.token, reason, false, "{}".to_owned())
+        };
+        self.client.run(request).await.expect("claimed").status
     }
 
     pub(crate) async fn steps(&self) -> Vec<SavedStep> {

@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use agentcoord_core::op::Verb;
-use agentcoord_core::task::{CreateTasks, EditTask, NewTask, TaskStatus};
+use agentcoord_core::task::{Claim, CreateTasks, EditTask, NewTask, TaskStatus};
 
 use super::history::{PRUNE_ALL, prune};
 use crate::actor::{Scene, TestClient, assert_invalid, expect_claimed};
@@ -204,4 +204,65 @@ pub async fn a_rerun_replaces_a_task_whose_dependency_is_lost(scene: Scene) {
     let new = submit().await;
     assert_eq!(scene.count_with_status(&old, TaskStatus::Cancelled).await, 3);
     assert_eq!(ada.drain().await, new);
+}
+
+/// Checks each ending of the predecessor, while that still needs its turn in the group.
+pub async fn a_cancelled_successors_cleanup_waits_for_the_predecessor(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    for completes in [true, false] {
+        let in_group = |version| index(version).key(format!("file-{completes}")).group("files").cleanup(TAG);
+        let first = ada.create(in_group(1)).await;
+        ada.release_task(&ada.claim().await).await.expect("claimed");
+        let second = ada.create(in_group(2)).await;
+        ada.cancel(&second, None).await.expect("blocked");
+        let other = ada.create(NewTask::titled("Other").group("files")).await;
+
+        let run = ada.start_run(&first).await;
+        assert!(matches!(ada.try_claim(&[TAG]).await, Claim::Nothing { .. }));
+        if completes {
+            run.complete().await;
+        } else {
+            run.fail().await;
+            complete_cleanup(&ada).await;
+        }
+
+        assert_eq!(scene.status(&other).await, TaskStatus::Blocked);
+        complete_cleanup(&ada).await;
+        assert_eq!(ada.drain().await, [other]);
+    }
+}
+
+/// Checks that a waiting cleanup doesn't keep its predecessor from getting a place.
+pub async fn a_waiting_cleanup_does_not_hold_its_group(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let front = ada.create(NewTask::titled("Front").group("files")).await;
+    let first = ada.create(index(1).group("files")).await;
+    // Other tags keep it from being merged.
+    let second = ada.create(index(2).group("files").tag("large").cleanup(TAG)).await;
+    ada.cancel(&second, None).await.expect("blocked");
+
+    assert_eq!(ada.drain().await, [front, first]);
+    complete_cleanup(&ada).await;
+}
+
+/// Checks that waiting for a predecessor doesn't count as a dependency that was asked for.
+pub async fn a_request_with_other_dependencies_replaces_a_rerun(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let download = ada.create(NewTask::titled("Download").tag("download")).await;
+    let after = |version, key: &String| {
+        let mut task = index(version);
+        task.depends_on.push(key.clone());
+        task
+    };
+    let running = ada.create(index(1)).await;
+    ada.start_run(&running).await;
+
+    let mut last = ada.create(after(2, &download)).await;
+    assert_eq!(ada.create(after(3, &download)).await, last);
+    for request in [index(4), after(5, &running), index(6)] {
+        let next = ada.create(request).await;
+        assert_eq!(scene.status(&last).await, TaskStatus::Cancelled);
+        last = next;
+    }
+    assert_eq!(ada.create(index(7)).await, last);
 }

@@ -1,7 +1,7 @@
 //! Random groups, pauses and other options of tasks.
 
 use agentcoord_core::task::{
-    CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, PauseTasks, ResumeTasks, SweepTasks,
+    CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, PauseTasks, RedriveTask, ResumeTasks, SweepTasks,
     TaskScope, TaskStatus, VacateTask,
 };
 use agentcoord_core::workflow::{SaveStep, StepKind};
@@ -79,6 +79,15 @@ impl Generator {
 
     /// Queues a rerun under one of a few keys, or moves one of those tasks along. Other requests rarely meet in one key.
     pub(super) fn rerun_request(&mut self) -> Request {
+        if self.random.one_in(10) {
+            let tasks = self.known.cleanups.tasks.iter();
+            let stopped = Vec::from_iter(tasks.filter(|(_, task)| task.title == RERUN_TITLE && task.status.is_retriable()));
+            if let Some(key) = self.random.pick(&stopped).map(|&(key, _)| key.clone()) {
+                let actor = self.mostly_human(10);
+                return self.encode(actor, RedriveTask::new(key));
+            }
+        }
+
         let tasks = self.known.cleanups.tasks.iter();
         let unfinished = Vec::from_iter(tasks.filter(|(_, task)| task.title == RERUN_TITLE && !task.status.is_final()));
         let chosen = self

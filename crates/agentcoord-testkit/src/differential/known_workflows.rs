@@ -29,6 +29,8 @@ pub(super) struct Workflows {
     /// How many waits each verb has ended.
     pub(super) ended_waits: BTreeMap<String, usize>,
     pub(super) pruned_steps: usize,
+    pub(super) parked: BTreeSet<String>,
+    pub(super) refused_retries: usize,
 }
 
 impl Workflows {
@@ -52,6 +54,9 @@ impl Workflows {
         let task: TaskRecord = decode(&image.record, "task").expect("a task");
         if earlier.is_some_and(|earlier| earlier.facts().wait().is_some()) && task.facts().wait().is_none() {
             *self.ended_waits.entry(verb.to_owned()).or_default() += 1;
+        }
+        if task.facts().is_parked() {
+            self.parked.insert(image.key.clone());
         }
         if verb == ParkTask::NAME {
             self.started_waits.remove(task.id.as_str());

@@ -99,6 +99,10 @@ pub struct Report {
     pub merges: usize,
     /// How many have had one queued behind them.
     pub successions: usize,
+    /// How many tasks were parked.
+    pub parked: usize,
+    /// How many retries were refused because of undone or outdated work.
+    pub refused_retries: usize,
     /// The last commit sequence number.
     pub csn: u64,
     /// The number of records at the end.
@@ -214,6 +218,8 @@ where
         late_steps: generator.known.late_steps,
         merges: generator.known.cleanups.merged.len(),
         successions: generator.known.cleanups.succeeded.len(),
+        parked: generator.known.workflows.parked.len(),
+        refused_retries: generator.known.workflows.refused_retries,
         csn,
         records,
     })
@@ -241,6 +247,7 @@ async fn send_to_both(comparison: &Comparison, encoded: Request, generator: &mut
     }
 
     let is_accepted = expected_text.starts_with("Done");
+    generator.known.workflows.refused_retries += usize::from(expected_text.contains("UnsafeRetry"));
     generator.record_response(encoded, &expected.unwrap_or_default());
     Ok(is_accepted)
 }

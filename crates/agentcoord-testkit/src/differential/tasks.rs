@@ -162,7 +162,7 @@ impl Generator {
             reason: "no luck".to_owned(),
             retry,
             chance,
-            is_refusal: false,
+            is_refusal: !retry && chance.is_multiple_of(4),
             audit: "{\"decision_type\":\"dead_letter\"}".to_owned(),
         };
         (body, actor)
@@ -360,7 +360,8 @@ impl Generator {
             34..38 => {
                 let actor = self.pick_actor();
                 let key = self.pick_task();
-                self.encode(actor, RedriveTask::new(key))
+                let resume = key.ends_with(['0', '1', '2']);
+                self.encode(actor, RedriveTask { key, resume })
             }
             38..42 => self.turn(),
             42..45 => self.update(),

@@ -18,6 +18,7 @@ use agentcoord_core::workflow::{
     SpawnSubtasks, StepKind, StoredKind, Wait,
 };
 
+use super::flow::CLEANUP_TAG;
 use super::known_workflows::{StartedWait, TAG};
 use super::operations::{Generator, Request};
 use crate::actor::vote;
@@ -63,7 +64,9 @@ impl Generator {
                 },
             ),
             _ => {
-                let tasks = self.new_workflows(1);
+                let mut tasks = self.new_workflows(1);
+                let has_cleanup = tasks[0].id.as_str().as_bytes()[29].is_multiple_of(2);
+                tasks[0].options_mut().cleanup = has_cleanup.then(|| CLEANUP_TAG.to_owned());
                 self.encode(actor, CreateTasks::new(tasks))
             }
         }
@@ -115,14 +118,15 @@ impl Generator {
             .pick_workflow(|task| task.facts().wait().is_some())
             .map(|(key, _)| key);
         let stopped = self
-            .pick_workflow(|task| task.status.is_retriable())
+            .pick_workflow(|task| task.status.is_retriable() || task.facts().is_parked())
             .map(|(key, _)| key);
         let any = self.pick_workflow(|_| true).map(|(key, _)| key);
 
         Some(match self.random.below(32) {
             0..3 => self.encode(actor, CancelTask::new(waiting?, None)),
             3 => self.encode(actor, CancelTask::new(any?, None)),
-            4..8 => self.encode(actor, RedriveTask::new(stopped?)),
+            4..7 | 19..21 => self.encode(actor, RedriveTask::new(stopped?)),
+            7 | 21 => self.encode(actor, RedriveTask::resuming(stopped?)),
             8..10 => self.encode(actor, RestartTask { key: waiting? }),
             10 => self.encode(actor, RestartTask { key: stopped? }),
             11 => self.encode(actor, RestartTask { key: any? }),
@@ -181,6 +185,7 @@ impl Generator {
         let audit = "{\"decision_type\":\"dead_letter\"}".to_owned();
         let body = FailTask {
             chance: 0,
+            is_refusal: token.0.is_multiple_of(2),
             ..FailTask::new(key, token, "no luck".to_owned(), self.random.one_in(3), audit)
         };
         self.encode(actor, body)
@@ -203,6 +208,8 @@ impl Generator {
         body.log.warnings = self.pick_step_names();
         // Drawing another number would change every later request of a seed.
         body.log.has_stream = body.log.revision > 1;
+        body.log.reaction = body.log.warnings.get(1).cloned();
+        body.log.refused_call = body.log.warnings.first().cloned();
         self.encode(handler.actor, body)
     }
 
