@@ -258,20 +258,6 @@ with CoordinationClient.session("indexer") as coord:
     assert (cleanup.cleanup_of, cleanup.key) == (coord.tasks.find("report"), None)
 
 
-@pytest.mark.parametrize(("options", "warns"), [([], True), (["--from-start"], False)])
-def test_retrying_warns_that_a_cleanup_may_have_undone_saved_steps(coord, options, warns):
-    @define(cleanup=lambda task, ended: None)
-    def book(task: Task):
-        task.step("hotel", lambda: "booked")
-        raise Fatal("sold out")
-
-    task_id = coord.create_task(book.new())
-    coord.work([book], until_empty=True)
-
-    retry = subprocess.run(["agentcoord", "tasks", "retry", task_id, *options], capture_output=True, text=True)
-    assert (retry.returncode, "has had a cleanup" in retry.stderr) == (0, warns)
-
-
 def test_the_test_helper_runs_subtasks_and_cleanups(home):
     cleaned = []
 

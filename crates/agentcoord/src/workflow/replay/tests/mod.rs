@@ -21,7 +21,7 @@ const ROWS: &[Row] = &[
     ("Other steps are still running", "+a drain a/b c", "A A/B suspended"),
     ("A Rust handler ignores", "a a b", "A fatal(…twice…) fatal(…twice…)"),
     ("A later run passes other", "subtasks:w | subtasks:w", "w"),
-    ("It's retried by hand", "no:w a error:w ended", "W A Retry(…a retry asks for `w` again…) ended=w"),
+    ("It's retried by hand", "no:w a error:w ended", "W A Retry(…`a` has run since `w` ended…) ended=w"),
     ("It's retried from a step", "a b c | from:b | a b c", "a B C"),
     ("It's retried from a step", "a b! c b | from:b | a b c", "a B C"),
     ("It's retried from a step", "a +b b/c! +b/d b/d/e -b/d -b | from:b | a +b b/c +b/d b/d/e", "a B B/C B/D B/D/E"),
