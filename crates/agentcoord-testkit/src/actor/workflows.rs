@@ -3,7 +3,9 @@
 use agentcoord_core::approval::{ApprovalStatus, RequestApproval};
 use agentcoord_core::ids::Id;
 use agentcoord_core::op::Verb;
-use agentcoord_core::task::{ClaimRef, CreateTasks, FailTask, NewTask, RedriveTask, TaskChanged, TaskStatus, WaitCause};
+use agentcoord_core::task::{
+    ClaimRef, CreateTasks, FailTask, NewTask, RedriveTask, TaskChanged, TaskStatus, WaitCause,
+};
 use agentcoord_core::workflow::{
     AskApproval, CallLogRecord, ParkTask, RestartTask, SaveCallLog, SaveStep, SavedStep, SpawnSubtasks, StepKind, Wait,
 };

@@ -37,7 +37,11 @@ pub async fn a_refusal_parks_the_task_instead_of_cleaning_up(scene: Scene) {
     assert_eq!(list_parked(&scene).await, [key.as_str()]);
 
     for (resumes, accepted) in [(true, Some("pay")), (false, None)] {
-        let retried = if resumes { bob.resume(&key).await } else { bob.redrive(&key).await };
+        let retried = if resumes {
+            bob.resume(&key).await
+        } else {
+            bob.redrive(&key).await
+        };
         assert_eq!(retried.expect("parked").status, TaskStatus::Pending);
         assert!(list_parked(&scene).await.is_empty());
         let log = scene.store().call_log(&run.id).await.expect("readable");
@@ -105,7 +109,11 @@ pub async fn a_parked_task_keeps_its_turn_and_its_key(scene: Scene) {
     assert_eq!(ada.drain().await, tenant[1..]);
 
     for task in scene.store().parked_tasks().await.expect("readable") {
-        let expected = if task.id == first { (Some("chat"), Some(successor.as_str())) } else { (None, None) };
+        let expected = if task.id == first {
+            (Some("chat"), Some(successor.as_str()))
+        } else {
+            (None, None)
+        };
         assert_eq!((task.group.as_deref(), task.successor.as_deref()), expected);
     }
     ada.redrive(&first).await.expect("parked");

@@ -210,7 +210,12 @@ pub async fn a_rerun_replaces_a_task_whose_dependency_is_lost(scene: Scene) {
 pub async fn a_cancelled_successors_cleanup_waits_for_the_predecessor(scene: Scene) {
     let ada = scene.agent("ada").await;
     for completes in [true, false] {
-        let in_group = |version| index(version).key(format!("file-{completes}")).group("files").cleanup(TAG);
+        let in_group = |version| {
+            index(version)
+                .key(format!("file-{completes}"))
+                .group("files")
+                .cleanup(TAG)
+        };
         let first = ada.create(in_group(1)).await;
         ada.release_task(&ada.claim().await).await.expect("claimed");
         let second = ada.create(in_group(2)).await;

@@ -283,3 +283,29 @@ fn long_texts_in_a_payload_are_shown_once_and_nothing_is_dropped() {
         ],
     );
 }
+
+#[test]
+fn the_dashboard_offers_each_way_to_retry_after_a_cleanup() {
+    let service = Service::start();
+    let report = NewTask::titled("Tides").tag("report").cleanup("report.cleanup");
+    let created = service.client.create_task(report.payload(0).unwrap());
+    let id = service.runtime.block_on(async { created.await }).unwrap().key;
+    service.wait_for_request(&id);
+    let server = Server::start(&service.person, &[]);
+    let url = format!("/tasks/{id}");
+
+    for (action, keeps_draft) in [("resume", true), ("from step", false), ("from start", false)] {
+        service.person.data(&["tasks", "cancel", &id]);
+        assert_contains(&server.get(&url).body, &[&format!("data-action=\"{action}\"")]);
+        if keeps_draft {
+            let refused = server.post(&url, &json!({"action": "try again"}));
+            assert_contains(&refused.body, &["a cleanup may have undone"]);
+        }
+
+        let reply = server.post(&url, &json!({"action": action, "text": "draft"}));
+        assert_eq!(reply.status, 200, "{}", reply.body);
+        let task = service.person.data(&["tasks", "show", &id]).to_string();
+        assert_eq!(task.contains("Draft 1"), keeps_draft, "{task}");
+        assert_eq!(task.contains("\"research\""), action != "from start", "{task}");
+    }
+}
