@@ -1,8 +1,8 @@
 //! Random groups, pauses and other options of tasks.
 
 use agentcoord_core::task::{
-    CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, PauseTasks, RedriveTask, ResumeTasks, SweepTasks,
-    TaskScope, TaskStatus, VacateTask,
+    CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, PauseTasks, RedriveTask, ResumeTasks,
+    SweepTasks, TaskScope, TaskStatus, VacateTask,
 };
 use agentcoord_core::workflow::{SaveStep, StepKind};
 
@@ -81,7 +81,8 @@ impl Generator {
     pub(super) fn rerun_request(&mut self) -> Request {
         if self.random.one_in(10) {
             let tasks = self.known.cleanups.tasks.iter();
-            let stopped = Vec::from_iter(tasks.filter(|(_, task)| task.title == RERUN_TITLE && task.status.is_retriable()));
+            let stopped =
+                Vec::from_iter(tasks.filter(|(_, task)| task.title == RERUN_TITLE && task.status.is_retriable()));
             if let Some(key) = self.random.pick(&stopped).map(|&(key, _)| key.clone()) {
                 let actor = self.mostly_human(10);
                 return self.encode(actor, RedriveTask::new(key));

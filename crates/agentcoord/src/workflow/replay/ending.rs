@@ -85,7 +85,8 @@ impl Replay {
         self.history.set_ended_by(steps.iter().chain(&waits).cloned().collect());
 
         let reaction = self.find_reacting_step(&waits);
-        self.history.set_reaction(reaction.clone());
+        let undo = self.find_undo(&failure).map(|(_, undo, _)| undo.to_owned());
+        self.history.set_reaction(reaction.clone().or(undo));
         if let Some(mistake) = self.find_undo_mistake(&failure) {
             self.history.forget_unsettled();
             return mistake;
@@ -137,16 +138,25 @@ impl Replay {
         })
     }
 
-    /// Looks for a step that has reacted to the escaped error, and so may have undone what a retry will skip.
-    fn find_undo_mistake(&self, failure: &Failure) -> Option<Failure> {
+    /// Looks for a step that has reacted to the escaped error, and so may have undone what a retry will skip. Returns the
+    /// step that failed, that step, and the one to go back to.
+    fn find_undo(&self, failure: &Failure) -> Option<(&str, &str, &str)> {
         let (step, (undo, poller)) = self.history.find_reaction(failure.causes())?;
         // In concurrent Rust, the next step may just as well be another branch's.
         let is_evidence = *poller == Poller::Python || self.open.concurrent_scopes.is_empty();
-        if !is_evidence || !failure.is_retry() {
+        if !is_evidence {
+            return None;
+        }
+        Some((step, undo, self.history.find_work_before(undo)?))
+    }
+
+    /// Refuses an automatic retry after such a step, unless a person has said that it undoes nothing.
+    fn find_undo_mistake(&self, failure: &Failure) -> Option<Failure> {
+        let (step, undo, undone) = self.find_undo(failure)?;
+        if !failure.is_retry() || self.history.accepted_call() == Some(undo) {
             return None;
         }
 
-        let undone = self.history.find_work_before(undo)?;
         let reason = format!(
             "the error of step `{step}` escaped after step `{undo}` had run. If `{undo}` undid an earlier step, a retry \
              wouldn't repeat that step, so raise a fatal error instead, and go back to it, as in {}. If it only logs or \
