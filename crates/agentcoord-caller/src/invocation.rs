@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use agentcoord::backend::{Connection, Durability, ProcessLifetime, Store};
 use agentcoord::core::boxed;
+use agentcoord::core::ids::Token;
 use agentcoord::settings::{Channel, Settings};
 use agentcoord_util::environment::Environment;
 use tokio::sync::OnceCell;
@@ -66,6 +67,12 @@ impl Invocation {
     /// The environment that the command or hook runs in.
     pub fn environment(&self) -> &Environment {
         self.settings.environment()
+    }
+
+    /// Whether the `locks run` around this command holds this lock. Releasing it would have the command stopped.
+    pub fn runs_under(&self, lock: Token) -> bool {
+        let exported = |connection: &Connection| choose_lock(None, connection.namespace(), self.environment()).ok()?;
+        self.existing_connection().and_then(exported) == Some(lock)
     }
 
     pub(crate) fn is_hook(&self) -> bool {

@@ -8,7 +8,7 @@ use agentcoord::core::lock::{Lock, LockPath, ReleaseLock};
 use agentcoord::core::owner::Owner;
 use agentcoord::internal::Spelling;
 use agentcoord::{Error, Noun};
-use agentcoord_caller::{Invocation, LockOwner};
+use agentcoord_caller::{Invocation, LockOwner, ScriptLocks};
 use agentcoord_git::{Checkout, RepoPath};
 
 use super::path_map::PathMapper;
@@ -71,12 +71,19 @@ impl<'a> AgentLocks<'a> {
     #[boxed]
     async fn release_matching(&self, matches: &(dyn Fn(&LockPath) -> bool + Sync)) -> Result<Vec<String>> {
         let connection = self.invocation.connection().await?;
+        let scripts = ScriptLocks::new(self.invocation.settings());
+        let actor = self.owner.actor();
         // An agent can have two locks on one file.
         let mut released = BTreeSet::new();
 
         for lock in self.list().await? {
-            let paths: Vec<LockPath> = lock.paths.iter().filter(|path| matches(path)).cloned().collect();
-            if paths.is_empty() {
+            let mut paths: Vec<LockPath> = lock.paths.iter().filter(|path| matches(path)).cloned().collect();
+            let is_explicit = !is_automatic(&lock);
+            if is_explicit {
+                let in_use = scripts.spare(&actor, &paths);
+                paths.retain(|path| !in_use.contains(path));
+            }
+            if paths.is_empty() || self.invocation.runs_under(lock.number) {
                 continue;
             }
 
@@ -84,8 +91,13 @@ impl<'a> AgentLocks<'a> {
                 number: lock.number,
                 paths,
             };
-            match connection.run(&self.owner.actor(), request).await {
-                Ok(outcome) => released.extend(outcome.paths.iter().map(ToString::to_string)),
+            match connection.run(&actor, request).await {
+                Ok(outcome) => {
+                    if is_explicit {
+                        scripts.forget(&actor, &outcome.paths);
+                    }
+                    released.extend(outcome.paths.iter().map(ToString::to_string));
+                }
                 // The lock has expired in the meantime.
                 Err(Error::Stale { noun: Noun::Lock, .. }) => {}
                 Err(error) => return Err(error.into()),

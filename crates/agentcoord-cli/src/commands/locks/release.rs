@@ -39,7 +39,7 @@ async fn release_selected(context: &Context, selector: &LockSelector) -> Result<
     let mut selection = selector.resolve(context).await?;
     let kept = spare_uncommitted(&mut selection.locks, selector, &committed_locks(context).await?);
     let scripts = ScriptLocks::new(context.settings());
-    let in_use = spare_other_scripts(&mut selection.locks, &scripts);
+    let in_use = spare_locks_in_use(context, &mut selection.locks, &scripts);
 
     let connection = context.connection().await?;
     let release = async |selected: &SelectedLock| {
@@ -67,7 +67,7 @@ async fn release_selected(context: &Context, selector: &LockSelector) -> Result<
     });
     let still_used = in_use
         .iter()
-        .map(|path| format!("kept the lock on {path}, which another script is using"));
+        .map(|path| format!("kept the lock on {path}, which a running command is using"));
     let lines = freed.chain(still_locked).chain(still_used).collect();
 
     let released = Vec::from_iter(released);
@@ -106,8 +106,8 @@ fn spare_uncommitted(
     kept
 }
 
-/// Deselects the paths that the agent's other scripts are using, and returns them.
-fn spare_other_scripts(locks: &mut Vec<SelectedLock>, scripts: &ScriptLocks) -> BTreeSet<String> {
+/// Deselects the paths that the agent's other scripts or the enclosing `locks run` are using, and returns them.
+fn spare_locks_in_use(context: &Context, locks: &mut Vec<SelectedLock>, scripts: &ScriptLocks) -> BTreeSet<String> {
     let mut in_use = BTreeSet::new();
 
     locks.retain_mut(|selected| {
@@ -115,7 +115,11 @@ fn spare_other_scripts(locks: &mut Vec<SelectedLock>, scripts: &ScriptLocks) -> 
         if selected.automatic.is_some() || selected.paths.is_empty() {
             return true;
         }
-        let spared = scripts.spare(&selected.actor, &selected.paths);
+        let spared = if context.invocation().runs_under(selected.number) {
+            selected.paths.clone()
+        } else {
+            scripts.spare(&selected.actor, &selected.paths)
+        };
 
         in_use.extend(spared.iter().map(ToString::to_string));
         selected.paths.retain(|path| !spared.contains(path));

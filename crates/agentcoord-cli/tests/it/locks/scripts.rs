@@ -98,7 +98,7 @@ fn script_neither_gets_nor_releases_the_lock_of_another_running_script() {
         second.run(
             "locks release --all",
             0,
-            "kept the lock on src/, which another script is using",
+            "kept the lock on src/, which a running command is using",
         );
         second.run("locks acquire --any src/a b", 0, "locked b");
 
@@ -176,6 +176,33 @@ fn shared_lock_lasts_until_its_last_script_releases_it() {
     second.run("locks acquire a --shared", 0, "a");
     first.run("locks release a", 0, "kept the lock on a");
     second.run("locks release a", 0, "released a");
+}
+
+#[test]
+fn commit_leaves_the_lock_of_another_running_script() {
+    let repository = Repository::init();
+    let terminal = repository.terminal().agent("ann");
+    let [mut first, mut second] = [Script::start(&terminal), Script::start(&terminal)];
+    first.run("locks acquire a", 0, "locked a");
+
+    repository.write("a", "changed");
+    second.run("commit -m Change", 0, "committed");
+    second.run("locks acquire a", 4, "another command");
+}
+
+#[test]
+fn command_that_commits_or_releases_everything_keeps_the_lock_that_it_runs_under() {
+    let repository = Repository::init();
+    let terminal = repository.terminal().with_binary_on_path().agent("ann");
+    let script = "echo changed >a && agentcoord commit -m Change && agentcoord locks release --all && \
+                  agentcoord locks verify a --token $AGENTCOORD_FENCING_TOKEN";
+
+    let output = terminal.run(&["locks", "run", "a", "--", "sh", "-c", script]);
+    assert!(
+        output.exit == 0 && !output.stderr.contains("was lost"),
+        "{}",
+        output.text()
+    );
 }
 
 #[test]

@@ -119,7 +119,7 @@ fn message_about_a_failed_task_has_its_title() {
         .agent("ann")
         .data(&["tasks", "fail", id.trim(), "--no-retry", "--reason", "no key"]);
 
-    assert_eq!(ntfy.message("no key")["title"], "Rotate the keys: failed (repo)");
+    assert_eq!(ntfy.message("has failed")["title"], "Rotate the keys: failed (repo)");
 }
 
 #[test]
