@@ -57,7 +57,7 @@ def test_a_reworded_title_parks_the_orders_until_the_deploy_is_undone(coord, age
     shop = Shop()
     first, _ = park_orders(coord, shop, 2)
     assert shop.log == ["charge"] * 2
-    assert "parked" in agentcoord("tasks", "show", first)
+    assert "the task is parked for a person" in agentcoord("tasks", "show", first)
     assert "tasks retry --tag checkout" in agentcoord("inbox")
 
     assert len(coord.retry_tasks(tag="checkout")) == 2
@@ -66,12 +66,12 @@ def test_a_reworded_title_parks_the_orders_until_the_deploy_is_undone(coord, age
     assert "parked" not in agentcoord("inbox")
 
 
-def test_a_parked_order_asks_again_if_the_new_title_stays(coord):
+def test_a_parked_order_can_ask_again_if_the_new_title_stays(coord):
     shop = Shop()
     [task_id] = park_orders(coord, shop)
     new = shop.release(title="Ship this order?")
 
-    coord.retry_task(task_id)
+    coord.retry_task(task_id, from_step="review")
     drain(coord, new)
     assert shop.log == ["charge"]
     decide(coord, "approve")
@@ -267,3 +267,17 @@ def test_a_saga_that_has_undone_a_step_only_continues_by_choice(coord, is_fatal)
     coord.retry_task(task_id, resume=True)
     coord.work([trip], until_done=True)
     assert (booked, coord.tasks.get(task_id).status) == (["flight"], "completed")
+
+
+def test_a_rejection_stands_when_a_parked_task_continues(coord):
+    shop = Shop()
+    old = shop.release(title="Ship it?")
+    task_id = coord.create_task(old.new())
+    drain(coord, old)
+    decide(coord, "reject")
+    drain(coord, shop.release())
+    assert shop.log == ["charge"]
+
+    coord.retry_task(task_id)
+    drain(coord, old)
+    assert (shop.log, coord.approvals.list(status="pending")) == (["charge", "refund"], [])

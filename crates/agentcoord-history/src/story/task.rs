@@ -98,6 +98,7 @@ impl TaskChange<'_> {
             TaskStatus::Dead => "and the task is dead: it has run out of attempts",
             TaskStatus::Failed => "and gave up",
             TaskStatus::Cancelled => "and the task was then cancelled",
+            _ if self.task.facts().is_parked() => "and the task is parked for a person",
             _ => "so the task will be tried again",
         };
 
@@ -148,10 +149,6 @@ impl TaskChange<'_> {
             // Anyone's request may continue a long list of cancellations. The error says who asked for them.
             TaskState::Cancelled => Entry::new(self.event.at, NOBODY, Kind::Failure, "It was cancelled").quoting(error),
             TaskState::Failed | TaskState::Dead => self.entry(Kind::Failure, "gave up").quoting(error),
-
-            TaskState::Blocked if self.task.facts().is_parked() => {
-                self.entry(Kind::Failure, "parked it").quoting(error)
-            }
 
             // In the remaining states, the task is waiting for its next attempt.
             _ if before.status.is_final() || before.facts().is_parked() => self.routine_entry("retried it"),

@@ -160,7 +160,7 @@ fn find_outcome(
         (Some(failure), status) => {
             let result = TaskResult::Failed {
                 reason: failure.reason.clone(),
-                will_retry: !status.is_final(),
+                will_retry: !status.is_final() && !task.facts().is_parked(),
             };
             (&failure.name, result)
         }
