@@ -16,4 +16,4 @@ with CoordinationClient.session("heron") as coord:
     goal = "Add a /health endpoint"
     coord.create_task(plan.new(goal, key=goal, rerun=True))  # Reuses this goal's task if it's unfinished.
     print("To approve the plan, run `agentcoord approve` in another terminal.")
-    coord.work([plan], until_done=True, strict=True)
+    coord.work([plan], until_done=True)

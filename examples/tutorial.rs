@@ -28,7 +28,7 @@ async fn reply(task: Arc<Task>, question: String) -> Result<String, Failure> {
 async fn main() -> agentcoord::Result<()> {
     let coord = CoordinationClient::session("support").await?;
     let routes = Routes::new().route(REPLY, reply);
-    coord.worker([]).strict().run_routes(routes).await?;
+    coord.worker([]).run_routes(routes).await?;
     coord.close().await
 }
 

@@ -70,7 +70,7 @@ async def write_post(task: Task) -> str:
 async def main(topic: str) -> None:
     async with CoordinationClient.session("writer") as coord:
         post = await coord.create_task(topic, tags="post", key=topic)
-        await coord.work(write_post, "post", until_done=True, strict=True)
+        await coord.work(write_post, "post", until_done=True)
         print((await coord.wait_task(post)).result())
 
 

@@ -48,4 +48,4 @@ def publish(task: Task) -> str:
 
 with CoordinationClient.session("publisher") as coord:
     logging.info("ready as %s", coord.name)
-    coord.work(publish, concurrency=4, strict=True)
+    coord.work(publish, concurrency=4)

@@ -59,7 +59,7 @@ def talk(coord: CoordinationClient, chat_id: str) -> None:
 def main() -> None:
     stop = Event()
     with CoordinationClient.session("support") as coord, ThreadPoolExecutor() as pool:
-        worker = pool.submit(coord.work, support, "support", until=stop, strict=True)
+        worker = pool.submit(coord.work, support, "support", until=stop)
         try:
             talk(coord, open_chat(coord))
         except (EOFError, KeyboardInterrupt):

@@ -97,7 +97,7 @@ def main() -> None:
         server = ThreadingHTTPServer(("127.0.0.1", port), partial(Handler, coord))
         Thread(target=server.serve_forever, daemon=True).start()
         print(f"Open http://127.0.0.1:{port}", flush=True)
-        coord.work(support, "support", concurrency=8, strict=True)
+        coord.work(support, "support", concurrency=8)
 
 
 if __name__ == "__main__":

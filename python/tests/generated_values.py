@@ -204,4 +204,4 @@ def check_and_return(task):
 
 if __name__ == "__main__":
     with CoordinationClient.session("reader") as coord:
-        coord.work(check_and_return, until_empty=True, strict=True)
+        coord.work(check_and_return, until_empty=True)

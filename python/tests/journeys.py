@@ -50,6 +50,6 @@ class Service:
 
 
 async def work_until_done(handler, **options):
-    """Runs a strict asyncio worker until every task has finished."""
+    """Runs an asyncio worker until every task has finished."""
     async with aio.CoordinationClient.session("asyncio") as coord:
-        await asyncio.wait_for(coord.work(handler, until_done=True, strict=True, **options), PATIENCE)
+        await asyncio.wait_for(coord.work(handler, until_done=True, **options), PATIENCE)

@@ -117,14 +117,14 @@ def test_its_own_error_fails_the_attempt(coord, client, around):
 @waiting_handlers
 def test_its_own_error_after_a_wait_fails_the_attempt_and_the_next_one_waits(coord, handler, caplog):
     task_id = coord.create_task("chat", backoff=0.001)
-    run_once(coord, handler, around=fail_on_exit, strict=True)
+    run_once(coord, handler, around=fail_on_exit)
     assert len(coord.tasks.get(task_id).failed_attempts) == 1
     assert "the database is down" in caplog.text
 
-    run_once(coord, handler, strict=True)
+    run_once(coord, handler)
     assert coord.tasks.get(task_id).waiting_for.kind == "receive"
     coord.send_to_task(task_id, "Hello")
-    run_once(coord, handler, strict=True)
+    run_once(coord, handler)
     assert coord.wait_task(task_id).result() == "Hello"
 
 
@@ -133,12 +133,12 @@ def test_a_retry_after_its_own_error_asks_for_approval_only_once(coord):
         return task.approval("publish", "Publish it").status
 
     task_id = coord.create_task("post", backoff=0.001)
-    run_once(coord, publish, around=fail_on_exit, strict=True)
-    run_once(coord, publish, strict=True)
+    run_once(coord, publish, around=fail_on_exit)
+    run_once(coord, publish)
 
     [request] = coord.approvals.list()
     coord.approvals.vote(request.id, "approve", by="ada")
-    run_once(coord, publish, strict=True)
+    run_once(coord, publish)
     assert coord.wait_task(task_id).result() == "approved"
 
 

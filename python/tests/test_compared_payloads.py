@@ -51,7 +51,7 @@ def test_a_list_of_subtasks_ignores_the_same_fields(coord):
             def report(task: Task, release=release):
                 task.subtasks("mails", ["Plain", NewTask("Answer", payload=release)])
 
-            coord.work(report, "report", limit=1, strict=True)
+            coord.work(report, "report", limit=1)
             coord.work(lambda task: None, until_empty=True, limit=2)
 
         outcome = coord.wait_task(task_id)

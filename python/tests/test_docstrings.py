@@ -84,6 +84,6 @@ def test_the_example_handler_completes_its_task(coord, client, name):
     task_id = coord.create_task("Energy")
     coord.send_to_task(task_id, "Why?")
 
-    finish(coord, handler, task_id, strict=True)
+    finish(coord, handler, task_id)
 
     assert coord.wait_task(task_id).result().isupper()

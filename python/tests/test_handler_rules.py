@@ -74,13 +74,13 @@ def load_trip(version, service, *, is_sold_out=False):
     )
 
 
-def test_a_retry_skips_a_step_that_was_undone(coord):
+def test_an_error_that_escapes_after_an_undo_is_not_retried(coord):
     service = Service(flight=1)
-    assert finish(coord, load_trip("wrong", service)).status == "completed"
-    assert service.calls == ["hotel", "flight", "cancel", "flight"]
+    assert finish(coord, load_trip("wrong", service)).status == "failed"
+    assert service.calls == ["hotel", "flight", "cancel"]
 
     service = Service(flight=1)
-    assert finish(coord, load_trip("right", service), strict=True).status == "completed"
+    assert finish(coord, load_trip("right", service)).status == "completed"
     assert service.calls == ["hotel", "flight", "flight"]
 
 
@@ -90,7 +90,7 @@ def test_a_trip_that_was_undone_stays_undone(coord):
 
     task_id = coord.create_task("trip", backoff=0.001)
     for _ in range(2):
-        assert finish(coord, book_trip, task_id, strict=True).error == "the flight is sold out"
+        assert finish(coord, book_trip, task_id).error == "the flight is sold out"
         assert service.calls == ["hotel", "flight", "cancel", "cancel"]
         coord.retry_task(task_id)
 
@@ -121,5 +121,5 @@ def test_a_wait_under_a_lock_fails_the_task(coord):
     assert (task.status, service.calls) == ("failed", [])
     assert "lock" in task.error
 
-    task = finish(coord, load(6, "right", update_prices=lambda: service("update")), strict=True)
+    task = finish(coord, load(6, "right", update_prices=lambda: service("update")))
     assert (task.status, service.calls) == ("completed", ["update"])

@@ -68,7 +68,7 @@ async def test_concurrent_steps_stream_under_their_own_names(workspace):
 
     async with aio.CoordinationClient.session("amber") as coord:
         task_id = await coord.create_task("count")
-        chunks, _ = await asyncio.gather(read(coord, task_id), coord.work(handle, until_done=True, strict=True))
+        chunks, _ = await asyncio.gather(read(coord, task_id), coord.work(handle, until_done=True))
 
     for name in ["left", "right"]:
         assert [value for step, value in chunks if step == name] == [0, 1, 2]

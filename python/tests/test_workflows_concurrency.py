@@ -1,6 +1,7 @@
 """Races, busy event loops and forgotten awaits. `test_workflows_oracle` covers concurrent handlers in general."""
 
 import asyncio
+import inspect
 import time
 from contextlib import suppress
 from unittest.mock import create_autospec
@@ -12,7 +13,7 @@ from operations import eventually
 
 pytestmark = [
     pytest.mark.parametrize("workspace", ["sqlite"], indirect=True),
-    pytest.mark.filterwarnings("ignore:coroutine .*approval.* was never awaited"),
+    pytest.mark.filterwarnings("ignore:coroutine .* was never awaited"),
 ]
 
 
@@ -65,9 +66,13 @@ async def undo_behind_a_shield(task):
 
 @pytest.mark.parametrize("handler", [undo_in_except, undo_in_a_branch, undo_in_an_inner_except, undo_behind_a_shield])
 def test_a_step_that_handles_an_escaping_error_is_a_suspected_undo(coord, handler):
-    task = run(coord, handler)
+    async def handle(task):
+        await task.step("hotel", int)
+        await handler(task)
+
+    task = run(coord, handle)
     assert task.status == "failed"
-    assert "`flight` escaped after step `undo`" in task.error and "cleanup" in task.error
+    assert "`flight` escaped after step `undo`" in task.error and "plain call" in task.error
 
 
 def test_trying_every_item_is_not_an_undo(coord):
@@ -87,6 +92,7 @@ def test_trying_every_item_is_not_an_undo(coord):
 
 def test_a_fatal_error_may_escape_after_an_undo(coord):
     async def handle(task):
+        await task.step("hotel", int)
         try:
             await task.step("flight", fail_at_first, task, Fatal)
         finally:
@@ -257,6 +263,45 @@ def test_a_forgotten_await_cannot_skip_an_approval(coord, forget):
     task = run(coord, handle)
     assert (task.status, task.attempt, task.note, refunds) == ("failed", 1, None, [])
     assert "`review` was never awaited" in task.error
+
+
+FORGOTTEN_CALLS = {
+    "step": ("forgotten", int),
+    "step_as": (int, "forgotten", int),
+    "section": ("forgotten", int),
+    "subtasks": ("forgotten", []),
+    "receive": ("forgotten",),
+    "receive_as": (int, "forgotten"),
+    "sleep": ("forgotten", 86_400),
+}
+
+
+@pytest.mark.parametrize("method", FORGOTTEN_CALLS)
+def test_a_forgotten_await_cannot_skip_any_other_call(coord, method):
+    deleted = []
+
+    async def handle(task):
+        assert inspect.iscoroutine(getattr(task, method)(*FORGOTTEN_CALLS[method]))
+        await task.step("delete", deleted.append, 1)
+
+    task = run(coord, handle)
+    assert (task.status, deleted) == ("failed", [])
+    assert "`forgotten` was never awaited" in task.error and f"`task.{method}(...)`" in task.error
+
+
+@pytest.mark.parametrize("has_step", [True, False])
+@pytest.mark.parametrize("start", [asyncio.gather, asyncio.create_task])
+def test_a_handler_cannot_go_on_while_another_task_has_its_approval(coord, start, has_step):
+    refunds = []
+
+    async def handle(task):
+        start(task.approval("review", "Refund $240"))
+        if has_step:
+            await task.step("refund", refunds.append, 240)
+
+    task = run(coord, handle)
+    assert (task.status, refunds, coord.approvals.list(status="pending")) == ("failed", [], [])
+    assert "`review` is undecided in another asyncio task" in task.error
 
 
 def test_a_forgotten_await_cannot_complete_a_claimed_task(coord):

@@ -127,7 +127,7 @@ def test_a_replayed_exception_is_like_the_original(coord, url, case):
             seen.append((type(error), str(error), inspect(error)))
         task.approval("go-on", "Go on")
 
-    task = finish(coord, handle, strict=True)
+    task = finish(coord, handle)
     assert (task.status, task.error, calls) == ("completed", None, [case])
     original, replayed = seen
     assert replayed == original
@@ -152,7 +152,7 @@ def test_no_api_key_reaches_storage(coord, home, url):
         task.approval("go-on", "Go on")
         task.step("escapes", functions[0])
 
-    assert "[redacted] is over its quota" in finish(coord, handle, strict=True).error
+    assert "[redacted] is over its quota" in finish(coord, handle).error
     # Closing the database in this process would drop SQLite's locks.
     stored = subprocess.check_output(["find", home.parent, "-type", "f", "-exec", "cat", "{}", "+"])
     assert b"HTTPStatusError" in stored
@@ -160,8 +160,7 @@ def test_no_api_key_reaches_storage(coord, home, url):
 
 
 @pytest.mark.parametrize("missing", ["class", "attribute"])
-@pytest.mark.parametrize(("strict", "verdict"), [(False, "approve"), (True, "approve"), (False, "reject")])
-def test_a_failure_that_cannot_be_rebuilt_is_repeated_or_refused(coord, missing, strict, verdict):
+def test_a_failure_that_cannot_be_rebuilt_is_refused(coord, missing):
     calls, classes = [], []
 
     def charge():
@@ -174,14 +173,17 @@ def test_a_failure_that_cannot_be_rebuilt_is_repeated_or_refused(coord, missing,
             task.step("charge", charge)
         except classes[-1] as error:
             assert not error.lock.locked()
-        with suppress(Denied):
-            task.approval("go-on", "Go on")
+        task.approval("go-on", "Go on")
 
-    task = finish(coord, handle, strict=strict, verdict=verdict)
-    if strict or verdict == "reject":
-        assert (task.status, len(calls)) == ("failed", 1) and "inside the step" in task.error
-    else:
-        assert (task.status, task.attempt, len(calls)) == ("completed", 1, 2) and "runs again" in task.warnings[0]
+    def fixed(task):
+        with suppress(Declined):
+            task.step("charge", charge)
+
+    task = finish(coord, handle)
+    assert (task.status, len(calls)) == ("failed", 1) and "inside the step" in task.error
+    if missing == "attribute":
+        coord.retry_task(task.id)
+        assert (finish(coord, fixed, task.id).status, len(calls)) == ("completed", 1)
 
 
 def test_a_class_that_is_gone_is_not_replaced_by_its_namesake():
@@ -210,7 +212,7 @@ def test_a_withheld_header_does_not_read_as_absent(coord, url):
             error.response.headers.get("Set-Cookie")
         task.approval("go-on", "Go on")
 
-    assert "uses `Set-Cookie`" in finish(coord, handle, strict=True).error
+    assert "uses `Set-Cookie`" in finish(coord, handle).error
 
 
 def test_large_error_pages_do_not_fill_the_log(coord):
@@ -224,7 +226,7 @@ def test_large_error_pages_do_not_fill_the_log(coord):
                 assert error.response.status_code == 404
         task.approval("go-on", "Go on")
 
-    assert finish(coord, handle, strict=True).status == "completed"
+    assert finish(coord, handle).status == "completed"
 
 
 @pytest.mark.parametrize("name", [["this", "Error"], ["subprocess", "Popen"]])

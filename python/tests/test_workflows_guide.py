@@ -181,7 +181,7 @@ def test_a_message_stops_an_agent_between_turns(coord, is_stopped):
 
     run_agent = load("run_agent", NoMessage=NoMessage, ask_model=ask_model)
     task_id = coord.create_task(run_agent.new())
-    coord.work([run_agent], limit=1, strict=True)
+    coord.work([run_agent], limit=1)
     task = coord.tasks.get(task_id)
     assert (task.result, task.warnings) == (["Thinking"] * (2 if is_stopped else 6), [])
 

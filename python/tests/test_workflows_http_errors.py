@@ -129,7 +129,7 @@ def test_a_webhook_stays_out_of_a_tasks_error(coord, closed_port, monkeypatch):
         task.approval("go-on", "Go on")
         task.step("second", requests.post, webhook)
 
-    assert "with url: /[redacted] (" in finish(coord, handle, strict=True).error
+    assert "with url: /[redacted] (" in finish(coord, handle).error
 
 
 def test_the_audit_log_has_no_part_of_an_error(coord, agentcoord, url, closed_port):

@@ -59,14 +59,13 @@ def count_calls_per_try(events):
     return [Counter(name for name in calls.split() if name.startswith("step")) for calls in tries]
 
 
-def has_right_warnings(warnings, program, model):
-    """Only an undo, or a notifier that looks like one, may get a warning, unless a deploy has moved a call."""
+def has_right_warnings(warnings, program):
+    """No handler may get a warning, unless a deploy has moved a call."""
     # The list also has the advice for a retry by hand, and counts the unread messages.
-    allowed = ["escaped after", "ordinary retry", "a retry asks", "without receiving"]
+    allowed = ["ordinary retry", "a retry asks", "without receiving"]
     if any(kind in str(program) for kind in ("only_in", "swap_in")):
         allowed += ["in another order", "without reaching"]
-    others = [text for text in warnings if not any(part in text for part in allowed)]
-    return not others and any("escaped after" in text for text in warnings) == model.has_suspected_undo
+    return all(any(part in text for part in allowed) for text in warnings)
 
 
 def test_generated_handlers_behave_as_if_they_ran_straight_through(coord):
@@ -92,9 +91,10 @@ def test_generated_handlers_behave_as_if_they_ran_straight_through(coord):
         expected = (model.status, model.result, model.unread, count_calls_per_try(model.events))
         actual = (task.status, task.result, task.unread_messages, count_calls_per_try(read_events(task.id)))
         # Every fault of a step passes. Unless there's a message, this check doesn't rely on the model's rules.
-        is_hopeless = model.denials or model.has_failed_subtask or model.count("gave up")
+        is_hopeless = model.denials or model.has_failed_subtask or model.count("gave up") or model.has_suspected_undo
         must_recover = task.max_attempts > 3 and not is_hopeless and not model.has_kept_escaped_failure
-        is_right = actual == expected and has_right_warnings(task.warnings, programs[seed], model)
+        is_right = actual == expected and has_right_warnings(task.warnings, programs[seed])
+        is_right &= ("escaped after" in (task.error or "")) == model.has_suspected_undo
         if not is_right or (must_recover and task.status != "completed"):
             wrong.append(seed)
             print(f"seed {seed}: {programs[seed]}\nexpected {expected}\n but got {actual}")

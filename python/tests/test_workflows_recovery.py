@@ -111,9 +111,8 @@ def test_the_advice_after_a_replayed_failure_works(coord, agentcoord):
     assert (service.calls.count("optional"), len(coord.approvals.list())) == (1, 1)
 
 
-@pytest.mark.parametrize("strict", [False, True])
-@pytest.mark.parametrize("mistake", ["description differs", "list of subtasks", "its lock on", "undid", "reaching"])
-def test_a_likely_mistake_is_reported_or_refused(coord, agentcoord, caplog, mistake, strict):
+@pytest.mark.parametrize("mistake", ["description differs", "list of subtasks", "its lock on", "undid"])
+def test_a_mistake_stops_the_task_before_it_acts(coord, mistake):
     service, runs = Service(flight=1), itertools.count()
 
     def handle(task):
@@ -127,31 +126,35 @@ def test_a_likely_mistake_is_reported_or_refused(coord, agentcoord, caplog, mist
         elif mistake == "its lock on":
             with coord.lock_file("notes.txt"):
                 task.approval("edit", "Edit it")
-        elif mistake == "undid":
+        else:
+            service.step(task, "hotel")
             try:
                 service.step(task, "flight")
             except ConnectionError:
                 service.step(task, "undo")
                 raise
-        elif run == 0:
-            task.approval("review", "Review it")
         service.step(task, "act")
 
-    task = finish(coord, handle, strict=strict)
-    if strict and mistake != "reaching":
-        assert task.status == "failed" and mistake in task.error
-        coord.retry_task(task.id)
-        assert finish(coord, handle, task.id, strict=True).status == "failed"
-        assert "act" not in service.calls
-    else:
-        [warning] = task.warnings
-        assert task.status == "completed" and mistake in warning
-        # Whichever thread notices the warning first logs it.
-        assert eventually(lambda: caplog.text.count(warning)) == 1
-        assert mistake in " ".join(agentcoord("tasks", "show", task.id).split())
+    task = finish(coord, handle)
+    assert task.status == "failed" and mistake in task.error and f"agentcoord tasks retry {task.id}" in task.error
+    coord.retry_task(task.id, resume=True)
+    assert finish(coord, handle, task.id).status == "failed"
+    assert "act" not in service.calls
 
 
-def test_a_strict_worker_accepts_permits_and_a_pool_that_outlives_an_error(coord):
+def test_completing_without_a_wait_that_had_begun_gets_a_warning(coord, agentcoord, caplog):
+    task_id = coord.create_task("job")
+    run_once(coord, lambda task: task.approval("review", "Review it"))
+    task = finish(coord, lambda task: None, task_id)
+
+    [warning] = task.warnings
+    assert task.status == "completed" and "without reaching" in warning
+    # Whichever thread notices the warning first logs it.
+    assert eventually(lambda: caplog.text.count(warning)) == 1
+    assert "without reaching" in " ".join(agentcoord("tasks", "show", task.id).split())
+
+
+def test_a_worker_accepts_permits_and_a_pool_that_outlives_an_error(coord):
     service, is_running, has_finished = Service(first=1), threading.Event(), threading.Event()
 
     def handle(task):
@@ -164,7 +167,7 @@ def test_a_strict_worker_accepts_permits_and_a_pool_that_outlives_an_error(coord
             pool.submit(task.step, "next", has_finished.set)
         return first.result()
 
-    task = finish(coord, handle, strict=True)
+    task = finish(coord, handle)
     assert (task.result, task.warnings) == ("first 2", [])
 
 
@@ -195,7 +198,7 @@ def test_a_task_group_replays_what_had_succeeded_before_it_failed(coord):
         seen.append(len(booked))
         await task.approval("undo", "Cancel the rooms")
 
-    assert finish(coord, handle, strict=True).status == "completed"
+    assert finish(coord, handle).status == "completed"
     assert (seen, len(service.calls)) == ([5, 5], 7)
 
 
@@ -249,7 +252,7 @@ def test_a_replay_gets_concurrent_outcomes_in_their_first_order(coord, seed):
             if place % 4 == 0:
                 await task.approval(f"more-{place}", "Send some more")
 
-    task = finish(coord, handle, strict=True)
+    task = finish(coord, handle)
     assert (task.status, task.error, sorted(sent)) == ("completed", None, list(range(12)))
 
 
@@ -268,7 +271,7 @@ def test_steps_that_end_together_have_the_same_winner_in_a_replay(coord):
         winners.append([await race(task, number) for number in range(20)])
         await task.approval("review", "Go on")
 
-    task = finish(coord, handle, strict=True)
+    task = finish(coord, handle)
     assert (task.status, task.warnings, winners[1:]) == ("completed", [], winners[:1])
 
 
@@ -318,7 +321,7 @@ def test_a_shutdown_is_not_a_failure(coord):
 
     task_id = coord.create_task("job")
     asyncio.run(interrupt())
-    assert (finish(coord, handle, task_id, strict=True).status, service.calls) == ("completed", ["card"])
+    assert (finish(coord, handle, task_id).status, service.calls) == ("completed", ["card"])
 
 
 def test_a_failure_inside_another_step_is_retried_with_it(coord):

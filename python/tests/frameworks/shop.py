@@ -1,4 +1,4 @@
-"""A support agent on either framework, with a scripted model and a strict worker.
+"""A support agent on either framework, with a scripted model and a real worker.
 
 As a program, this is a worker that kills itself in its first refund: `python shop.py FRAMEWORK`.
 """
@@ -73,7 +73,7 @@ def answer_with(chat, **options):
 
 async def work_once(handler):
     async with aio.CoordinationClient.session("worker") as coord:
-        return await coord.work(handler, limit=1, strict=True)
+        return await coord.work(handler, limit=1)
 
 
 class Ticket:

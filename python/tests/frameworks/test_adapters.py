@@ -78,7 +78,7 @@ async def test_people_decide_each_gated_call_in_a_turn(chat, llm, ticket):
 async def test_an_expired_approval_is_a_denial(chat, llm, ticket):
     llm.scripts["help"] = [call("refund")]
     async with aio.CoordinationClient.session("worker") as worker:
-        await worker.work(answer_with(chat(gated=[refund]), approval_expires_in=1), until_done=True, strict=True)
+        await worker.work(answer_with(chat(gated=[refund]), approval_expires_in=1), until_done=True)
 
     assert llm.results["help"] == ["This call wasn't approved: expired"]
     assert effects() == []

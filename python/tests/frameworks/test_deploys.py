@@ -230,3 +230,24 @@ async def test_a_rejected_reply_is_asked_for_again_unless_the_handler_has_moved_
 async def test_rejected_replies_use_up_attempts(framework, llm, ticket):
     task = await work_until_idle(ticket, Release(framework).handle)
     assert (task.status, len(llm.requests)) == ("dead", 4 if framework == "pydantic-ai" else 3)
+
+
+@async_test
+async def test_a_step_inside_a_finished_run_is_not_taken_for_a_renamed_one(ticket, script):
+    async def handle(task, max_turns):
+        agent = pydantic_ai.Agent("openai-chat:scripted", tools=[refund, ship])
+
+        @agent.output_validator
+        async def audit(output: str) -> str:
+            await task.step("audit", record, "audited")
+            return output
+
+        limits = pydantic_ai.UsageLimits(request_limit=max_turns)
+        await agent.run("help", usage_limits=limits, capabilities=[Durable(task, "support")])
+        await task.approval("close", "Close the ticket")
+        await task.step("audit-again", record, "audited")
+
+    await work_once(lambda task: handle(task, 10))
+    ticket.vote()
+    await work_once(lambda task: handle(task, 1))
+    assert (ticket.outcome().is_completed, effects().count("audited")) == (True, 2)

@@ -42,7 +42,7 @@ class Engine:
                 outputs.append(error)
             raise Fatal("only a failed task can be run again")
 
-        await self.coord.work(handle, limit=1, strict=True)
+        await self.coord.work(handle, limit=1)
         steps = await self.coord.tasks.steps(self.task_id)
         return EngineRun(self.task_id, outputs[0], [step.name for step in steps])
 

@@ -58,7 +58,7 @@ def crash_in_mid_reply(task):
 async def main(framework):
     handler = {"pydantic-ai": ask_pydantic_ai, "openai-agents": ask_openai_agents}[framework]
     async with aio.CoordinationClient.session("worker") as coord:
-        await coord.work(handler, limit=1, strict=True, around=crash_in_mid_reply)
+        await coord.work(handler, limit=1, around=crash_in_mid_reply)
 
 
 asyncio.run(main(sys.argv[1]))

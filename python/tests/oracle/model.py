@@ -17,8 +17,8 @@ class Failure:
     step: str
     error: BaseException
     followers: list = field(default_factory=list)
-    # Whether another step has finished in this run, inside an `except` or `finally` for the error.
-    has_reaction: bool = False
+    # The first other step that has finished in this run, inside an `except` or `finally` for the error.
+    reaction: str | None = None
 
     @property
     def is_cancellation(self):
@@ -40,6 +40,8 @@ class Model(World):
         self.denials, self.has_failed_subtask = set(), False
         self.unread, self.received = list(program["early_messages"]), {}
         self.has_kept_escaped_failure = self.has_suspected_undo = False
+        # The names of the saved steps, sections and lists of subtasks.
+        self.work = []
         # How often each step had been called when it timed out, by try. That spares the real run a race with a timer.
         self.timeouts = {}
         self.status, self.result = asyncio.run(self.run(program))
@@ -60,6 +62,8 @@ class Model(World):
                 if is_from_subtask(error):
                     return "failed", None
                 step = self.end_try(error)
+                if self.has_suspected_undo:
+                    return "failed", None
                 charges.append(None if step in self.results else step)
                 if sum(step not in self.results for step in charges) >= program["max_attempts"]:
                     return "dead", None
@@ -83,7 +87,8 @@ class Model(World):
             if self.denials.union(self.received).intersection(escaped.followers):
                 self.has_kept_escaped_failure = True
                 continue
-            self.has_suspected_undo |= escaped.has_reaction and not isinstance(error, Snooze)
+            if escaped.reaction and not isinstance(error, Snooze):
+                self.has_suspected_undo |= escaped.reaction != self.work[0]
             neighbors = [one for one in self.failures if one.followers[:1] == escaped.followers[:1]]
             forgotten += [one for one in neighbors if one is escaped or one.is_cancellation]
         self.failures = [one for one in self.failures if one not in forgotten]
@@ -107,6 +112,7 @@ class Model(World):
     async def section(self, name, function):
         if name not in self.results:
             self.save(name, list(await function()), self.seen)
+            self.work.append(name)
         return self.results[name]
 
     def step(self, name, function, *arguments):
@@ -126,13 +132,15 @@ class Model(World):
             if name not in self.results:
                 result = function(*arguments)
                 self.save(name, await result if inspect.isawaitable(result) else result, after)
+                self.work.append(name)
             for one in handled:
-                one.has_reaction |= one.step != name
+                if one.step != name:
+                    one.reaction = one.reaction or name
             return self.results[name]
         except BaseException as error:
             if not failure:
                 self.failures.append(failure := Failure(name, error))
-            failure.error, failure.has_reaction = error, False
+            failure.error, failure.reaction = error, None
             self.seen.append(failure)
             raise
 
@@ -161,6 +169,7 @@ class Model(World):
 
     async def subtasks(self, name, tasks):
         self.save(name, None, self.seen)
+        self.work.append(name)
         statuses = ["completed" if task.title == "works" else "failed" for task in tasks]
         self.has_failed_subtask |= "failed" in statuses
         return [TaskOutcome("", "", status, None, None, "1") for status in statuses]

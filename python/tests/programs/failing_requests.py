@@ -83,4 +83,4 @@ def handle(task):
 
 
 with CoordinationClient.session("worker") as coord:
-    coord.work(handle, limit=1, strict=True)
+    coord.work(handle, limit=1)

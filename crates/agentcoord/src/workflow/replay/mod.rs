@@ -152,7 +152,7 @@ impl Replay {
     }
 
     /// Returns whether the handler can no longer act on what happens to its calls.
-    fn is_over(&self) -> bool {
+    pub(super) fn is_over(&self) -> bool {
         self.halt.is_some() || self.is_handed_over || self.stage >= Stage::Interrupted
     }
 

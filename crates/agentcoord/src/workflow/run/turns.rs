@@ -30,6 +30,10 @@ impl Call {
                     return Ok(());
                 };
                 replay.require_running(false)?;
+                // The other branches are being stopped, so they may never get there.
+                if replay.is_over() {
+                    return Err(WorkflowError::Suspended);
+                }
                 if replay.clock != last_clock {
                     (last_clock, ticks) = (replay.clock, 0);
                 }

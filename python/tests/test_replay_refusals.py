@@ -1,0 +1,236 @@
+"""A replay that could give a wrong result stops before it acts, and says how to continue."""
+
+import asyncio
+import functools
+import re
+from contextlib import suppress
+from dataclasses import dataclass
+from decimal import Decimal
+
+import pytest
+from agentcoord import Denied, NewTask
+from journeys import Service, finish, run_once
+from pydantic import BaseModel
+
+pytestmark = pytest.mark.parametrize("workspace", ["sqlite"], indirect=True)
+
+
+def run_command(agentcoord, task, ending):
+    """Runs the command in a task's error that ends like this."""
+    [command] = re.findall(rf"`agentcoord (tasks retry [^`]*{ending})`", task.error)
+    agentcoord(*command.split())
+
+
+def deploy(coord, old, new, **options):
+    """Runs a task up to its first wait with one handler, and to its end with another."""
+    task_id = coord.create_task("job", backoff=0.001)
+    run_once(coord, old)
+    return finish(coord, new, task_id, **options)
+
+
+def refund(task, service, *, is_risky):
+    if is_risky:
+        task.approval("review", "Refund it")
+    service.step(task, "pay")
+
+
+def refund_after_a_summary(task, service, *, is_risky):
+    if is_risky:
+        task.approval("review", "Refund it", payload=task.step("summary", str, "It's risky"))
+    service.step(task, "pay")
+
+
+def refund_after_a_sleep(task, service, *, is_risky):
+    if is_risky:
+        task.approval("review", "Refund it")
+    task.sleep("pause", 0.05)
+    service.step(task, "pay")
+
+
+def refund_in_a_subtask(task, service, *, is_risky):
+    if is_risky:
+        task.approval("review", "Refund it")
+    task.subtasks("pay", ["Pay"])
+
+
+def refund_by_returning(task, service, *, is_risky):
+    if is_risky:
+        task.approval("review", "Refund it")
+
+
+async def refund_in_branches(task, service, *, is_risky):
+    if is_risky:
+        await asyncio.gather(task.approval("review", "Refund it"), task.step("summary", str))
+    await asyncio.gather(service.step(task, "pay"), service.step(task, "mail"))
+
+
+REFUNDS = [refund, refund_after_a_summary, refund_after_a_sleep, refund_in_a_subtask, refund_by_returning]
+
+
+@pytest.mark.parametrize("handle", [*REFUNDS, refund_in_branches])
+def test_a_replay_cannot_skip_a_rejected_approval(coord, handle):
+    service = Service()
+    old, new = (functools.partial(handle, service=service, is_risky=is_risky) for is_risky in (True, False))
+
+    task = deploy(coord, old, new, verdict="reject")
+    assert (task.status, service.calls, len(coord.tasks.list())) == ("failed", [], 1)
+    assert "without reaching the approval `review`" in task.error
+
+
+def test_only_forgetting_a_skipped_approval_lets_the_task_pass_it(coord, agentcoord):
+    service = Service()
+    old, new = (functools.partial(refund, service=service, is_risky=is_risky) for is_risky in (True, False))
+    task = deploy(coord, old, new, verdict="reject")
+
+    coord.retry_task(task.id, resume=True)
+    assert (finish(coord, new, task.id).status, service.calls) == ("failed", [])
+
+    run_command(agentcoord, task, "--from-step review")
+    assert (finish(coord, new, task.id).status, service.calls) == ("completed", ["pay"])
+
+
+def test_a_retry_cannot_skip_the_rejection_that_ended_the_task(coord):
+    service = Service()
+    old, new = (functools.partial(refund, service=service, is_risky=is_risky) for is_risky in (True, False))
+
+    task = finish(coord, old, verdict="reject")
+    coord.retry_task(task.id)
+    assert (finish(coord, new, task.id).status, service.calls) == ("failed", [])
+
+
+def test_a_person_can_accept_a_step_that_a_deploy_has_added_before_a_rejection(coord, agentcoord):
+    service = Service()
+
+    def old(task):
+        service.step(task, "quote")
+        with suppress(Denied):
+            task.approval("review", "Buy it")
+            service.step(task, "buy")
+
+    def new(task):
+        service.step(task, "screen")
+        old(task)
+
+    task = deploy(coord, old, new, verdict="reject")
+    run_command(agentcoord, task, "--resume")
+    assert (finish(coord, new, task.id).status, service.calls) == ("completed", ["quote", "screen"])
+
+
+@dataclass
+class Page:
+    url: str
+
+
+class Order(BaseModel):
+    price: Decimal
+    labels: frozenset[str]
+
+
+def describe(value, client=None):
+    return str(value)
+
+
+def summarize(pages, how):
+    def handle(task):
+        for number, page in enumerate(pages):
+            how(task, f"summary-{number}", page)
+        task.approval("review", "Publish them")
+        task.step("publish", pytest.fail, "this has the wrong summaries")
+
+    return handle
+
+
+CALLS = {
+    "text": lambda task, name, page: task.step(name, str.upper, page),
+    "keyword": lambda task, name, page: task.step(name, describe, value=page),
+    "partial": lambda task, name, page: task.step(name, functools.partial(describe, page)),
+    "beside a client": lambda task, name, page: task.step(name, describe, page, object()),
+    "dataclass": lambda task, name, page: task.step(name, describe, Page(page)),
+    "model": lambda task, name, page: task.step(name, describe, Order(price=1, labels={page, "new"})),
+    "section": lambda task, name, page: task.section(name, describe, page, task),
+}
+
+
+@pytest.mark.parametrize("how", CALLS.values(), ids=CALLS.keys())
+def test_a_reordered_loop_is_refused(coord, how):
+    task = deploy(coord, summarize("ab", how), summarize("ba", how))
+    assert "step `summary-1` now has the arguments that `summary-0` was saved with" in task.error
+    assert "--from-step summary-0" in task.error
+
+
+@pytest.mark.parametrize(("old", "new"), [("ab", "b"), ("ab", "xab"), ("a", "ba")])
+def test_a_loop_whose_items_have_shifted_is_refused(coord, old, new):
+    task = deploy(coord, summarize(old, CALLS["text"]), summarize(new, CALLS["text"]))
+    assert task.status == "failed" and "keep its order the same" in task.error
+
+
+def checkout(service, *names):
+    def handle(task):
+        for name in names:
+            task.step(name, service, "charge")
+        task.approval("review", "Ship it")
+
+    return handle
+
+
+def test_a_renamed_step_is_refused_until_its_name_is_restored(coord, agentcoord):
+    service = Service()
+    task = deploy(coord, checkout(service, "charge"), checkout(service, "charge-card"))
+    assert "step `charge-card` has the function and the arguments of the saved step `charge`" in task.error
+
+    run_command(agentcoord, task, task.id)
+    assert finish(coord, checkout(service, "charge-card"), task.id).status == "failed"
+    coord.retry_task(task.id)
+    assert (finish(coord, checkout(service, "charge"), task.id).status, service.calls) == ("completed", ["charge"])
+
+
+def test_a_renamed_step_is_refused_beside_other_steps(coord):
+    service = Service()
+
+    async def handle(task, name):
+        await asyncio.gather(task.step(name, service, "charge"), service.step(task, "reserve"))
+        await task.approval("review", "Ship it")
+
+    task = deploy(coord, functools.partial(handle, name="charge"), functools.partial(handle, name="charge-card"))
+    assert (task.status, sorted(service.calls)) == ("failed", ["charge", "reserve"])
+
+
+def test_resuming_accepts_calls_that_were_taken_for_renames(coord, agentcoord):
+    service = Service()
+    new = checkout(service, "deposit-1", "deposit-2", "charge")
+    task = deploy(coord, checkout(service, "charge"), new)
+
+    run_command(agentcoord, task, "--resume")
+    assert (finish(coord, new, task.id).status, len(service.calls)) == ("completed", 3)
+
+
+def test_a_step_with_an_argument_that_is_not_plain_is_never_taken_for_a_rename(coord):
+    def handle(task, names):
+        for name in names:
+            task.step(name, describe, "hello", object())
+        task.approval("review", "Go on")
+
+    task = deploy(coord, functools.partial(handle, names=["sms"]), functools.partial(handle, names=["mail", "sms"]))
+    assert task.status == "completed"
+
+
+def test_subtasks_in_another_order_get_their_own_outcomes(coord):
+    def handle(task, order):
+        if task.title != "job":
+            return [task.title, task.description, task.payload]
+        parts = [["a", None, 1], ["a", None, 2], ["a", "long", 1], ["b", None, 1], ["a", None, 1]][::order]
+        new_tasks = [NewTask(title, description=text, payload=payload) for title, text, payload in parts]
+        return [outcome.result() for outcome in task.subtasks("parts", new_tasks)] == parts
+
+    assert deploy(coord, functools.partial(handle, order=1), functools.partial(handle, order=-1)).result is True
+
+
+def test_a_refusal_does_not_run_the_cleanup(coord):
+    service = Service()
+    task_id = coord.create_task("job", tags="order", cleanup="order.cleanup")
+    coord.work(checkout(service, "charge"), "order", limit=1)
+    coord.approvals.vote(coord.approvals.list()[0].id, "approve", by="ada")
+    coord.work(checkout(service, "charge-card"), "order", limit=1)
+
+    assert [task.status for task in coord.tasks.list()] == ["blocked"]
+    assert "charge-card" in coord.tasks.get(task_id).error
