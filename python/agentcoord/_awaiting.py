@@ -187,7 +187,7 @@ def must_be_awaited(method: F) -> F:
     This also tells the call which exception was being handled when it was made, even if another asyncio task runs it.
     """
     kind = method.__name__
-    name_index = 1 if kind == "step_as" else 0
+    name_index = 1 if kind in ("step_as", "receive_as") else 0
 
     async def call(
         work: Callable[[], Awaitable[object]], calls: WatchedCalls, request: Request | None, error: BaseException | None

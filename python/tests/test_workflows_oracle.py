@@ -62,7 +62,7 @@ def count_calls_per_try(events):
 def has_right_warnings(warnings, program):
     """No handler may get a warning, unless a deploy has moved a call."""
     # The list also has the advice for a retry by hand, and counts the unread messages.
-    allowed = ["ordinary retry", "a retry asks", "without receiving"]
+    allowed = ["ordinary retry", "has run since", "without receiving"]
     if any(kind in str(program) for kind in ("only_in", "swap_in")):
         allowed += ["in another order", "without reaching"]
     return all(any(part in text for part in allowed) for text in warnings)

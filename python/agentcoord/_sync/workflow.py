@@ -112,7 +112,9 @@ class WorkflowMethods:
         """
         self._task.emit(find_enclosing_step(self._task), _json.encode("value", value, has_shape=False) or "null")
 
-    def section(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    def section(
+        self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
+    ) -> T:
         """Calls `function`, which may use steps and waits, and saves its result. Later runs then skip it whole.
 
         ```python
@@ -208,7 +210,9 @@ class WorkflowMethods:
             raise Denied(summary, status=outcome.status, by=outcome.by, note=outcome.note, outcome=outcome)
         return outcome
 
-    def subtasks(self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None) -> list[TaskOutcome]:
+    def subtasks(
+        self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None
+    ) -> list[TaskOutcome]:
         """Creates subtasks, and waits as `sleep` does until each has finished or can never run. Replays reuse them.
 
         ```python

@@ -42,6 +42,9 @@ async fn an_escaped_failure_is_retried_and_refunded(env: &TestEnv) {
     let id = create_job(&agent).await;
 
     let worker = agent.worker([]).until_empty().run(async |task| {
+        // In a handler without concurrent calls, the steps after the errors would be taken for undos.
+        tokio::try_join!(task.step("left", ask_model), task.step("right", ask_model))?;
+
         let wrapped = fail_if(&task, "wrapped", task.attempt() == 1).await;
         task.step("log-1", ask_model).await?;
         wrapped.context("in a tool")?;

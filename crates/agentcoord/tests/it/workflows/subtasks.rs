@@ -197,7 +197,7 @@ async fn reordered_subtasks_get_their_own_outcomes(env: &TestEnv) {
     let log = SaveCallLog::new(full_id.clone(), task.token(), CallLogRecord::default(), entries);
     agent.run(log).await.unwrap();
     let start = SaveStep::new(full_id, task.token(), StepKind::Subtasks { count: 3 }, "parts".into());
-    agent.run(start).await.unwrap();
+    agent.run(start.with_timeout(Some(0))).await.unwrap();
     let first = SpawnSubtasks {
         key: id.clone(),
         token: task.token(),
