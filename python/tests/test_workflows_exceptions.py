@@ -17,7 +17,7 @@ import openai
 import pydantic
 import pytest
 import requests
-from agentcoord import CoordinationClient, Denied, Snooze
+from agentcoord import CoordinationClient, Snooze
 from agentcoord._workflow.failures.rebuilding import CannotRebuild, rebuild
 from agentcoord._workflow.failures.saving import save
 from journeys import finish

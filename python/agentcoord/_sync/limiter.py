@@ -6,7 +6,7 @@ from __future__ import annotations
 import math
 
 from .. import _native
-from .._waiting import pending, run
+from .._waiting import run
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._worker.thread_pool import CANCELS_HANDLERS

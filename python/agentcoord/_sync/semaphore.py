@@ -8,7 +8,7 @@ import threading
 from types import TracebackType
 
 from .. import _native
-from .._waiting import lane, pending, run
+from .._waiting import lane, run
 from .._bridge import parse
 from .._bridge.parse import Timeout
 from .._locks.held import Held

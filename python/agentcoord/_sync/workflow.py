@@ -290,7 +290,7 @@ class WorkflowMethods:
         In a worker, a wait raises `Suspended` to end the handler, which frees its slot without using an attempt. The
         handler runs again when the wait is over. With a task from `claim_task`, a wait simply blocks.
 
-        Raises `Fatal` if you call it from a step's function, at the same time as another wait, or while you hold a lock.
+        Raises `Fatal` if you call it from a step's function, at the same time as another wait, or under a lock.
         """
         with open_wait(self._task, "sleep", name) as step:
             run_in_turn(step, step.sleep(parse.time_left("duration", duration)))

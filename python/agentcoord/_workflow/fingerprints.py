@@ -23,7 +23,8 @@ _TEXT_MODULES = {"datetime", "decimal", "fractions", "ipaddress", "pathlib", "uu
 
 def identify_step(function: object, args: Sequence[object], kwargs: Mapping[str, object]) -> Fingerprint | None:
     while type(function) is partial:
-        function, args, kwargs = function.func, [*function.args, *args], {**function.keywords, **kwargs}
+        args, kwargs = [*function.args, *args], {**function.keywords, **kwargs}
+        function = function.func
     if not args and not kwargs:
         return None
 

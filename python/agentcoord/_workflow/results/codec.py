@@ -105,7 +105,7 @@ class ResultCodec:
             self.step.fail_task(f"{error}. Its result is saved, so retrying the task won't repeat the call")
         except InvalidInput as error:
             self.step.fail_task(
-                f"{error}; make the type accept it and retry the task, "
+                f"{error}; make the type accept it, "
                 "or repeat the call with `agentcoord tasks retry --from-step`"
             )
 
