@@ -764,6 +764,7 @@ class TempWorkspace:
             capabilities=parse.words("capabilities", capabilities),
             directory=self.path,
             state_dir=f"{self.path}/.state",
+            durability="process",
             is_isolated=True,
         )
         return CoordinationClient(await run(call))

@@ -761,6 +761,7 @@ class TempWorkspace:
             capabilities=parse.words("capabilities", capabilities),
             directory=self.path,
             state_dir=f"{self.path}/.state",
+            durability="process",
             is_isolated=True,
         )
         return CoordinationClient(run(call))

@@ -38,7 +38,10 @@ pub(crate) fn must_survive(verb: &str) -> bool {
         verb.split_once('/').unwrap_or_default(),
         ("agent" | "lock" | "limiter" | "request", _)
             | ("task", "claim" | "confirm" | "withdraw" | "start" | "progress")
-            | ("task", "extend" | "prolong" | "release" | "delegate" | "sweep")
+            | (
+                "task",
+                "extend" | "prolong" | "release" | "vacate" | "delegate" | "sweep"
+            )
             | ("board", "read" | "inherit")
             | ("history", "record" | "prune")
             | ("schedule", "bid")

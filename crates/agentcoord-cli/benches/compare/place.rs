@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use agentcoord::CoordinationClient;
-use agentcoord::backend::BackendChoice;
+use agentcoord::backend::{BackendChoice, Durability};
 use agentcoord::session::SessionBuilder;
 use agentcoord_testkit::redis_server::RedisServer;
 use tempfile::TempDir;
@@ -133,6 +133,8 @@ pub(crate) fn read_statistic(server: &RedisServer, name: &str) -> Outcome<f64> {
 pub(crate) fn session(dir: PathBuf, agent: &str) -> SessionBuilder {
     CoordinationClient::session(agent)
         .isolated()
+        // The baselines don't wait for the disk either.
+        .durability(Durability::Process)
         .state_dir(dir.join("state"))
         .dir(dir)
 }

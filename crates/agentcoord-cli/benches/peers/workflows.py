@@ -56,7 +56,7 @@ def time_resumption(decide: Callable[[], object], resumed: "queue.Queue[float]")
 def choose_options(storage: str, backend: str) -> dict[str, Any]:
     if storage.startswith("redis:"):
         return {"backend": backend, "redis_url": storage, "namespace": "bench", "state_dir": "state"}
-    return {"backend": "sqlite", "durability": "power" if storage == "power" else None, "state_dir": "state"}
+    return {"backend": "sqlite", "durability": storage or "process", "state_dir": "state"}
 
 
 async def run_with_asyncio(options: dict[str, Any], count: int) -> None:

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use agentcoord_core::{Error, Result};
 use tempfile::TempDir;
 
+use crate::backend::Durability;
 use crate::session::{CoordinationClient, SessionBuilder};
 
 /// An empty workspace in a temporary directory, which is deleted once this value and all its sessions are dropped.
@@ -46,6 +47,7 @@ impl TempWorkspace {
     pub fn session(&self, name: impl Into<String>) -> SessionBuilder {
         CoordinationClient::session(name)
             .isolated()
+            .durability(Durability::Process)
             .dir(self.path())
             .state_dir(self.path().join(".state"))
             .with_temp_dir(Arc::clone(&self.dir))
