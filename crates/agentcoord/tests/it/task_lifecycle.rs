@@ -12,7 +12,7 @@ use crate::test_env::TestEnv;
 on_both_backends!(
     cancelling_a_task_notifies_its_holder,
     failed_task_is_retried_after_its_backoff,
-    audit_log_keeps_only_the_hosts_of_an_errors_urls,
+    error_is_redacted_and_stays_out_of_the_audit_log,
     scheduled_task_waits_for_its_start_time,
     dependent_task_runs_after_all_its_dependencies,
     payloads_and_results_are_limited_to_a_mebibyte,
@@ -92,16 +92,17 @@ async fn failed_task_is_retried_after_its_backoff(env: &TestEnv) {
     two.close().await.unwrap();
 }
 
-async fn audit_log_keeps_only_the_hosts_of_an_errors_urls(env: &TestEnv) {
+async fn error_is_redacted_and_stays_out_of_the_audit_log(env: &TestEnv) {
     let client = env.session("one").await.unwrap();
     let key = create_task(&client, NewTask::titled("Notify")).await;
-    let error = "error sending request for url (https://example.org/hooks/abc)";
+    let error = "error sending request for url (https://ann:abc@example.org/hooks)";
     claim_next(&client).await.fail(Failure::fatal(error)).await.unwrap();
 
     let log = client.store().await.unwrap().audit().read(0, 100).await.unwrap();
     let entry = Entry::decode(&log.items.last().unwrap().entry).unwrap();
-    assert_eq!(entry.reason, "error sending request for url (https://example.org/***)");
-    assert_eq!(client.task(&key).await.unwrap().task.error.as_deref(), Some(error));
+    assert_eq!(entry.reason, "its last attempt failed");
+    let stored = client.task(&key).await.unwrap().task.error.clone();
+    assert_eq!(stored, Some(error.replace("abc", "[redacted]")));
 
     client.close().await.unwrap();
 }
