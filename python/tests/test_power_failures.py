@@ -11,7 +11,9 @@ import time
 from pathlib import Path
 
 import pytest
+import requests
 from conftest import start_redis
+from ports import free_port
 from seeds import first_seed
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the disk is a preloaded library")
@@ -161,6 +163,23 @@ def test_commands_are_synced_unless_the_settings_say_otherwise(sqlite, agentcoor
 def test_a_vote_from_the_command_line_is_synced(sqlite):
     approval = sqlite.python("print(coord.request_approval('deploy', 'Deploy').id)")
     sqlite.command("approve", approval, "--by", "ada")
+    sqlite.lose_power()
+
+    assert sqlite.python(f"print(coord.approvals.get('{approval}').status)") == "approved"
+
+
+def test_a_vote_from_the_dashboard_is_synced(sqlite):
+    approval = sqlite.python("print(coord.request_approval('deploy', 'Deploy').id)")
+    digest = json.loads(sqlite.command("approvals", "show", approval, "--json"))["data"]["approval"]["digest"]
+    address, token = f"127.0.0.1:{free_port()}", "t" * 40
+    server = sqlite.start("sh", "-c", f"exec agentcoord serve --address {address} 2>&1", AGENTCOORD_SERVE_TOKEN=token)
+    assert any(line.startswith("http://") for line in server.stdout)
+
+    with requests.Session() as client:
+        client.trust_env = False
+        client.headers["Authorization"] = f"Bearer {token}"
+        response = client.post(f"http://{address}/approvals/{approval}", json={"action": "approve", "digest": digest})
+    assert response.ok, response.text
     sqlite.lose_power()
 
     assert sqlite.python(f"print(coord.approvals.get('{approval}').status)") == "approved"
