@@ -144,6 +144,8 @@ CALLS = {
     "text": lambda task, name, page: task.step(name, str.upper, page),
     "keyword": lambda task, name, page: task.step(name, describe, value=page),
     "partial": lambda task, name, page: task.step(name, functools.partial(describe, page)),
+    "closure": lambda task, name, page: task.step(name, lambda: describe(page)),
+    "default": lambda task, name, page: task.step(name, lambda page=page: describe(page)),
     "beside a client": lambda task, name, page: task.step(name, describe, page, object()),
     "dataclass": lambda task, name, page: task.step(name, describe, Page(page)),
     "model": lambda task, name, page: task.step(name, describe, Order(price=1, labels={page, "new"})),

@@ -25,13 +25,16 @@ def identify_step(function: object, args: Sequence[object], kwargs: Mapping[str,
     while type(function) is partial:
         args, kwargs = [*function.args, *args], {**function.keywords, **kwargs}
         function = function.func
-    if not args and not kwargs:
+    captured = _list_captured(function)
+    if not args and not kwargs and not captured:
         return None
 
     encoder = _Encoder(sort_keys=True)
+    # A closure may depend on much more than these values.
+    encoder.is_complete = bool(args or kwargs)
     try:
-        arguments = encoder.encode([args, kwargs])
-        return _describe_function(function), arguments, encoder.is_complete
+        arguments = encoder.encode([args, kwargs, captured])
+        return _name_function(function), arguments, encoder.is_complete
     except Exception:
         # They have a cycle, or keys that JSON can't sort. The step is then only known by its name.
         return None
@@ -70,17 +73,19 @@ class _Encoder(json.JSONEncoder):
         return None
 
 
-def _describe_function(function: object) -> str:
-    """Tells apart the closures that one decorator or factory makes, too."""
-    parts = [_name_function(function)]
-    if type(function) is FunctionType:
-        for cell in function.__closure__ or ():
-            # The cell may be empty.
-            with suppress(ValueError):
-                value = cell.cell_contents
-                if type(value) in (str, FunctionType):
-                    parts.append(ascii(value) if type(value) is str else _name_function(value))
-    return " ".join(parts)
+def _list_captured(function: object) -> list[object]:
+    """Lists a closure's texts, numbers and functions, such as a loop's item, or what a decorator has wrapped."""
+    if type(function) is not FunctionType:
+        return []
+
+    values = list(function.__defaults__ or ()) if function.__name__ == "<lambda>" else []
+    for cell in function.__closure__ or ():
+        # The cell may be empty.
+        with suppress(ValueError):
+            values.append(cell.cell_contents)
+
+    functions = [_name_function(value) for value in values if type(value) is FunctionType]
+    return [*functions, *(value for value in values if type(value) in (str, int))]
 
 
 def _name_function(function: Any) -> str:

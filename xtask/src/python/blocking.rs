@@ -23,11 +23,12 @@ const MODULES: [(&str, &str); 10] = [
 ];
 
 /// The replacements, in the order they're applied.
-const DIFFERENCES: [(&str, &str); 25] = [
+const DIFFERENCES: [(&str, &str); 26] = [
     ("._awaiting import", "._waiting import"),
     ("..aio import", "..blocking import"),
     ("._async.", "._sync."),
     (".asyncio_pool import", ".thread_pool import"),
+    (" pending, run", " run"),
     (" pending, require_decided", " require_decided"),
     ("    @pending\n", ""),
     (" must_be_awaited,", ""),

@@ -68,7 +68,7 @@ impl Call {
         let alternative = if was_optional {
             ""
         } else {
-            ". To continue without the result, make its type optional, and retry the task"
+            ". To continue without the result, make its type optional"
         };
         Err(self.fail_task(format!(
             "{problem}. The call has happened, so an ordinary retry won't repeat it. To repeat it, run {}{alternative}",
@@ -81,7 +81,8 @@ impl Call {
         serde_json::from_str(if is_lost { "null" } else { json }).map_err(|error| {
             let expected = std::any::type_name::<T>();
             self.fail_task(format!(
-                "its saved result isn't a `{expected}` ({error}); to run it again, retry the task with `--from-step`"
+                "its saved result isn't a `{expected}` ({error}); make the type accept it. To repeat the call, run {}",
+                self.redo_command()
             ))
         })
     }
