@@ -155,7 +155,7 @@ impl Person {
             choice => {
                 self.send(CancelTask::new(key.clone(), None)).await;
                 if choice > 12 {
-                    self.send(RedriveTask::new(key)).await;
+                    self.send(RedriveTask::resuming(key)).await;
                 }
             }
         }
@@ -164,6 +164,7 @@ impl Person {
     async fn send<V: Verb>(&mut self, request: V) {
         match self.connection.run(&Actor::Human("eve".to_owned()), request).await {
             Ok(_) | Err(Error::WrongState { .. } | Error::NotFound { .. }) => self.follow().await,
+            Err(error) if error.is_unsafe_retry() => self.follow().await,
             Err(error) => panic!("{error}"),
         }
     }

@@ -134,7 +134,11 @@ impl Operator<'_> {
                 if !is_planned || *retries > MAX_RETRIES {
                     return Some(Err(error));
                 }
-                self.agent.retry_task(id).await.unwrap();
+                match self.agent.retry_task(id).await {
+                    // A step has reacted to the planned error, but none undoes anything.
+                    Err(error) if error.is_unsafe_retry() => self.agent.resume_task(id).await.unwrap(),
+                    retried => retried.unwrap(),
+                };
             }
             _ => self.answer(&task).await,
         }
