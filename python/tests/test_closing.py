@@ -89,7 +89,8 @@ def test_the_guides_fastapi_app_is_deployed_at_no_cost(coord: CoordinationClient
             assert server.stderr is not None and any("Uvicorn running" in line for line in server.stderr)
         finally:
             server.terminate()
+        assert any("Waiting for application shutdown" in line for line in server.stderr)
+        HOLD.unlink()
         assert "Traceback" not in server.communicate(timeout=PATIENCE)[1]
 
-    task = coord.tasks.get(task_id)
-    assert (task.status, task.attempt, list(task.failed_attempts)) == ("pending", 0, [])
+    assert coord.wait_task(task_id, timeout=0).result() == "About tides"

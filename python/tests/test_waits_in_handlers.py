@@ -81,7 +81,7 @@ class Scene:
         outcome = "returned"
         try:
             yield
-        except (AgentCoordError, asyncio.CancelledError) as error:
+        except (AgentCoordError, LeaseLost, asyncio.CancelledError) as error:
             outcome = type(error).__name__
         self.outcomes[task.title].set_result(outcome)
 
@@ -153,7 +153,7 @@ def test_every_wait_against_a_cancellation(coord, client):
         cancel_all(scene)
         scene.end_waits()
 
-    expected = {title: "LeaseLost" if client in wait.raises_in else "returned" for title, wait in WAITS.items()}
+    expected = {title: "TaskLost" if client in wait.raises_in else "returned" for title, wait in WAITS.items()}
     assert scene.read_outcomes(WAITS) == expected
 
 
@@ -194,7 +194,7 @@ def test_every_wait_against_a_lease(coord, client):
         scene.end_waits()
 
     is_ended = {title: client in wait.raises_in and not wait.keeps_lease for title, wait in WAITS.items()}
-    assert scene.read_outcomes(WAITS) == {title: "LeaseLost" if is_ended[title] else "returned" for title in WAITS}
+    assert scene.read_outcomes(WAITS) == {title: "TaskLost" if is_ended[title] else "returned" for title in WAITS}
     completed = {task.title for task in coord.tasks.list(tags="test", status="completed")}
     assert completed == {title for title, wait in WAITS.items() if wait.keeps_lease}
 

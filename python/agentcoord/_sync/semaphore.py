@@ -13,7 +13,7 @@ from .._bridge import parse
 from .._bridge.parse import Timeout
 from .._locks.held import Held
 from .._worker.thread_pool import CANCELS_HANDLERS
-from ..errors import AgentCoordError, TaskLost, LockHeld
+from ..errors import AgentCoordError, LockHeld, TaskLost
 
 
 class Permit(Held):

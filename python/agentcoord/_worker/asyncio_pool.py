@@ -114,7 +114,7 @@ class Pool(Generic[T]):
                     self._start(order)
 
     async def _let_steps_finish(self) -> None:
-        """Waits out the time that SIGTERM allows. AnyIO repeats a cancellation at every `await`, so those are ignored."""
+        """Ignores further cancellations, because AnyIO repeats one at every `await`."""
         finishing = asyncio.create_task(self._carry_out_orders())
         while not finishing.done():
             with suppress(asyncio.CancelledError):

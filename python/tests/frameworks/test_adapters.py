@@ -149,6 +149,36 @@ async def test_a_lost_claim_stops_the_agent(chat, llm, ticket, coord):
     assert len(llm.requests) == 1
 
 
+@pytest.mark.parametrize("stream", [False, True])
+@pytest.mark.parametrize("next_call", ["model", "tool"])
+@async_test
+async def test_a_stopping_worker_hands_the_agent_over_between_calls(chat, llm, ticket, stream, next_call):
+    stop = asyncio.Event()
+
+    async def deploy(order: str) -> str:
+        stop.set()
+        return record("deployed")
+
+    class Script(list):
+        def __iter__(self):
+            """The model reads its script while it's answering."""
+            if next_call == "tool":
+                loop.call_soon_threadsafe(stop.set)
+            return super().__iter__()
+
+    loop = asyncio.get_running_loop()
+    llm.scripts["help"] = Script([[call("deploy", "A"), call("deploy", "B")], call("refund")])
+    handler = answer_with(chat(deploy, refund), stream=stream)
+    async with aio.CoordinationClient.session("worker") as worker:
+        assert (await worker.work(handler, until=stop)).released == 1
+    assert len(llm.requests) == 1
+
+    assert await ticket.finish(handler) == "done"
+    assert effects() == ["deployed", "deployed", "refunded A"]
+    assert llm.results["help"] == ["deployed", "deployed", "refunded A"]
+    assert len(llm.requests) == 3
+
+
 @async_test
 async def test_a_tool_that_finds_its_task_lost_stops_the_agent(chat, llm, ticket, coord):
     async def handle(task):
