@@ -131,7 +131,11 @@ def test_continuing_a_parked_task_keeps_the_message_that_it_has_received(coord):
 
 @pytest.mark.parametrize(
     ("choice", "then"),
-    [({"from_start": True}, ["charge", "ship"]), ({"from_step": "charge"}, ["charge", "ship"]), ({"resume": True}, ["ship"])],
+    [
+        ({"from_start": True}, ["charge", "ship"]),
+        ({"from_step": "charge"}, ["charge", "ship"]),
+        ({"resume": True}, ["ship"]),
+    ],
 )
 def test_after_a_cleanup_a_person_has_to_choose(coord, caplog, choice, then):
     shop = Shop()
