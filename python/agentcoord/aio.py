@@ -473,8 +473,8 @@ class CoordinationClient:
         subtasks. It also works on a waiting task. `from_step` does the same for the call with that name, and everything
         that was saved after it.
 
-        If a cleanup or a later step may have undone the saved steps, this raises `Refused`, unless you pass one of those
-        two, or `resume=True` to build on them anyway. A task whose key has passed to a newer one is always refused.
+        If a cleanup or a later step may have undone the saved steps, this raises `Refused`, unless you pass one of
+        those, or `resume=True` to build on them anyway. A task whose key has passed to a newer one is always refused.
         """
         task_id, step = parse.text("task_id", task_id), parse.optional(parse.text, "from_step", from_step)
         from_start, resume = parse.flag("from_start", from_start), parse.flag("resume", resume)
