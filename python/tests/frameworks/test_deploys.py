@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import dataclass, replace
+from functools import partial
 
 import agents
 import pydantic_ai
@@ -247,7 +248,7 @@ async def test_a_step_inside_a_finished_run_is_not_taken_for_a_renamed_one(ticke
         await task.approval("close", "Close the ticket")
         await task.step("audit-again", record, "audited")
 
-    await work_once(lambda task: handle(task, 10))
+    await work_once(partial(handle, max_turns=10))
     ticket.vote()
-    await work_once(lambda task: handle(task, 1))
+    await work_once(partial(handle, max_turns=1))
     assert (ticket.outcome().is_completed, effects().count("audited")) == (True, 2)
