@@ -243,13 +243,13 @@ async def test_a_step_beside_a_denied_approval_is_no_reaction(workspace):
         assert (await coord.tasks.get(task_id)).status == "pending"
 
 
-@pytest.mark.parametrize("is_fatal", [True, False])
-def test_a_saga_that_has_undone_a_step_only_continues_by_choice(coord, is_fatal):
-    booked, outages = [], [1]
+@pytest.mark.parametrize("error", [ConnectionError, Fatal])
+def test_a_saga_that_has_undone_a_step_only_continues_by_choice(coord, error):
+    booked, outages = [], ["no flight"]
 
     def book_flight():
         if outages:
-            raise ConnectionError(outages.pop())
+            raise error(outages.pop())
         booked.append("flight")
 
     @define()
@@ -257,10 +257,8 @@ def test_a_saga_that_has_undone_a_step_only_continues_by_choice(coord, is_fatal)
         task.step("hotel", booked.append, "hotel")
         try:
             task.step("flight", book_flight)
-        except ConnectionError as error:
+        except error:
             task.step("cancel", booked.remove, "hotel")
-            if is_fatal:
-                raise Fatal("no flight") from error
             raise
 
     task_id = coord.create_task(trip.new())

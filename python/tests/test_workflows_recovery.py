@@ -81,7 +81,7 @@ def test_a_retry_only_asks_again_if_the_denial_ended_the_task(coord, escapes, re
                 raise
 
     task = finish(coord, handle, verdict="reject")
-    coord.retry_task(task.id)
+    coord.retry_task(task.id, resume=escapes)
     assert finish(coord, handle, task.id).status == "completed"
     assert len(coord.approvals.list()) == requests
     assert (bool(task.warnings), coord.tasks.get(task.id).warnings) == (escapes, [])
