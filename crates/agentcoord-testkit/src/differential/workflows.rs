@@ -163,7 +163,9 @@ impl Generator {
             actor: self.pick_owner(task.session),
         };
 
+        let has_cleanup = self.known.cleanups.asking.contains(handler.id.as_str());
         match started {
+            _ if (has_cleanup || is_subtask) && self.random.one_in(12) => self.refuse(handler),
             Some(wait) if !self.random.one_in(10) => self.continue_wait(handler, wait),
             _ if self.random.one_in(if is_subtask { 3 } else { 12 }) => self.finish_handler(handler),
             _ if self.random.one_in(6) => self.log(handler),
@@ -185,8 +187,17 @@ impl Generator {
         let audit = "{\"decision_type\":\"dead_letter\"}".to_owned();
         let body = FailTask {
             chance: 0,
-            is_refusal: token.0.is_multiple_of(2),
             ..FailTask::new(key, token, "no luck".to_owned(), self.random.one_in(3), audit)
+        };
+        self.encode(actor, body)
+    }
+
+    fn refuse(&mut self, handler: Handler) -> Request {
+        let Handler { key, token, actor, .. } = handler;
+        let body = FailTask {
+            chance: 0,
+            is_refusal: true,
+            ..FailTask::new(key, token, "a call has changed".to_owned(), false, "{}".to_owned())
         };
         self.encode(actor, body)
     }
