@@ -21,7 +21,7 @@ Fingerprint = tuple[str, str, bool]
 _TEXT_MODULES = {"datetime", "decimal", "fractions", "ipaddress", "pathlib", "uuid"}
 
 
-def identify_step(function: object, args: Sequence[object], kwargs: Mapping[str, object]) -> Fingerprint | None:
+def identify_step(function: Any, args: Sequence[object], kwargs: Mapping[str, object]) -> Fingerprint | None:
     while type(function) is partial:
         args, kwargs = [*function.args, *args], {**function.keywords, **kwargs}
         function = function.func

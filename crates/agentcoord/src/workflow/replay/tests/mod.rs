@@ -162,6 +162,7 @@ const OTHER_ROWS: &[&str] = &[
     "A step is saved",
     "A worker runs a task again",
     "The claim is lost |",
+    "The worker is stopping",
     "Redis is down or full",
     "A subtask ",
     "The error from a subtask's",
