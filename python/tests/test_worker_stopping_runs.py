@@ -17,6 +17,7 @@ from contextlib import contextmanager
 import pytest
 from agentcoord import CoordinationClient, define
 from clients import PATIENCE
+from operations import eventually
 from seeds import first_seed
 
 COUNT = int(os.environ.get("AGENTCOORD_TEST_SEEDS", 1 if "AGENTCOORD_TEST_SEED" in os.environ else 12))
@@ -41,7 +42,8 @@ def working(definitions, **options):
 def test_an_older_run_never_writes_after_a_newer_one(coord):
     """Each seed has a group of its own, and two workers serve them all."""
     numbers = itertools.count()
-    calls = {seed: [random.Random(f"{seed}/{run}").uniform(0, most) for run, most in enumerate([5, 2])] for seed in SEEDS}
+    # A group's first two calls are slow.
+    calls = {seed: [random.Random(f"{seed}/{most}").uniform(0, most) for most in [5, 2]] for seed in SEEDS}
     starts, writes = defaultdict(list), defaultdict(list)
     has_started = {seed: threading.Semaphore(0) for seed in SEEDS}
 
@@ -68,9 +70,12 @@ def test_an_older_run_never_writes_after_a_newer_one(coord):
             time.sleep(chance.uniform(0, 1))
         coord.wait_task(task_id, timeout=PATIENCE)
 
-    with working([patient, hasty], concurrency=COUNT), working([patient, hasty], concurrency=COUNT):
-        with ThreadPoolExecutor(COUNT) as pool:
-            list(pool.map(push, SEEDS))
+    with (
+        working([patient, hasty], concurrency=COUNT),
+        working([patient, hasty], concurrency=COUNT),
+        ThreadPoolExecutor(COUNT) as pool,
+    ):
+        list(pool.map(push, SEEDS))
 
     for seed in SEEDS:
         assert writes[seed] == sorted(writes[seed]), f"seed {seed}"
@@ -83,11 +88,7 @@ def test_a_step_that_returns_while_its_run_is_stopping_is_not_paid_for_again(coo
 
     def charge(task):
         journal.append("charging")
-        if ending == "cancellation":
-            coord.cancel_task(task.id)
-            coord.retry_task(task.id)
-        while not task.is_lost:
-            time.sleep(0.01)
+        eventually(lambda: task.is_lost)
         time.sleep(SLOW_CALL)
         journal.append("charged")
         return "receipt"
@@ -100,6 +101,10 @@ def test_a_step_that_returns_while_its_run_is_stopping_is_not_paid_for_again(coo
 
     task_id = coord.create_task(bill.new())
     with working([bill]), working([bill]):
+        if ending == "cancellation":
+            eventually(lambda: "charging" in journal)
+            coord.cancel_task(task_id)
+            coord.retry_task(task_id)
         assert coord.wait_task(task_id, timeout=PATIENCE).result() == "receipt"
 
     assert journal == ["started", "charging", "charged", "started"]

@@ -62,7 +62,7 @@ async def _refresh_connections_async(task: object) -> AsyncGenerator[None, None]
 
 @contextmanager
 def _separate_caches(task: object) -> Generator[None, None, None]:
-    """Forgets the cache clients that a run has inherited along with its context, and closes the ones that it creates."""
+    """Forgets the cache clients that a run has inherited with its context, and closes the ones that it creates."""
     # Before version 3.9, asgiref keeps them in a dictionary that all copies of the context share.
     for variable, value in contextvars.copy_context().items():
         if variable.name == "asgiref.local" and isinstance(value, dict):

@@ -95,7 +95,8 @@ def read(task):
     seen.append(caches["default"])
     both_are_running.wait(60)
 
-coord.create_tasks(["a", "b"])
+for title in "ab":
+    coord.create_task(title, max_attempts=1)
 assert work(read, concurrency=2).completed == 2
 assert len({own, *seen}) == 3 and caches["default"] is own
 assert [cache.is_closed for cache in [own, *seen]] == [False, True, True]
