@@ -106,7 +106,7 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
     let threshold = duration::millis(stuck_after);
     let is_old = |since: WallMs| now.saturating_sub(since) >= threshold;
 
-    let (mut health, workforce, workers, stored_runs, mut unserved, schedules, parked) = tokio::try_join!(
+    let (mut health, workforce, workers, stored_runs, mut unserved, schedules) = tokio::try_join!(
         biased;
         check_backend(connection, &store, now),
         store.workforce(),
@@ -114,7 +114,6 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
         store.stored_runs(),
         store.unserved_tasks(),
         store.schedules(),
-        store.parked_tasks(),
     )?;
     if health.is_frozen {
         health.tags = read_tags(&store, stored_runs, &workers, &[], now, threshold).await?;
@@ -127,10 +126,11 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
     if workforce.has_had_service {
         queues = read_queues(connection, &store, &workers).await?;
     }
-    let (tags, mut overdue) = tokio::try_join!(
+    let (tags, mut overdue, parked) = tokio::try_join!(
         biased;
         read_tags(&store, stored_runs, &workers, &queues, now, threshold),
         find_overdue(&store, workforce, &workers, queues.clone(), now, threshold),
+        store.parked_tasks(),
     )?;
 
     overdue.retain(|tasks| !unserved.iter().any(|lost| has_lost_worker(tasks, lost)));
