@@ -82,11 +82,33 @@ def test_only_forgetting_a_skipped_approval_lets_the_task_pass_it(coord, agentco
     old, new = (functools.partial(refund, service=service, is_risky=is_risky) for is_risky in (True, False))
     task = deploy(coord, old, new, verdict="reject")
 
-    coord.retry_task(task.id, resume=True)
+    coord.retry_task(task.id)
     assert (finish(coord, new, task.id).status, service.calls) == ("failed", [])
 
     run_command(agentcoord, task, "--from-step review")
     assert (finish(coord, new, task.id).status, service.calls) == ("completed", ["pay"])
+
+
+def test_resuming_lets_only_the_named_step_pass_a_skipped_approval(coord, agentcoord):
+    service = Service()
+
+    def new(task):
+        service.step(task, "audit")
+        service.step(task, "pay")
+
+    task = deploy(coord, functools.partial(refund, service=service, is_risky=True), new, verdict="reject")
+    run_command(agentcoord, task, "--resume")
+    task = finish(coord, new, task.id)
+    assert "step `pay` would run without reaching" in task.error and service.calls == ["audit"]
+
+    run_command(agentcoord, task, "--resume")
+    assert "the task would complete without reaching" in finish(coord, new, task.id).error
+
+
+def test_a_refusal_names_both_things_that_resuming_would_overrule(coord):
+    service = Service()
+    task = deploy(coord, checkout(service, "charge"), checkout(service, "charge-card"), verdict="reject")
+    assert "restore its name" in task.error and "without reaching the approval `review`" in task.error
 
 
 def test_a_retry_cannot_skip_the_rejection_that_ended_the_task(coord):
@@ -98,20 +120,20 @@ def test_a_retry_cannot_skip_the_rejection_that_ended_the_task(coord):
     assert (finish(coord, new, task.id).status, service.calls) == ("failed", [])
 
 
-def test_a_person_can_accept_a_step_that_a_deploy_has_added_before_a_rejection(coord, agentcoord):
+@pytest.mark.parametrize("steps", [["screen", "quote"], ["quote", "screen"]])
+def test_a_person_can_accept_a_step_that_a_deploy_has_added_before_a_rejection(coord, agentcoord, steps):
     service = Service()
 
-    def old(task):
-        service.step(task, "quote")
+    def handle(task, steps):
+        for name in steps:
+            service.step(task, name)
         with suppress(Denied):
             task.approval("review", "Buy it")
             service.step(task, "buy")
 
-    def new(task):
-        service.step(task, "screen")
-        old(task)
-
-    task = deploy(coord, old, new, verdict="reject")
+    new = functools.partial(handle, steps=steps)
+    task = deploy(coord, functools.partial(handle, steps=["quote"]), new, verdict="reject")
+    assert "runs that one step without approval" in task.error
     run_command(agentcoord, task, "--resume")
     assert (finish(coord, new, task.id).status, service.calls) == ("completed", ["quote", "screen"])
 

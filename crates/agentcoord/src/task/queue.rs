@@ -194,7 +194,7 @@ impl CoordinationClient {
     }
 
     /// Like [`CoordinationClient::retry_task`], but builds on the saved steps even if they may have been undone. It also
-    /// accepts a call that a replay has taken for a renamed step.
+    /// runs a step that a replay has refused as a rename, or for coming before an approval that wasn't granted.
     ///
     /// # Errors
     /// The same as `retry_task`, except that undone steps aren't refused.

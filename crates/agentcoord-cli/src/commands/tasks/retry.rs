@@ -71,7 +71,7 @@ pub(crate) struct Args {
     /// Like --from-start, but only forget this step or wait, and everything that was saved after it
     #[arg(long, value_name = "NAME", conflicts_with = "from_start")]
     from_step: Option<String>,
-    /// Keep the saved steps even if they may have been undone, and accept a call that was taken for a renamed step
+    /// Keep the saved steps even if they may have been undone, and run the one step that a replay has refused
     #[arg(long, conflicts_with_all = ["from_start", "from_step"])]
     resume: bool,
 }

@@ -14,9 +14,12 @@ use crate::task::failure::Failure;
 impl Replay {
     /// Returns why an open call mustn't act yet. The reason may go away as other branches of the handler catch up.
     pub(in crate::workflow) fn find_divergence(&self, name: &str) -> Option<Failure> {
-        self.find_reordering()
-            .or_else(|| self.find_rename(name))
-            .or_else(|| self.find_skipped_gate(name))
+        self.find_reordering().or_else(|| {
+            // `--resume` overrules both, so a person has to see both.
+            let reasons = [self.find_rename(name), self.find_skipped_gate(name)];
+            let reasons: Vec<String> = reasons.into_iter().flatten().collect();
+            (!reasons.is_empty()).then(|| self.refusal(name, reasons.join(". Also, ")))
+        })
     }
 
     /// Halts the run if it mustn't complete its task.
@@ -61,27 +64,23 @@ impl Replay {
         }
     }
 
-    fn find_skipped_gate(&self, name: &str) -> Option<Failure> {
+    fn find_skipped_gate(&self, name: &str) -> Option<String> {
         let call = self.open.get(name);
         // The other calls have no effects, and an enclosing step has already been checked.
         if !matches!(call.method, Method::Step | Method::Subtasks) || call.scope().is_some() {
             return None;
         }
-        let gate = self.unreached_gates().next()?;
-        let reason = format!("step `{name}` would run {}", self.describe_gate(gate));
-
-        // A deploy may have added this step before an earlier call. But the handler may just as well have skipped that
-        // call along with the gate, and only a person can tell which.
-        let mut before = self.history.saved.iter().take_while(|saved| *saved != gate);
-        if before.all(|saved| self.has_reached(saved)) {
-            return Some(self.refusal(name, reason));
-        }
+        // A deploy may have added this step before the gate. But the handler may just as well have skipped the gate, and
+        // only a person can tell which.
         if self.history.accepted_call() == Some(name) {
             return None;
         }
+        let gate = self.describe_gate(self.unreached_gates().next()?);
         let resume = self.resume_command();
-        let reason = format!("{reason}. If a deploy has only added `{name}` before the approval, run {resume}");
-        Some(self.refusal(name, reason))
+        Some(format!(
+            "step `{name}` would run {gate}. If a deploy has only added `{name}` before the approval, {resume} runs that \
+             one step without approval"
+        ))
     }
 
     fn describe_gate(&self, gate: &str) -> String {
@@ -162,7 +161,7 @@ impl Replay {
         self.refusal(name, reason)
     }
 
-    fn find_rename(&self, name: &str) -> Option<Failure> {
+    fn find_rename(&self, name: &str) -> Option<String> {
         let fingerprint = self.course.fingerprints.get(name)?;
         // One answer covers a whole loop.
         let accepted = self.history.accepted_call();
@@ -191,10 +190,7 @@ impl Replay {
         };
 
         let resume = self.resume_command();
-        Some(self.refusal(
-            name,
-            format!("{reason}. If it's meant to be another call, run {resume}"),
-        ))
+        Some(format!("{reason}. If it's meant to be another call, run {resume}"))
     }
 
     /// Returns the fingerprint to save a call with.
