@@ -64,9 +64,11 @@ fn name_coding_agent(command: &[String]) -> Option<&'static str> {
     names.find_map(|name| CODING_AGENTS.into_iter().find(|known| name == *known))
 }
 
-/// Whether a process is running, and has started this one, directly or indirectly.
-pub(crate) fn is_ancestor(candidate: &ProcessIdentity) -> bool {
-    process::is_alive(candidate) == Liveness::Alive && process::ancestors().any(|(pid, _)| pid == candidate.pid)
+/// Whether a process is running, and has started this one, directly or indirectly, or has become it. A shell may
+/// `exec` its last command.
+pub(crate) fn is_self_or_ancestor(candidate: &ProcessIdentity) -> bool {
+    process::is_alive(candidate) == Liveness::Alive
+        && (candidate.pid == std::process::id() || process::ancestors().any(|(pid, _)| pid == candidate.pid))
 }
 
 /// Lists the scripts that this command runs for, innermost first.

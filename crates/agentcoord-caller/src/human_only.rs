@@ -7,7 +7,7 @@ use agentcoord::core::agent::SessionKind;
 use agentcoord::core::record::SessionRecord;
 use agentcoord::settings::Settings;
 
-use crate::ancestry::is_ancestor;
+use crate::ancestry::is_self_or_ancestor;
 use crate::conversation::Conversation;
 use crate::error::CallerError;
 
@@ -23,7 +23,7 @@ pub fn is_agent(settings: &Settings) -> bool {
 /// A shell agent's process doesn't count, because a coding agent may also open a terminal for a person.
 #[must_use]
 pub fn is_started_by(session: &SessionRecord) -> bool {
-    session.kind == SessionKind::Process && session.process.as_ref().is_some_and(is_ancestor)
+    session.kind == SessionKind::Process && session.process.as_ref().is_some_and(is_self_or_ancestor)
 }
 
 /// Fails if the caller is an agent. `command` is what it tried to run, such as `approve`.

@@ -23,7 +23,7 @@ use agentcoord::settings::Settings;
 use agentcoord_util::duration::now_millis;
 use serde::{Deserialize, Serialize};
 
-use crate::ancestry::{enclosing_scripts, is_ancestor};
+use crate::ancestry::{enclosing_scripts, is_self_or_ancestor};
 use crate::lock_owner::LockOwner;
 
 /// A program that never exits may leave its locks to expire, so the oldest entries have to go at some point.
@@ -49,7 +49,7 @@ impl Entry {
 
     /// Whether it belongs to a running script that this command doesn't descend from.
     fn is_foreign(&self) -> bool {
-        self.find_holder().is_some_and(|holder| !is_ancestor(holder))
+        self.find_holder().is_some_and(|holder| !is_self_or_ancestor(holder))
     }
 
     fn find_lock<'a>(&self, path: &LockPath, locks: &'a [Lock]) -> Option<&'a Lock> {
