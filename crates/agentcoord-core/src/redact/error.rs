@@ -3,9 +3,10 @@
 //! A replayed workflow acts on that text, and people search for it, so anything that may be an ID or a cursor stays.
 
 use std::cmp::Reverse;
+use std::ops::Range;
 
 use super::Redacted;
-use super::text::{Word, has_digit, is_labelled_secret, is_login, mask_words};
+use super::text::{Word, ends_value, has_digit, is_assignment, is_labelled_secret, is_login, mask_words};
 use super::word::has_token_prefix;
 
 const MASK: &str = "[redacted]";
@@ -33,6 +34,22 @@ const NAMES: [&str; 17] = [
 /// These are too common to go by, unless the value looks like a key too.
 const VAGUE_NAMES: [&str; 4] = ["key", "sig", "signature", "token"];
 const HARMLESS_NAMES: [&str; 3] = ["idempotencykey", "pagekey", "pagetoken"];
+/// The parameters that sign a URL or a connection string.
+const SIGNING_NAMES: [&str; 4] = ["AccountKey", "X-Amz-Signature", "X-Goog-Signature", "sig"];
+/// These show that a `password` field holds a validation error.
+const COMPLAINTS: [&str; 11] = [
+    "blank",
+    "characters",
+    "empty",
+    "incorrect",
+    "invalid",
+    "missing",
+    "must",
+    "not",
+    "password",
+    "required",
+    "too",
+];
 
 /// Anything shorter is likely to appear in other text by chance.
 const MIN_CREDENTIAL_LEN: usize = 12;
@@ -89,7 +106,7 @@ impl Credentials {
         for value in &self.values {
             text = text.replace(value, MASK);
         }
-        mask_words(&text, MASK, find_credential)
+        mask_words(&mask_urls(&text), MASK, find_credential)
     }
 }
 
@@ -124,6 +141,56 @@ fn mask_path(text: &str, path: &str) -> String {
     masked
 }
 
+/// Masks the credentials in URLs that don't start at a word, or that look like a part of the path.
+fn mask_urls(text: &str) -> String {
+    let mut parts = text.split("://");
+    let mut masked = parts.next().unwrap_or_default().to_owned();
+
+    for part in parts {
+        let url = part.split(ends_value).next().unwrap_or_default();
+        match find_in_url(url) {
+            Some(secret) => masked.extend(["://", &part[..secret.start], MASK, &part[secret.end..]]),
+            None => masked.extend(["://", part]),
+        }
+    }
+    masked
+}
+
+/// Finds a credential in a URL that has no scheme.
+fn find_in_url(url: &str) -> Option<Range<usize>> {
+    if let Some(path) = url.strip_prefix("hooks.slack.com/services/") {
+        let len = path.find(|c: char| !c.is_alphanumeric() && c != '/').unwrap_or(path.len());
+        let start = url.len() - path.len();
+        return (len >= MIN_KEY_LEN).then_some(start..start + len);
+    }
+
+    // Both a password and a path may contain an `@`, so prefer one that's clearly followed by a host.
+    let mut signs = url.match_indices('@').map(|(at, _)| at);
+    let precedes_host = |at: &usize| url[at + 1..].split(['/', '@']).next().is_some_and(|host| host.contains('.'));
+    let login = &url[..signs.find(precedes_host).or_else(|| url.rfind('@'))?];
+
+    let Some((user, password)) = login.split_once(':') else {
+        return looks_like_key(login).then_some(0..login.len());
+    };
+    let (before_slash, _) = password.split_once('/')?;
+    let is_port = before_slash.bytes().all(|byte| byte.is_ascii_digit());
+    (!is_port && !user.contains(['/', '?', '['])).then_some(user.len() + 1..login.len())
+}
+
+/// Returns the password if this word starts one in quotes, which may contain spaces.
+fn find_quoted_password<'a>(word: &Word<'a>, gap: &str) -> Option<&'a str> {
+    let quote = word.gap.chars().next_back().filter(|c| matches!(c, '"' | '\''))?;
+    if !has_ending(word.previous, &["password"]) || !is_assignment(word.previous, gap) {
+        return None;
+    }
+
+    let (password, _) = word.tail.split_once(quote)?;
+    let lowercase = password.to_lowercase();
+    let mut words = lowercase.split([' ', '.', ',']);
+    let is_message = words.any(|part| COMPLAINTS.contains(&part));
+    (password.contains(' ') && !is_message).then_some(password.trim_end_matches('\\'))
+}
+
 /// Returns the credential that starts at this word, if any.
 fn find_credential<'a>(word: &Word<'a>) -> Option<&'a str> {
     // An error may be redacted more than once.
@@ -132,7 +199,9 @@ fn find_credential<'a>(word: &Word<'a>) -> Option<&'a str> {
     }
 
     // Only look past the word where a credential could start. Doing so for every word would take quadratic time.
-    let is_labelled = word.previous == "Bearer" || names_credential(word.previous);
+    // In `PWD=/home/ann`, it's the working directory.
+    let is_pwd = word.previous.eq_ignore_ascii_case("pwd") && word.gap == "=" && !word.text.starts_with('/');
+    let is_labelled = is_pwd || matches!(word.previous, "Bearer" | "--token") || names_credential(word.previous);
     let value = if is_labelled || word.gap.starts_with(':') {
         word.value()
     } else {
@@ -142,11 +211,22 @@ fn find_credential<'a>(word: &Word<'a>) -> Option<&'a str> {
         return Some(password);
     }
 
+    // Python prints a command as a list, as in `['--password', 'abc']`.
+    let is_listed_option = word.previous.starts_with("--") && matches!(word.gap, "', '" | "\", \"");
+    let gap = if is_listed_option && !word.text.starts_with('-') { " " } else { word.gap };
+    if let Some(password) = find_quoted_password(word, gap) {
+        return Some(password);
+    }
+    if word.gap == "=" && SIGNING_NAMES.contains(&word.previous) {
+        let signature = word.tail.split(|c: char| ends_value(c) || "&)".contains(c)).next();
+        return signature.filter(|signature| signature.len() >= MIN_KEY_LEN);
+    }
+
     let value = value.trim_end_matches([')', '}', ']', '.']);
-    let is_basic_login = word.previous == "Basic" && names_credential(word.second_previous);
-    if is_basic_login
+    let has_scheme = word.previous == "Basic" || (word.previous == "Token" && has_digit(value));
+    if (has_scheme && names_credential(word.second_previous))
         || is_login(word.second_previous, word.gap, value)
-        || (is_labelled && is_labelled_secret(word.previous, word.gap, value))
+        || (is_labelled && is_labelled_secret(word.previous, gap, value))
     {
         return Some(value);
     }
@@ -205,6 +285,16 @@ mod tests {
                 r#"{"x-api-key": "abc123def", "a": 1}"#,
                 r##"{"x-api-key": "#", "a": 1}"##,
             ),
+            ("Authorization: Token 9944b09199c6", "Authorization: Token #"),
+            ("cli --token abc123def failed", "cli --token # failed"),
+            ("['cli', '--password', 'abc123']", "['cli', '--password', '#']"),
+            ("{'password': 'my horse battery'}", "{'password': '#'}"),
+            ("Uid=sa;Pwd=abc123;AccountKey=abcdEFGH1234/bcdEFGH12==;", "Uid=sa;Pwd=#;AccountKey=#;"),
+            ("/b?X-Amz-Signature=0123456789abcdef0123&a=1", "/b?X-Amz-Signature=#&a=1"),
+            ("https://0123456789abcdef0123@example.org/a", "https://#@example.org/a"),
+            ("postgres://app:p@ss/3@example.org/x", "postgres://app:#@example.org/x"),
+            ("https://ann:abc@example.org/a.git@v1.2", "https://ann:#@example.org/a.git@v1.2"),
+            ("(https://hooks.slack.com/services/T01/B01/abcdefgh12345678)", "(https://hooks.slack.com/services/#)"),
             ("DB_PASSWORD=swordfish make", "DB_PASSWORD=# make"),
             (
                 "redis://:abc@db, https://ann:a@b@host/a.git",
@@ -229,6 +319,8 @@ mod tests {
         for text in [
             "error in req_011CSHoEeqs5C35K2UUqR7Fy for ch_3MmlLrLkdIwHu7ix0snN0B15",
             r#"{"next_page_token": "eyJvZmZzZXQiOjEwMDB9", "idempotency_key": "order-0123456789abcdef"}"#,
+            "Authorization: Token missing; --token expired; ['--password', '--ipv6-only']; PWD=/home/ann2024",
+            "{'password': 'This field is required.'} for ssh://git@example.org/a and file://C:/a@b.txt",
             "can't sort by created_at_descending; password: too short; max_tokens=100000",
             "404 for https://example.org/services/T0/B0/abcdefgh/orders and https://example.org:8080/a@b",
         ] {

@@ -82,6 +82,10 @@ fn is_word_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || "_-+/".contains(c)
 }
 
+pub(super) fn ends_value(c: char) -> bool {
+    c.is_whitespace() || "\"'`,;\\".contains(c)
+}
+
 /// A word and its surroundings. The examples are for `abc` in the line `export TOKEN="abc!123" && make`.
 pub(super) struct Word<'a> {
     /// The word itself: `abc`.
@@ -141,7 +145,6 @@ impl<'a> Word<'a> {
 
     /// Extends the word to the next space, quote or separator, such as from `abc` to `abc!123`.
     pub(super) fn value(&self) -> &'a str {
-        let ends_value = |c: char| c.is_whitespace() || "\"'`,;\\".contains(c);
         self.tail.split(ends_value).next().unwrap_or_default()
     }
 
@@ -202,7 +205,7 @@ pub(super) fn is_labelled_secret(label: &str, gap: &str, value: &str) -> bool {
 }
 
 /// Whether the gap gives the label a value, as in `TOKEN=…`, `"token": "…"`, `| token | … |` or `--token …`.
-fn is_assignment(label: &str, gap: &str) -> bool {
+pub(super) fn is_assignment(label: &str, gap: &str) -> bool {
     if is_environment_variable(label, gap) {
         return true;
     }
