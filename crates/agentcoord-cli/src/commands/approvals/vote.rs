@@ -3,8 +3,11 @@
 use std::path::PathBuf;
 
 use agentcoord::approval::Ballot;
+use agentcoord::backend::Store;
 use agentcoord::core::approval::{ApprovalDetail, ApprovalStatus, Verdict};
 use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::record::ApprovalRecord;
+use agentcoord::core::workflow::Origin;
 use agentcoord::settings::keys::APPROVERS;
 use agentcoord::{Error, Noun};
 use agentcoord_caller::{is_started_by, person_name, require_person};
@@ -155,8 +158,7 @@ async fn refuse_own_requests(
     let store = context.store().await?;
 
     for approval in approvals.iter().map(|detail| &detail.approval) {
-        let Some(session) = &approval.session else { continue };
-        if store.session(session).await?.as_ref().is_some_and(is_started_by) {
+        if is_started_by_requester(&store, &approval.record).await? {
             let message = format!(
                 "`{}` is for people only, and the program that made request {} has started this command; run it in a \
                  terminal of your own",
@@ -167,6 +169,30 @@ async fn refuse_own_requests(
         }
     }
     Ok(())
+}
+
+async fn is_started_by_requester(store: &Store, approval: &ApprovalRecord) -> Result<bool, CliError> {
+    let mut sessions: Vec<_> = approval.session.iter().cloned().collect();
+
+    // A suspended workflow has no session. It belongs to the agent that ran it, and to any worker that may resume it.
+    if let Some(origin) = Origin::from_key(approval.key.as_deref()) {
+        for (id, session) in store.bound_sessions().await? {
+            if approval.requested_by.strip_prefix("agent:") == Some(session.name.as_str()) {
+                sessions.push(id);
+            }
+        }
+        if let Some(task) = store.task_records(&[origin.task.to_owned()]).await?.pop().flatten() {
+            let workers = store.workers().await?.into_iter();
+            sessions.extend(workers.filter(|worker| worker.takes_task(&task)).map(|worker| worker.session));
+        }
+    }
+
+    for session in &sessions {
+        if store.session(session).await?.as_ref().is_some_and(is_started_by) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 pub(super) fn to_command(verdict: Verdict) -> &'static str {
