@@ -2,10 +2,12 @@
 
 use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::ids::{Id, Token};
+use agentcoord::internal::process::identify;
 
 use crate::context::Context;
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::process::{KILL_GRACE_PERIOD, ProcessTree};
 
 /// Which lock to keep.
 #[derive(Debug, clap::Args)]
@@ -19,19 +21,24 @@ pub(crate) struct Args {
     /// Succeed even if the lock is lost, so that the command isn't stopped
     #[arg(long)]
     allow_loss: bool,
+    /// The command's process, which is stopped with its descendants if the lock is lost
+    #[arg(long)]
+    pid: Option<u32>,
 }
 
 /// Keeps the lock until its command exits. If this fails, the watchdog that ran it stops the command.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
+    let command = ProcessTree::new(args.pid.and_then(identify));
+
     // The command may exit during an outage, so this mustn't wait for a connection first.
     let connection = Connection::unopened(context.settings().connection_config()?, ProcessLifetime::LongRunning)?;
     let was_kept = connection
         .keep_lock_for_heir(&args.session, Token(args.lock), args.paths)
         .await;
 
-    Ok(if was_kept || args.allow_loss {
-        Exit::Done
-    } else {
-        Exit::Stale
-    })
+    if was_kept || args.allow_loss {
+        return Ok(Exit::Done);
+    }
+    drop(tokio::task::spawn_blocking(move || command.stop(KILL_GRACE_PERIOD)).await);
+    Ok(Exit::Stale)
 }

@@ -1,10 +1,10 @@
 //! Runs a user's command the way a shell would: it forwards signals, and exits with the command's code.
 
-use std::convert::Infallible;
 use std::io::{self, ErrorKind};
 use std::process::ExitStatus;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use agentcoord::internal::process::identify;
 use agentcoord_system::signals::{self, Signal};
 use agentcoord_system::{programs, terminal};
 use agentcoord_util::escape::escape_line;
@@ -12,6 +12,7 @@ use tokio::process::{Child, Command};
 
 use super::search::find_program;
 use super::signals::Signals;
+use super::tree::ProcessTree;
 use crate::exit::Exit;
 use crate::output;
 
@@ -44,7 +45,7 @@ pub(crate) fn program_name(words: &[String]) -> String {
 }
 
 /// Starts a command, forwards signals to it, and returns its exit code. If `stop` resolves first, the command is asked
-/// to exit, and is killed after [`KILL_GRACE_PERIOD`].
+/// to exit, and is killed after [`KILL_GRACE_PERIOD`]. So is anything that it leaves running when it's stopped.
 ///
 /// Start catching `signals` before you acquire anything that has to be released, so that no signal is lost in between.
 pub(crate) async fn supervise(command: Command, signals: &mut Signals, stop: impl Future<Output = ()>) -> Exit {
@@ -93,30 +94,44 @@ pub(crate) fn start_failure_exit(error: &io::Error) -> Exit {
 
 async fn wait_for_exit(mut child: Child, caught: &mut Signals, stop: impl Future<Output = ()>) -> Exit {
     let pid = child.id().unwrap_or_default();
+    let mut tree = ProcessTree::new(identify(pid));
+    let mut stop = std::pin::pin!(stop);
+    let mut is_interrupted = false;
+    let mut is_killed = false;
+    let mut deadline: Option<Instant> = None;
 
-    let terminate_on_stop = async {
-        stop.await;
-        signals::send(pid, Signal::TERM);
-
-        tokio::time::sleep(KILL_GRACE_PERIOD).await;
-        signals::send(pid, Signal::KILL);
-
-        // Even after a kill, the result is the command's exit status.
-        std::future::pending::<Infallible>().await
-    };
-    tokio::pin!(terminate_on_stop);
-
-    loop {
+    let status = loop {
+        let grace_period = tokio::time::sleep_until(deadline.unwrap_or_else(Instant::now).into());
         tokio::select! {
-            status = child.wait() => return status.map_or(Exit::Failed, Exit::from),
+            status = child.wait() => break status,
             signal = caught.wait() => {
                 if !is_sent_by_terminal(signal) {
+                    if signals::ENDING.contains(&signal) {
+                        is_interrupted = true;
+                        tree.find_descendants();
+                    }
                     signals::send(pid, signal);
                 }
             }
-            never = &mut terminate_on_stop => match never {},
+            () = &mut stop, if deadline.is_none() => {
+                deadline = Some(Instant::now() + KILL_GRACE_PERIOD);
+                tree.find_descendants();
+                signals::send(pid, Signal::TERM);
+            }
+            () = grace_period, if deadline.is_some() && !is_killed => {
+                is_killed = true;
+                tree.kill();
+                signals::send(pid, Signal::KILL);
+            }
         }
+    };
+
+    // A shell that's stopped leaves its current command running, which would carry on without the lock.
+    if is_interrupted || deadline.is_some() {
+        let deadline = deadline.unwrap_or_else(|| Instant::now() + KILL_GRACE_PERIOD);
+        drop(tokio::task::spawn_blocking(move || tree.stop_all(deadline)).await);
     }
+    status.map_or(Exit::Failed, Exit::from)
 }
 
 /// Whether the terminal has already sent this signal to the command, which is in our process group.

@@ -6,6 +6,7 @@ pub(crate) mod search;
 mod signals;
 mod stop;
 pub(crate) mod threads;
+mod tree;
 
 pub(crate) use self::child::{
     KILL_GRACE_PERIOD, build_command, program_name, spawn_in_own_group, start_failure_exit, supervise,
@@ -14,3 +15,4 @@ pub(crate) use self::child::{
 pub(crate) use self::signals::Signals;
 pub(crate) use self::stop::StopConditions;
 pub(crate) use self::threads::{build_runtime, wait_in_thread};
+pub(crate) use self::tree::ProcessTree;

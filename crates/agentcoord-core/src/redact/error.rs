@@ -159,14 +159,21 @@ fn mask_urls(text: &str) -> String {
 /// Finds a credential in a URL that has no scheme.
 fn find_in_url(url: &str) -> Option<Range<usize>> {
     if let Some(path) = url.strip_prefix("hooks.slack.com/services/") {
-        let len = path.find(|c: char| !c.is_alphanumeric() && c != '/').unwrap_or(path.len());
+        let len = path
+            .find(|c: char| !c.is_alphanumeric() && c != '/')
+            .unwrap_or(path.len());
         let start = url.len() - path.len();
         return (len >= MIN_KEY_LEN).then_some(start..start + len);
     }
 
     // Both a password and a path may contain an `@`, so prefer one that's clearly followed by a host.
     let mut signs = url.match_indices('@').map(|(at, _)| at);
-    let precedes_host = |at: &usize| url[at + 1..].split(['/', '@']).next().is_some_and(|host| host.contains('.'));
+    let precedes_host = |at: &usize| {
+        url[at + 1..]
+            .split(['/', '@'])
+            .next()
+            .is_some_and(|host| host.contains('.'))
+    };
     let login = &url[..signs.find(precedes_host).or_else(|| url.rfind('@'))?];
 
     let Some((user, password)) = login.split_once(':') else {
@@ -213,7 +220,11 @@ fn find_credential<'a>(word: &Word<'a>) -> Option<&'a str> {
 
     // Python prints a command as a list, as in `['--password', 'abc']`.
     let is_listed_option = word.previous.starts_with("--") && matches!(word.gap, "', '" | "\", \"");
-    let gap = if is_listed_option && !word.text.starts_with('-') { " " } else { word.gap };
+    let gap = if is_listed_option && !word.text.starts_with('-') {
+        " "
+    } else {
+        word.gap
+    };
     if let Some(password) = find_quoted_password(word, gap) {
         return Some(password);
     }
@@ -289,12 +300,24 @@ mod tests {
             ("cli --token abc123def failed", "cli --token # failed"),
             ("['cli', '--password', 'abc123']", "['cli', '--password', '#']"),
             ("{'password': 'my horse battery'}", "{'password': '#'}"),
-            ("Uid=sa;Pwd=abc123;AccountKey=abcdEFGH1234/bcdEFGH12==;", "Uid=sa;Pwd=#;AccountKey=#;"),
-            ("/b?X-Amz-Signature=0123456789abcdef0123&a=1", "/b?X-Amz-Signature=#&a=1"),
+            (
+                "Uid=sa;Pwd=abc123;AccountKey=abcdEFGH1234/bcdEFGH12==;",
+                "Uid=sa;Pwd=#;AccountKey=#;",
+            ),
+            (
+                "/b?X-Amz-Signature=0123456789abcdef0123&a=1",
+                "/b?X-Amz-Signature=#&a=1",
+            ),
             ("https://0123456789abcdef0123@example.org/a", "https://#@example.org/a"),
             ("postgres://app:p@ss/3@example.org/x", "postgres://app:#@example.org/x"),
-            ("https://ann:abc@example.org/a.git@v1.2", "https://ann:#@example.org/a.git@v1.2"),
-            ("(https://hooks.slack.com/services/T01/B01/abcdefgh12345678)", "(https://hooks.slack.com/services/#)"),
+            (
+                "https://ann:abc@example.org/a.git@v1.2",
+                "https://ann:#@example.org/a.git@v1.2",
+            ),
+            (
+                "(https://hooks.slack.com/services/T01/B01/abcdefgh12345678)",
+                "(https://hooks.slack.com/services/#)",
+            ),
             ("DB_PASSWORD=swordfish make", "DB_PASSWORD=# make"),
             (
                 "redis://:abc@db, https://ann:a@b@host/a.git",

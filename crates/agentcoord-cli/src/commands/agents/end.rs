@@ -1,15 +1,15 @@
 //! Stops an agent's process after a person has evicted the agent.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use agentcoord::core::agent::{Agent, ProcessIdentity};
+use agentcoord::core::agent::Agent;
 use agentcoord::internal::process::{self, Liveness};
 use agentcoord_system::quote::shell_quote;
-use agentcoord_system::signals::{self, Signal};
 use anyhow::Context as _;
 
 use crate::context::Context;
 use crate::error::CliError;
+use crate::process::ProcessTree;
 
 /// How long a process gets to exit after SIGTERM before it's killed.
 const KILL_GRACE_PERIOD: Duration = Duration::from_secs(5);
@@ -54,7 +54,7 @@ pub(super) async fn stop_or_report(
         ));
     } else if kill {
         let process = process.clone();
-        let ended = tokio::task::spawn_blocking(move || kill_tree(&process)).await;
+        let ended = tokio::task::spawn_blocking(move || ProcessTree::new(Some(process)).stop(KILL_GRACE_PERIOD)).await;
         ended.context("could not stop the process")?;
     } else {
         let name = shell_quote(&agent.name);
@@ -70,48 +70,5 @@ fn explain_nothing_killed(context: &Context, agent: &Agent) {
         context.note("the agent has no known process, so nothing was killed");
     } else if agent.host != agentcoord::internal::machine_name() {
         context.note(&format!("the agent's process is on {}; stop it there", agent.host));
-    }
-}
-
-/// Asks a process to exit, then kills it and any of its descendants that are still running after [`KILL_GRACE_PERIOD`].
-fn kill_tree(root: &ProcessIdentity) {
-    // List the descendants before sending the signal, because they're reparented when the process exits.
-    let mut tree = vec![root.clone()];
-    add_descendants(&mut tree, |_| {});
-    send_signal(root, Signal::TERM);
-
-    // They all share one deadline. With a deadline each, a large process tree would take minutes.
-    let deadline = Instant::now() + KILL_GRACE_PERIOD;
-    tree.retain(|member| !process::ends_within(member, deadline.saturating_duration_since(Instant::now())));
-
-    // A stopped process can't spawn children, so nothing escapes.
-    add_descendants(&mut tree, |member| send_signal(member, Signal::STOP));
-    for member in &tree {
-        send_signal(member, Signal::KILL);
-    }
-}
-
-/// Adds all descendants of the processes in `tree`. Calls `visit` on each process before listing its children.
-fn add_descendants(tree: &mut Vec<ProcessIdentity>, visit: impl Fn(&ProcessIdentity)) {
-    let mut index = 0;
-    while let Some(parent) = tree.get(index) {
-        visit(parent);
-
-        let children: Vec<_> = process::all()
-            .into_iter()
-            .filter(|entry| entry.parent == parent.pid)
-            .filter_map(|entry| process::identify(entry.pid))
-            .filter(|child| !tree.contains(child))
-            .collect();
-        tree.extend(children);
-        index += 1;
-    }
-}
-
-/// Sends a signal to a process, unless it has exited.
-fn send_signal(process: &ProcessIdentity, signal: Signal) {
-    // The identity includes the process's start time, because the PID alone may have been reused by now.
-    if process::is_alive(process) == Liveness::Alive {
-        signals::send(process.pid, signal);
     }
 }

@@ -183,7 +183,11 @@ async fn is_started_by_requester(store: &Store, approval: &ApprovalRecord) -> Re
         }
         if let Some(task) = store.task_records(&[origin.task.to_owned()]).await?.pop().flatten() {
             let workers = store.workers().await?.into_iter();
-            sessions.extend(workers.filter(|worker| worker.takes_task(&task)).map(|worker| worker.session));
+            sessions.extend(
+                workers
+                    .filter(|worker| worker.takes_task(&task))
+                    .map(|worker| worker.session),
+            );
         }
     }
 

@@ -312,8 +312,11 @@ impl<'a> LockGuard<'a> {
         command.envs(self.variables());
 
         let client = self.lock.client;
-        let keeper = self.build_keeper();
-        let on_start = |pid| {
+        let mut keeper = self.build_keeper();
+        let on_start = |pid: u32| {
+            if let Some(keeper) = &mut keeper {
+                keeper.arg(format!("--pid={pid}"));
+            }
             client.connection().name_heir(client.session_id(), pid);
             OrphanGuard::new(pid, process::KILL_GRACE_PERIOD, keeper.as_ref())
         };

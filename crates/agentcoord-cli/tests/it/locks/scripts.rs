@@ -218,3 +218,40 @@ fn parallel_jobs_of_one_script_lose_no_update() {
     ));
     script.expect(0, "total 6");
 }
+
+#[test]
+fn command_that_replaces_its_script_can_use_the_scripts_locks() {
+    let repository = Repository::new();
+    let mut script = Script::start(&repository.terminal());
+
+    for (last, text) in [
+        ("acquire f", "already yours"),
+        ("run f --wait 0 -- echo inside", "inside"),
+        ("release f", "released f"),
+        ("release --all", "released f"),
+    ] {
+        script.send(&format!(
+            "sh -c 'agentcoord locks acquire f && exec agentcoord locks {last}'"
+        ));
+        script.expect(0, text);
+    }
+}
+
+#[test]
+fn stopping_a_locked_script_also_stops_the_command_that_it_is_running() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let inner = "trap 'echo stopped; exit' TERM; echo started; for i in $(seq 600); do sleep 0.1; done; echo late; echo stopped";
+    std::fs::write(terminal.cwd().join("inner.sh"), inner).unwrap();
+    let mut script = Script::start(&terminal);
+
+    let revoke = "agentcoord locks revoke f -m stuck";
+    for stop in ["kill $!", revoke, &format!("kill -9 $!; {revoke}")] {
+        script.send("agentcoord locks run f -- sh -c 'sh inner.sh; true' &");
+        script.read_up_to("started");
+        script.send(stop);
+
+        let output = script.read_up_to("stopped\n");
+        assert!(!output.contains("late"), "{output}");
+    }
+}
