@@ -1,6 +1,7 @@
 //! What people see of a task that saves steps and waits, and how they retry it.
 
 use std::io;
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -92,6 +93,19 @@ impl Service {
         to_text(&self.wait_for(id, "/wait/kind", "approval")["wait"]["approval"])
     }
 
+    /// This process is the worker, so the command waits until it no longer descends from it. Returns its output.
+    fn vote(&self, args: &[&str]) -> String {
+        let detach = r#"exec 3<&0; (read -r line <&3; agentcoord "$@") &"#;
+        let mut command = self.person.clone().with_binary_on_path().program("sh");
+        command.args(["-c", detach, "sh"]).args(args);
+        let mut shell = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+
+        let input = shell.stdin.take();
+        shell.wait().unwrap();
+        drop(input);
+        io::read_to_string(shell.stdout.take().unwrap()).unwrap()
+    }
+
     #[track_caller]
     fn assert_prints(&self, args: &[&str], expected: &[&str]) -> String {
         let output = self.person.run(args).expect_success();
@@ -159,7 +173,7 @@ fn journey_of_a_report_through_each_kind_of_wait() {
         &[&task_url, "Draft 1 &lt;b&gt;", "\nThe end."],
     );
 
-    service.assert_prints(&["approve", &request, "-m", "reads well"], &[&id]);
+    assert_contains(&service.vote(&["approve", &request, "-m", "reads well"]), &[&id]);
     let task = service.wait_for(&id, "/wait/kind", "sleep");
     assert_eq!(task["saved_steps"][2]["result"], write_draft(1));
     let shown = service.assert_prints(
@@ -196,7 +210,7 @@ fn retry_keeps_the_draft_unless_it_is_from_the_start() {
     let id = service.add_report("0");
 
     let first = service.wait_for_request(&id);
-    person.data(&["reject", &first, "-m", "not today"]);
+    assert_contains(&service.vote(&["reject", &first, "-m", "not today"]), &[&first]);
     service.wait_for(&id, "/status", "failed");
     service.assert_prints(&["inbox"], &["nothing needs your attention"]);
 
