@@ -800,12 +800,10 @@ class Lock(Held):
 
     async def renew(self, ttl: Duration) -> None:
         """Renews the lock. `ttl` is the time from now until it expires."""
-        self._mark_used()
         await run(self._lock.renew(parse.seconds("ttl", ttl)))
 
     async def is_held(self) -> bool:
         """Returns whether the lock still protects all its files."""
-        self._mark_used()
         return await run(self._lock.is_held())
 
     @pending
@@ -818,7 +816,6 @@ class Lock(Held):
         shared: bool = False,
     ) -> Lock:
         """Acquires a nested lock, which doesn't conflict with this lock even if they cover the same files."""
-        self._mark_used()
         return await _lock(self._session, self._lock, paths, intent, wait, ttl, shared)
 
     async def __aenter__(self) -> Lock:

@@ -797,12 +797,10 @@ class Lock(Held):
 
     def renew(self, ttl: Duration) -> None:
         """Renews the lock. `ttl` is the time from now until it expires."""
-        self._mark_used()
         run(self._lock.renew(parse.seconds("ttl", ttl)))
 
     def is_held(self) -> bool:
         """Returns whether the lock still protects all its files."""
-        self._mark_used()
         return run(self._lock.is_held())
 
     def lock_file(
@@ -814,7 +812,6 @@ class Lock(Held):
         shared: bool = False,
     ) -> Lock:
         """Acquires a nested lock, which doesn't conflict with this lock even if they cover the same files."""
-        self._mark_used()
         return _lock(self._session, self._lock, paths, intent, wait, ttl, shared)
 
     def __enter__(self) -> Lock:

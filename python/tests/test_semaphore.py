@@ -71,9 +71,10 @@ def test_a_discarded_lock_or_permit_lasts_until_its_session_ends(coord):
     with CoordinationClient.session("heron") as heron:
         heron.lock_file("a.py")
         heron.semaphore("model", 1).acquire()
-        heron.lock_file("used.py").is_held()
+        heron.lock_file("checked.py").is_held()
+        heron.lock_file("renewed.py").renew(600)
 
-        assert held(heron) == ["@model/1", "a.py"]
+        assert held(heron) == ["@model/1", "a.py", "checked.py", "renewed.py"]
     assert held(coord) == []
 
 

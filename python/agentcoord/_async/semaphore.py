@@ -36,7 +36,6 @@ class Permit(Held):
 
     async def is_held(self) -> bool:
         """Returns whether you still have the permit."""
-        self._mark_used()
         return await run(self._permit.is_held())
 
     async def __aenter__(self) -> Permit:

@@ -37,7 +37,6 @@ class Permit(Held):
 
     def is_held(self) -> bool:
         """Returns whether you still have the permit."""
-        self._mark_used()
         return run(self._permit.is_held())
 
     def __enter__(self) -> Permit:
