@@ -74,7 +74,7 @@ function cleanups.follow_ending(key, record, member, stopping)
         max_attempts = kept.cleanup_attempts or limits.MAX_ATTEMPTS,
         has_default_attempts = not kept.cleanup_attempts or nil,
         created_by = record.created_by, created_at = wall, key = 'cleanup-of/' .. key, reason = task.PLAIN,
-        retry_at = stopping and now + limits.CLEANUP_DELAY,
+        retry_at = stopping and now + limits.STOP_TIMEOUT,
     })
     task.wait_for_run(key, new_key, cleanup)
 

@@ -4,7 +4,7 @@
 function task.begin_stopping(key, record)
     local pulse = record.session and record.token and get('pulse', record.session)
     if pulse and pulse.worker then
-        local run = {token = record.token, ends = now + limits.CLEANUP_DELAY}
+        local run = {token = record.token, ends = now + limits.STOP_TIMEOUT}
         key_table.put(key_kinds.Stopping, key, run, run.ends)
     end
 end

@@ -67,7 +67,7 @@ pub const CAPABILITIES: usize = 32;
 /// Maximum unfinished tasks that a new one can replace.
 pub const REPLACED_TASKS: usize = 64;
 /// Maximum time that other tasks wait for a cancelled or timed-out run to stop.
-pub const CLEANUP_DELAY: u64 = 10_000; // ms
+pub const STOP_TIMEOUT: u64 = 10_000; // ms
 /// Maximum tasks that start as soon as a cancelled run has stopped. Any others wait until its time is up.
 pub const RUN_FOLLOWERS: usize = 8;
 /// If a worker sent a heartbeat this shortly before its lease expired, that counts as a timeout instead of a crash.

@@ -39,7 +39,7 @@ const TIME_TO_STOP: Duration = Duration::from_secs(2);
 const DEFAULT_TERMINATION_GRACE: Duration = Duration::from_secs(20);
 
 /// How long it may run before its thread is interrupted. That has to happen just before other tasks stop waiting for it.
-const TIME_TO_INTERRUPT: Duration = Duration::from_millis(limits::CLEANUP_DELAY - 250);
+const TIME_TO_INTERRUPT: Duration = Duration::from_millis(limits::STOP_TIMEOUT - 250);
 
 /// What Python should do next.
 #[derive(IntoPyObject)]

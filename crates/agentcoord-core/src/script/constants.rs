@@ -31,7 +31,7 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     limits::BACKOFF_MOST,
     limits::CLAIMS_COMPARED,
     limits::CLAIM_TAGS,
-    limits::CLEANUP_DELAY,
+    limits::STOP_TIMEOUT,
     limits::RUN_FOLLOWERS,
     limits::CRASH_GAP,
     limits::DEPENDENCIES,

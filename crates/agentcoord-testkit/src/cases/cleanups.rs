@@ -127,7 +127,7 @@ pub async fn a_cleanup_gives_a_cancelled_run_time_to_stop(scene: Scene) {
     ada.claim().await;
     ada.cancel(&key, None).await.expect("claimed");
 
-    scene.advance(limits::CLEANUP_DELAY - 1).await;
+    scene.advance(limits::STOP_TIMEOUT - 1).await;
     assert!(has_no_cleanup(&ada).await);
     scene.advance(1).await;
     assert_eq!(run_cleanup(&scene, &key).await.0, TaskStatus::Cancelled);
@@ -157,7 +157,7 @@ pub async fn a_cancelled_run_saves_a_late_step_for_its_cleanup(scene: Scene) {
                 "retry" => drop(ada.redrive(&key).await.expect("cancelled")),
                 "fail" => run.fail().await,
                 "wait" => {
-                    scene.advance(limits::CLEANUP_DELAY).await;
+                    scene.advance(limits::STOP_TIMEOUT).await;
                     ada.heartbeat().await;
                 }
                 "run again" => {

@@ -78,7 +78,7 @@ pub async fn nothing_follows_a_cancelled_run_until_it_has_stopped(scene: Scene) 
             _ => worker.create(task().replace()).await,
         };
 
-        scene.advance(limits::CLEANUP_DELAY - 1).await;
+        scene.advance(limits::STOP_TIMEOUT - 1).await;
         worker.heartbeat().await;
         assert_nothing_ready(&worker, &name).await;
         if stops {
@@ -113,7 +113,7 @@ pub async fn a_stopping_run_only_holds_its_own_place(scene: Scene) {
     worker.complete(&fourth).await.expect("claimed");
     assert_eq!(worker.claim().await.key, keys[4]);
 
-    for (wait, key) in [(limits::CLEANUP_DELAY - 1_000, &keys[5]), (1_000, &keys[6])] {
+    for (wait, key) in [(limits::STOP_TIMEOUT - 1_000, &keys[5]), (1_000, &keys[6])] {
         assert_nothing_ready(&worker, "the group is full").await;
         scene.advance(wait).await;
         assert_eq!(&worker.claim().await.key, key);
@@ -139,7 +139,7 @@ pub async fn a_stopping_run_saves_its_step_unless_its_task_has_started_over(scen
             "retry" => drop(worker.redrive(&key).await.expect("cancelled")),
             "restart" => drop(worker.restart(&key).await.expect("cancelled")),
             "vacate" => drop(vacate(&worker, &run.claim).await.expect("stopping")),
-            "wait" => scene.advance(limits::CLEANUP_DELAY).await,
+            "wait" => scene.advance(limits::STOP_TIMEOUT).await,
             _ => {}
         }
 

@@ -47,7 +47,7 @@ impl Task {
 
     /// Waits until the handler's code has stopped, and returns whether that was in time. It was told to at `since`.
     pub(crate) async fn wait_until_stopped(&self, since: Instant) -> bool {
-        let deadline = since + Duration::from_millis(limits::CLEANUP_DELAY);
+        let deadline = since + Duration::from_millis(limits::STOP_TIMEOUT);
         tokio::time::timeout_at(deadline, self.running.closed()).await.is_ok()
     }
 

@@ -125,6 +125,30 @@ async fn a_newer_push_replaces_a_running_review_once_that_is_cleaned_up(env: &Te
     assert_eq!(*app.journal.lock(), ["stopped", "cancelled old", "reviewed newer"]);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_retry_waits_for_a_timed_out_handler_that_blocks_its_thread() {
+    const PARSE: Definition = Definition::new("parse")
+        .timeout(Duration::from_millis(200))
+        .max_attempts(2)
+        .backoff(Duration::ZERO);
+    static JOURNAL: Mutex<Vec<u32>> = Mutex::new(Vec::new());
+    let env = TestEnv::sqlite();
+    let coord = env.session("parser").await.unwrap();
+    coord.create_task(PARSE.task(()).unwrap()).await.unwrap();
+
+    let routes = Routes::new().route(PARSE, async |task, ()| {
+        if task.attempt() == 1 {
+            // The worker only tries to drop a handler for a second.
+            tokio::task::block_in_place(|| std::thread::sleep(Duration::from_secs(2)));
+        }
+        JOURNAL.lock().push(task.attempt());
+        Ok::<_, Failure>(())
+    });
+    coord.worker([]).until_empty().run_routes(routes).await.unwrap();
+
+    assert_eq!(JOURNAL.lock().first(), Some(&1));
+}
+
 async fn a_timeout_is_a_failed_attempt_that_keeps_saved_steps(env: &TestEnv) {
     const PARSE: Definition = Definition::new("parse")
         .timeout(Duration::from_secs(1))

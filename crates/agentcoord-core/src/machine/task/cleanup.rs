@@ -89,7 +89,7 @@ pub(super) fn follow_ending(
         created_by: task.created_by.clone(),
         created_at: txn.wall,
         key: Some(cleanup_key(key)),
-        retry_at: stopping.map(|_| txn.now + limits::CLEANUP_DELAY),
+        retry_at: stopping.map(|_| txn.now + limits::STOP_TIMEOUT),
         reason: Some(TaskReason::Plain),
         ..TaskRecord::default()
     };

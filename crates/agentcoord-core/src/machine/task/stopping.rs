@@ -22,7 +22,7 @@ pub(super) fn begin(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord) -> 
 
     let run = StoppingRun {
         token: token.0,
-        ends: txn.now + limits::CLEANUP_DELAY,
+        ends: txn.now + limits::STOP_TIMEOUT,
         ..StoppingRun::default()
     };
     txn.put_typed(key, &run, run.ends)
