@@ -162,7 +162,8 @@ end
 function task.enqueue(key, record)
     local member = groups.find_membership(record)
     local start_at = record.not_before and record.not_before > wall and record.not_before
-    local retry_at = record.retry_at and record.retry_at > now and not start_at and record.retry_at
+    local earliest = now + (start_at and start_at - wall or 0)
+    local retry_at = record.retry_at and record.retry_at > earliest and record.retry_at
     record.retry_at = retry_at or nil
 
     if record.waits_for then

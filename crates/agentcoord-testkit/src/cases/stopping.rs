@@ -1,5 +1,7 @@
 //! A cancelled run keeps other tasks waiting until its worker says that it has stopped, or its time is up.
 
+use std::time::Duration;
+
 use agentcoord_core::agent::{Heartbeat, WorkerReport};
 use agentcoord_core::task::{Claim, ClaimRef, NewTask, TaskChanged, VacateTask};
 use agentcoord_core::workflow::StepKind;
@@ -33,6 +35,7 @@ pub async fn nothing_follows_a_cancelled_run_until_it_has_stopped(scene: Scene) 
         "retry",
         "retry-in-line",
         "rerun",
+        "delayed-rerun",
         "queued-rerun",
         "second-rerun",
         "next-in-line",
@@ -44,7 +47,7 @@ pub async fn nothing_follows_a_cancelled_run_until_it_has_stopped(scene: Scene) 
         let name = format!("{follower}-{stops}");
         let task = || match follower {
             "retry" => NewTask::titled("Review"),
-            "rerun" | "second-rerun" | "queued-rerun" => {
+            "rerun" | "delayed-rerun" | "second-rerun" | "queued-rerun" => {
                 let mut task = NewTask::titled("Review").key(&name);
                 task.options_mut().queue_rerun = true;
                 task
@@ -64,6 +67,10 @@ pub async fn nothing_follows_a_cancelled_run_until_it_has_stopped(scene: Scene) 
             "rerun" => {
                 cancel(&old).await;
                 worker.create(task()).await
+            }
+            "delayed-rerun" => {
+                cancel(&old).await;
+                worker.create(task().delay(Duration::from_secs(2))).await
             }
             "second-rerun" => {
                 cancel(&old).await;

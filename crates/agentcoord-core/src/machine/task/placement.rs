@@ -17,10 +17,9 @@ pub(in crate::machine) fn enqueue(
     let member = group::find_membership(txn, &task)?;
     let start_at = task.not_before.filter(|at| *at > txn.wall);
 
-    // A backoff is dropped once it has ended, or if the task has to wait for its start time anyway.
-    if start_at.is_some() || task.retry_at.is_some_and(|at| at <= txn.now) {
-        task.retry_at = None;
-    }
+    // A backoff is dropped once it has ended, or if the task has to wait longer for its start time anyway.
+    let earliest = txn.now + start_at.map_or(0, |at| at - txn.wall);
+    task.retry_at = task.retry_at.filter(|at| *at > earliest);
 
     if task.waits_for.is_some() {
         task.status = TaskStatus::Blocked;
