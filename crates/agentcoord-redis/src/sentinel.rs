@@ -28,7 +28,7 @@ const ANNOUNCEMENTS: [&str; 6] = [
     "-failover-abort-slave-timeout",
 ];
 /// How long the other sentinels have to answer after the first one, which may not have heard of a failover yet.
-const ANSWER_GRACE: Duration = Duration::from_millis(100);
+const ANSWER_GRACE: Duration = Duration::from_millis(250);
 /// The longest wait for a promotion. It usually takes a second, but Sentinel keeps trying for minutes.
 const MAX_HOLD: Duration = Duration::from_secs(5);
 /// How often a sentinel is asked if it announces nothing, or can't be reached.

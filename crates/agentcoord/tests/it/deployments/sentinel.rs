@@ -162,8 +162,10 @@ async fn start_replicated() -> (RedisServer, RedisServer, RedisServer) {
     (primary, replica, sentinel)
 }
 
-/// Creates tasks before, during and after a failover, and checks that the new primary has them all.
-async fn assert_no_task_is_lost(env: &TestEnv, fail_over: impl Future<Output = ()>) {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn planned_failover_loses_nothing_if_writes_are_paused_first() {
+    let (primary, _replica, sentinel) = start_replicated().await;
+    let env = TestEnv::shared_at(&format!("redis+sentinel://127.0.0.1:{}/main", sentinel.port()));
     let client = env.session("api").patience(TEST_TIMEOUT).await.unwrap();
     let created = Cell::new(0);
     let create_tasks = wait::until_async("the client to use the new primary", async || {
@@ -172,21 +174,8 @@ async fn assert_no_task_is_lost(env: &TestEnv, fail_over: impl Future<Output = (
         !restart_entries(&client).await.is_empty()
     });
 
-    tokio::join!(create_tasks, async {
-        wait::until_async("some tasks", async || created.get() >= 3).await;
-        fail_over.await;
-    });
-
-    let (counts, _) = client.store().await.unwrap().now().await.unwrap();
-    assert_eq!(counts.pending, created.get());
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn planned_failover_loses_nothing_if_writes_are_paused_first() {
-    let (primary, _replica, sentinel) = start_replicated().await;
-    let env = TestEnv::shared_at(&format!("redis+sentinel://127.0.0.1:{}/main", sentinel.port()));
-
     let fail_over = async {
+        wait::until_async("some tasks", async || created.get() >= 3).await;
         // These are the steps in docs/guides/redis.md.
         assert_eq!(primary.command(&["CLIENT", "PAUSE", "30000", "WRITE"]), "+OK");
         let mut admin = redis::Client::open(primary.url()).unwrap().get_connection().unwrap();
@@ -198,18 +187,38 @@ async fn planned_failover_loses_nothing_if_writes_are_paused_first() {
         .await;
         start_failover(&sentinel).await;
     };
-    assert_no_task_is_lost(&env, fail_over).await;
+    tokio::join!(create_tasks, fail_over);
+
+    let (counts, _) = client.store().await.unwrap().now().await.unwrap();
+    assert_eq!(counts.pending, created.get());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn planned_failover_loses_nothing_without_a_pause_either() {
-    let (primary, _replica, sentinel) = start_replicated().await;
+    let (primary, replica, sentinel) = start_replicated().await;
     // This one announces nothing, and only hears of the promotion later.
     let bystander = RedisServer::start_sentinel("main", &primary);
 
     let sentinels = format!("127.0.0.1:{},127.0.0.1:{}", bystander.port(), sentinel.port());
     let env = TestEnv::shared_at(&format!("redis+sentinel://{sentinels}/main"));
-    assert_no_task_is_lost(&env, start_failover(&sentinel)).await;
+    let client = env.session("api").patience(TEST_TIMEOUT).await.unwrap();
+    client.create_task("before").await.unwrap();
+    primary.command(&["DEL", "last"]);
+    wait::until_async("the task to be replicated", async || {
+        replica.command(&["EXISTS", "last"]) == ":0"
+    })
+    .await;
+
+    // A client that connects now has to wait for the promotion, and one that's connected has to notice it.
+    start_failover(&sentinel).await;
+    let other_host = TestEnv::shared_at(&format!("redis+sentinel://127.0.0.1:{}/main", sentinel.port()));
+    let latecomer = other_host.session("worker").patience(TEST_TIMEOUT).await.unwrap();
+    latecomer.create_task("during").await.unwrap();
+    client.create_task("after").await.unwrap();
+
+    let new_primary = TestEnv::shared_at(&replica.url());
+    let reader = open_session(&new_primary, "reader").await;
+    assert_eq!(reader.store().await.unwrap().now().await.unwrap().0.pending, 3);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
