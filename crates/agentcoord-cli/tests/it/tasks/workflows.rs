@@ -303,7 +303,7 @@ fn the_dashboard_offers_each_way_to_retry_after_a_cleanup() {
     let service = Service::start();
     let report = NewTask::titled("Tides").tag("report").cleanup("report.cleanup");
     let created = service.client.create_task(report.payload(0).unwrap());
-    let id = service.runtime.block_on(async { created.await }).unwrap().key;
+    let id = service.runtime.block_on(created).unwrap().key;
     service.wait_for_request(&id);
     let server = Server::start(&service.person, &[]);
     let url = format!("/tasks/{id}");

@@ -79,8 +79,7 @@ async fn a_worker_keeps_a_failure_that_was_undone(env: &TestEnv) {
     };
 
     assert_eq!(book(true).await.status, TaskStatus::Failed);
-    agent.retry_task(&id).await.unwrap();
-    assert_eq!(book(false).await.status, TaskStatus::Failed);
+    assert!(agent.retry_task(&id).await.unwrap_err().is_unsafe_retry());
     agent.restart_task_from(&id, "hotel").await.unwrap();
     assert_eq!(step_names(&agent, &book(false).await).await, ["hotel", "flight"]);
 }
