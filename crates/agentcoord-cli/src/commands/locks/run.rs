@@ -84,6 +84,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         max_wait: args.wait,
         conflict_exit,
         on_loss: args.on_loss,
+        may_outlive_us: true,
     };
     let mut command = process::build_command(&args.command);
     command.current_dir(&context.settings().cwd);

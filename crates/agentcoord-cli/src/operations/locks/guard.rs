@@ -46,6 +46,8 @@ pub(crate) struct LockRequest {
     /// The exit code if the locks aren't granted in time.
     pub(crate) conflict_exit: Exit,
     pub(crate) on_loss: OnLoss,
+    /// Whether the command carries on, with its locks, if this process is killed. Otherwise it's stopped.
+    pub(crate) may_outlive_us: bool,
 }
 
 impl LockRequest {
@@ -60,6 +62,7 @@ impl LockRequest {
             max_wait: None,
             conflict_exit: Exit::Held,
             on_loss: OnLoss::Warn,
+            may_outlive_us: false,
         }
     }
 
@@ -252,6 +255,7 @@ pub(crate) struct LockGuard<'a> {
     lock: MonitoredLock<'a>,
     /// The permit's number, if the lock is a semaphore's permit.
     permit: Option<usize>,
+    may_outlive_us: bool,
     signals: Signals,
 }
 
@@ -292,6 +296,7 @@ impl<'a> LockGuard<'a> {
             settings: context.settings(),
             lock,
             permit,
+            may_outlive_us: request.may_outlive_us,
             signals,
         })
     }
@@ -312,7 +317,7 @@ impl<'a> LockGuard<'a> {
         command.envs(self.variables());
 
         let client = self.lock.client;
-        let mut keeper = self.build_keeper();
+        let mut keeper = self.build_keeper().filter(|_| self.may_outlive_us);
         let on_start = |pid: u32| {
             if let Some(keeper) = &mut keeper {
                 keeper.arg(format!("--pid={pid}"));
