@@ -240,6 +240,7 @@ async fn history_survives_failover_and_failback_on_the_machine_with_the_replica(
     let person = repository
         .bare()
         .variable("AGENTCOORD_REDIS_URL", &server.url())
+        .variable("AGENTCOORD_BACKEND", "fallback")
         .variable("AGENTCOORD_NAMESPACE", "shared");
     let ada = person.agent("ada");
 

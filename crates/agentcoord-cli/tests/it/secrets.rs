@@ -100,8 +100,9 @@ fn reason_that_a_script_gives_for_a_failure_is_redacted() {
 
     for ending in [&["fail", "--no-retry"][..], &["release", "--delay", "1h"]] {
         ann.data(&["tasks", "add", "Clone"]);
-        ann.data(&["tasks", "claim"]);
-        ann.data(&[&["tasks"], ending, &["-m", &reason]].concat());
+        let claimed = ann.data(&["tasks", "claim"]);
+        let id = claimed["id"].as_str().unwrap();
+        ann.data(&[&["tasks"], ending, &[id, "-m", &reason]].concat());
     }
 
     let scratch_dir = repository.root().with_file_name("");
