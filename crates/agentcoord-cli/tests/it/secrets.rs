@@ -101,7 +101,7 @@ fn reason_that_a_script_gives_for_a_failure_is_redacted() {
     for ending in [&["fail", "--no-retry"][..], &["release", "--delay", "1h"]] {
         ann.data(&["tasks", "add", "Clone"]);
         let claimed = ann.data(&["tasks", "claim"]);
-        let id = claimed["id"].as_str().unwrap();
+        let id = claimed["task"]["id"].as_str().unwrap();
         ann.data(&[&["tasks"], ending, &[id, "-m", &reason]].concat());
     }
 
