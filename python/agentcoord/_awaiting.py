@@ -19,6 +19,7 @@ from ._locks.decorator import lock_around_async
 from ._native import Call, Step
 from ._native import Task as NativeTask
 from ._workflow.steps import keep_handling
+from ._workflow.threads import keep_thread, thread_steps
 from ._workflow.unawaited import Request, WatchedCalls, get_calls, require_unhanded
 
 if TYPE_CHECKING:
@@ -81,7 +82,7 @@ async def run_in_turn(step: Step, call: Call[T]) -> T:
 
 async def resolve(result: object) -> object:
     """Returns what a step's function has produced, which has to be awaited if the function is asynchronous."""
-    return await result if inspect.isawaitable(result) else result
+    return await keep_thread(result) if inspect.isawaitable(result) else result
 
 
 async def hand_over(handler: object, step: Step) -> None:
@@ -192,6 +193,8 @@ def must_be_awaited(method: F) -> F:
     async def call(
         work: Callable[[], Awaitable[object]], calls: WatchedCalls, request: Request | None, error: BaseException | None
     ) -> object:
+        # The task's exception will refer to this frame, so keeping the task itself would make a cycle.
+        runner, threads = id(asyncio.current_task()), thread_steps.get()
         if request is not None:
             request.is_handed_over = asyncio.current_task() is not request.creator
         try:
@@ -203,6 +206,8 @@ def must_be_awaited(method: F) -> F:
         finally:
             if request is not None:
                 calls.record_decision(request)
+            if threads is not None:
+                threads.end_step(runner)
 
     def begin(self: Any, /, *args: object, **kwargs: object) -> Coroutine[Any, Any, Any]:
         name = str(args[name_index] if len(args) > name_index else kwargs.get("name"))

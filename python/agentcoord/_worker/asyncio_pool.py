@@ -16,6 +16,7 @@ from .._bridge.calls import log_warnings
 from .._bridge.current_task import handling
 from .._workflow.failures.severity import is_interruption
 from .._workflow.telemetry import RunReports
+from .._workflow.threads import ThreadSteps, thread_steps
 from ..records import Worked
 from .endings import after_raise, after_return
 from .exits import fail_exiting_handlers, on_event_loops
@@ -84,6 +85,7 @@ class Pool(Generic[T]):
         self._reports = RunReports(worker)
         self._running: dict[int, asyncio.Task[_native.Ending]] = {}
         self._jobs: dict[int, _native.Job] = {}
+        self._threads: dict[int, ThreadSteps] = {}
         self._cancelled: set[int] = set()
 
     async def run(self) -> Worked:
@@ -125,6 +127,9 @@ class Pool(Generic[T]):
             await asyncio.sleep(_LOG_INTERVAL)
             log_warnings()
             self._reports.report_endings()
+            for token in self._cancelled:
+                if self._jobs[token].time_left == 0:
+                    self._threads[token].give_up()
 
     async def _stop_when_asked(self) -> None:
         if self._until is not None:
@@ -140,17 +145,22 @@ class Pool(Generic[T]):
 
         self._reports.report_endings()
         task = job.task()
-        running = asyncio.create_task(self._handle(task))
+        threads = self._threads[task.token] = ThreadSteps()
+        running = asyncio.create_task(self._handle(task, threads))
         self._running[task.token] = running
         self._jobs[task.token] = job
         on_event_loops.add(task)
         # A callback runs even if the task is cancelled before it starts.
         running.add_done_callback(functools.partial(self._finish, job, task))
 
-    async def _handle(self, task: _native.Task) -> _native.Ending:
+    async def _handle(self, task: _native.Task, threads: ThreadSteps) -> _native.Ending:
+        thread_steps.set(threads)
         try:
             with handling(task), self._reports.report_run(task):
-                result = await self._handler(self._wrap(task))
+                try:
+                    result = await self._handler(self._wrap(task))
+                finally:
+                    await threads.wait_if_stopping()
                 await require_decided(task)
                 return after_return(task, result)
         except SystemExit as error:
@@ -164,12 +174,13 @@ class Pool(Generic[T]):
         if token in self._running and token not in self._cancelled:
             self._cancelled.add(token)
             self._jobs[token].interrupt()
+            self._threads[token].is_stopping = True
             self._running[token].cancel()
 
     def _finish(self, job: _native.Job, task: _native.Task, running: asyncio.Task[_native.Ending]) -> None:
         was_cancelled = task.token in self._cancelled
         self._cancelled.discard(task.token)
-        del self._running[task.token], self._jobs[task.token]
+        del self._running[task.token], self._jobs[task.token], self._threads[task.token]
         on_event_loops.discard(task)
 
         try:
@@ -194,6 +205,7 @@ class Pool(Generic[T]):
         released = self._worker.shut_down()
         for token in self._running:
             self._cancel(token)
+            self._threads[token].give_up()
         await run(released)
 
         if stopping := [self._running[token] for token, job in self._jobs.items() if not job.is_abandoned]:
