@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
 import functools
 import subprocess
 import sys
 import threading
 from collections import Counter, OrderedDict, defaultdict
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Mapping
 from dataclasses import dataclass, make_dataclass
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
+from http import HTTPStatus
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Annotated, Any, Generic, NamedTuple, TypedDict, TypeVar
 from uuid import UUID, uuid4
 
 import pytest
@@ -172,13 +174,18 @@ async def test_asynchronous_functions_have_types_too(workspace):
     async with aio.CoordinationClient.session("amber") as coord:
         task = await coord.claim_task_by_id(await coord.create_task("adopt", payload=Cat("Tom")))
         cats = [await task.step("a", adopt), await task.step("b", start), await task.step_as(Cat, "c", lambda: adopt())]
-        assert cats == [task.payload_as(Cat)] * 3
+        cats.append(await task.step("d", asyncio.to_thread, returning(Cat, Cat("Tom"))))
+        assert cats == [task.payload_as(Cat)] * 4
 
 
 CHANGED_BY_JSON = [
     (dict[int, str], {7: "a"}),
     (list[dict[str, dict[bool, int]]], [{"votes": {True: 3}}]),
     (Counter[int], Counter([7, 7])),
+    (Counter[str], Counter("aab")),
+    (defaultdict[str, list[int]], defaultdict(list, a=[1])),
+    (OrderedDict[str, int], OrderedDict(a=1)),
+    (dict[str, Counter[str]], {"words": Counter("aab")}),
     (list[Risk], [Risk.HIGH]),
     (Pair, Pair(1, 2)),
     (list[Cat], [Cat("Tom")]),
@@ -211,6 +218,8 @@ class Report(BaseModel):
         (dict[str, str], {7: "a"}, "has a key of type int, which", {"7": "a"}),
         (dict, {7: "a", "7": "b"}, "has a key of type int, which", {"7": "b"}),
         (dict[str, Any], {"day": NOON.date(), "ids": {7}}, "has set, which", {"day": "2030-01-02", "ids": [7]}),
+        (defaultdict[str, int], defaultdict(lambda: 5, a=1), "has defaultdict(<lambda>), which", {"a": 1}),
+        (Report, Report(details={"n": Counter("a")}), "Counter in `details`", {"details": {"n": {"a": 1}}}),
         (Report, Report(details={"by": {7: 1}}), "int in `details`", {"details": {"by": {"7": 1}}}),
     ],
 )
@@ -224,11 +233,45 @@ def test_a_vague_type_fails_until_the_handler_asks_for_json(coord, cls, value, m
     assert coord.claim_task().step_as(dict, "get", returning(cls, None)) == as_json
 
 
+class Reply(TypedDict):
+    status: int
+
+
+@dataclass
+class Tally:
+    counts: dict[str, int]
+
+
+@pytest.mark.parametrize(
+    ("cls", "value", "expected"),
+    [
+        (int, HTTPStatus.OK, 200),
+        (str | None, Risk.HIGH, "high"),
+        (dict[str, str], {"risk": Risk.HIGH}, {"risk": "high"}),
+        (dict[str, int], {Risk.HIGH: 1}, {"high": 1}),
+        (dict[int, list[str]], {7: [Risk.HIGH]}, {7: ["high"]}),
+        (set[str], {Risk.HIGH}, {"high"}),
+        (Reply, {"status": HTTPStatus.OK}, {"status": 200}),
+        (dict[str, list[int]], defaultdict(list, a=[1]), {"a": [1]}),
+        (Mapping[str, int], Counter("a"), {"a": 1}),
+        (Tally, Tally(Counter("a")), Tally({"a": 1})),
+    ],
+)
+def test_a_subclass_comes_back_as_the_built_in_class_that_is_declared(coord, caplog, cls, value, expected):
+    assert repr(run_twice(coord, lambda task: task.step("get", returning(cls, value)))) == repr(expected)
+    assert not caplog.messages
+
+
+def test_a_key_that_json_cannot_have_is_named(coord):
+    with pytest.raises(Fatal, match="a tuple can't be a key in JSON; use string keys, or a list of pairs"):
+        new_task(coord).step("get", returning(dict[tuple[int, int], int], {(1, 2): 3}))
+
+
 def test_ordinary_results_need_no_type(coord, caplog):
     class Text(str):
         pass
 
-    values = [None, "", 0.1, 2**70, {}, [[1, {"7": None}]], OrderedDict(a=1), defaultdict(list, a=[1]), Counter("aab")]
+    values = [None, "", 0.1, 2**70, {}, [[1, {"7": None}]]]
     values += [Text("a"), {Text("a"): 1}, Decimal("19.90"), [{"n": number} for number in range(100)], "\ud800"]
     values.append(new_task(coord, payload={"price": Decimal("1.10")}).payload)
 

@@ -3,18 +3,34 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Iterator
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterable, Iterator
 from datetime import datetime
 from decimal import Decimal
 from enum import Enum
+from functools import partial
 from itertools import chain
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, get_args
 
-from .classes import SEQUENCES, get_class, has_fields, is_excluded, list_fields
+from .annotations import read_hints
+from .classes import (
+    SEQUENCES,
+    Members,
+    get_class,
+    get_label,
+    has_fields,
+    is_excluded,
+    list_fields,
+    list_item_types,
+    list_members,
+)
 from .plain import SCALARS
 
 FIELD_ADVICE = "declare the field's exact type, and make sure that it's serialized in full"
 KEY_PREFIX = "a key of type "
+
+Declared = Callable[[], Members]
+"""Looks up the types that are declared for a value. That's slow, and seldom needed."""
 
 _reported: set[str] = set()
 
@@ -35,9 +51,16 @@ def warn_once(message: str) -> None:
         logging.getLogger("agentcoord").warning("%s", message)
 
 
-def list_changes(before: object, after: object, path: str = "") -> list[Change]:
+def list_changes(before: object, after: object, path: str = "", declared: Declared = tuple) -> list[Change]:
     """`path` names the value itself."""
-    return list(_find_changes(before, after, path))
+    return list(_find_changes(before, after, path, declared))
+
+
+def name_type(value: object) -> str:
+    """A `defaultdict` with another factory behaves differently, so it counts as another type."""
+    if isinstance(value, defaultdict):
+        return f"{type(value).__name__}({getattr(value.default_factory, '__name__', '...')})"
+    return get_label(type(value))
 
 
 def summarize(changes: Iterable[Change]) -> str:
@@ -57,7 +80,7 @@ def list_parts(value: Any) -> dict[str, Any]:
     return parts | {"model_extra": value.model_extra or {}} if hasattr(value, "model_fields_set") else parts
 
 
-def _find_changes(before: Any, after: Any, path: str) -> Iterator[Change]:
+def _find_changes(before: Any, after: Any, path: str, declared: Declared) -> Iterator[Change]:
     cls = type(before)
     if cls in SCALARS and cls is type(after) and before == after:
         return
@@ -69,17 +92,22 @@ def _find_changes(before: Any, after: Any, path: str) -> Iterator[Change]:
     # A step's plain result is decoded JSON, so only a tuple in a field is expected to stay one.
     needs_class = is_record or isinstance(before, Enum | Decimal) or (path and isinstance(before, SEQUENCES))
 
+    if _is_declared_as_base(before, after, declared):
+        needs_class = is_record = False
+    elif _is_special_container(before) and not needs_class and name_type(before) != name_type(after):
+        yield _judge_new_type(before, after, path)
+
     if needs_class and not isinstance(after, old):
         yield _judge_new_type(before, after, path)
     elif is_record:
         yield from _compare_fields(before, after, f"{path}." if path else "")
     elif isinstance(before, dict) and isinstance(after, dict):
-        yield from _compare_dicts(before, after, path)
+        yield from _compare_dicts(before, after, path, declared)
     elif isinstance(before, SEQUENCES) and isinstance(after, SEQUENCES) and len(before) == len(after):
-        for item, returned in zip(before, after, strict=True):
-            yield from _find_changes(item, returned, path)
+        for position, (item, returned) in enumerate(zip(before, after, strict=True)):
+            yield from _find_changes(item, returned, path, partial(_list_item_types, declared, position, None))
     elif isinstance(before, set | frozenset) and isinstance(after, set | frozenset):
-        yield from _find_changes(sorted(before, key=repr), sorted(after, key=repr), path)
+        yield from _find_changes(_sort(before), _sort(after), path, declared)
     elif _has_zone_rules(before) and isinstance(after, datetime) and not _has_zone_rules(after):
         yield Change(path, "its time zone comes back as a fixed offset")
     elif not _is_equal(before, after):
@@ -87,10 +115,43 @@ def _find_changes(before: Any, after: Any, path: str) -> Iterator[Change]:
         yield same_type if old is new else _judge_new_type(before, after, path)
 
 
+def _sort(items: Iterable[object]) -> list[object]:
+    """Puts an enum's member in the same place as its value."""
+    return sorted(items, key=lambda item: repr(item.value if isinstance(item, Enum) else item))
+
+
+def _is_special_container(value: object) -> bool:
+    """Returns whether a value, such as a `Counter`, may equal its JSON and yet behave differently."""
+    return isinstance(value, dict | list | deque) and type(value) not in (dict, list)
+
+
+def _is_declared_as_base(before: object, after: object, declared: Declared) -> bool:
+    """Returns whether the program only asks for the built-in class that has come back, as `-> int` does of an enum."""
+    base = type(after)
+    if base is type(before) or base not in (str, int, float, dict, list, tuple) or not isinstance(before, base):
+        return False
+
+    classes = [dict if hasattr(cls, "__required_keys__") else get_class(cls) for cls in declared()]
+    interfaces = [cls for cls in classes if getattr(cls, "__module__", "") == "collections.abc"]
+    return type(before) not in classes and (base in classes or issubclass(base, tuple(interfaces)))
+
+
+def _list_item_types(declared: Declared, position: int, key: object) -> Members:
+    return list_item_types(declared(), position, key)
+
+
+def _list_key_types(declared: Declared) -> Members:
+    return tuple(member for cls in declared() for key in get_args(cls)[:1] for member in list_members(key))
+
+
+def _list_field_types(cls: type, name: str) -> Members:
+    return list_fields(cls).get(name, ()) if has_fields(cls) else list_members(read_hints(cls).get(name, Any))
+
+
 def _judge_new_type(before: Any, after: Any, path: str) -> Change:
     old, new = get_class(type(before)), get_class(type(after))
-    harmless = Change(path, f"{old.__name__} comes back as {new.__name__}")
-    harmful = harmless._replace(lost_type=old.__name__)
+    harmless = Change(path, f"{name_type(before)} comes back as {name_type(after)}")
+    harmful = harmless._replace(lost_type=name_type(before))
 
     if has_fields(old) and has_fields(new):
         lost = [name for name in list_fields(old).keys() - list_fields(new).keys() if not is_excluded(before, name)]
@@ -100,20 +161,22 @@ def _judge_new_type(before: Any, after: Any, path: str) -> Change:
         return harmless
     # SDKs put these in untyped fields, which nobody else can fix.
     keeps_data = has_fields(old) or isinstance(before, SEQUENCES) or (issubclass(old, Enum) and before == after)
+    keeps_data |= isinstance(before, dict) and not hasattr(before, "__missing__")
     return harmless if path and keeps_data else harmful
 
 
-def _compare_dicts(before: dict[Any, Any], after: dict[Any, Any], path: str) -> Iterator[Change]:
+def _compare_dicts(before: dict[Any, Any], after: dict[Any, Any], path: str, declared: Declared) -> Iterator[Change]:
     if len(before) == len(after):
         keys = list(zip(before, after, strict=True))
-        yield from _find_changes(list(before.values()), list(after.values()), path)
+        for (key, item), returned in zip(before.items(), after.values(), strict=True):
+            yield from _find_changes(item, returned, path, partial(_list_item_types, declared, 0, key))
     else:
         # Keys such as 1 and "1" may have merged.
         keys = [(key, str(key)) for key in before if key not in after and str(key) in after]
         yield Change(path, "dict comes back with another value")
 
     for key, returned in keys:
-        for change in _find_changes(key, returned, path):
+        for change in _find_changes(key, returned, path, partial(_list_key_types, declared)):
             is_lost = change.lost_type or (type(key) is not str and key not in after)
             lost_type = KEY_PREFIX + type(key).__name__ if is_lost else ""
             yield Change(path, KEY_PREFIX + change.description, lost_type)
@@ -122,7 +185,7 @@ def _compare_dicts(before: dict[Any, Any], after: dict[Any, Any], path: str) -> 
 def _compare_fields(before: Any, after: Any, prefix: str) -> Iterator[Change]:
     for name, part in list_parts(before).items():
         returned = (after.model_extra or {}) if name == "model_extra" else getattr(after, name, None)
-        for change in _find_changes(part, returned, prefix + name):
+        for change in _find_changes(part, returned, prefix + name, partial(_list_field_types, type(before), name)):
             yield Change(change.place, change.description) if is_excluded(before, name) else change
 
     if hasattr(before, "model_fields_set"):

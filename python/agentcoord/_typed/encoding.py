@@ -33,7 +33,7 @@ def to_plain(value: Any) -> object:
         case None | str() | int() | float() | Decimal():
             return value
         case dict():
-            return {str(key) if isinstance(key, Decimal) else to_plain(key): to_plain(value[key]) for key in value}
+            return {_convert_key(key): to_plain(value[key]) for key in value}
         case list() | tuple() | deque():
             return [to_plain(item) for item in value]
         case set() | frozenset():
@@ -46,6 +46,13 @@ def to_plain(value: Any) -> object:
         case UUID() | PurePath():
             return str(value)
     return _convert_object(value)
+
+
+def _convert_key(key: object) -> object:
+    plain = str(key) if isinstance(key, Decimal) else to_plain(key)
+    if isinstance(plain, list | dict):
+        raise TypeError(f"a {type(key).__name__} can't be a key in JSON; use string keys, or a list of pairs")
+    return plain
 
 
 def _convert_object(value: Any) -> object:

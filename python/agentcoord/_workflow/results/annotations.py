@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import sys
 from collections.abc import Awaitable, Coroutine, Sequence
 from types import UnionType
 from typing import Any, TypeVar, Union, get_args, get_origin
@@ -15,6 +16,9 @@ def find_return_type(function: Any, arguments: Sequence[object]) -> object:
     """Returns `Any` if the function doesn't declare a type, or if that type can't be resolved at run time."""
     if isinstance(function, functools.partial):
         return find_return_type(function.func, [*function.args, *function.keywords.values(), *arguments])
+    # Importing asyncio just to ask would slow down blocking programs.
+    if arguments and function is getattr(sys.modules.get("asyncio"), "to_thread", None):
+        return find_return_type(arguments[0], arguments[1:])
     if _is_type(function):
         return function
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from ..._bridge.calls import call_site, logger
-from ..._typed.changes import FIELD_ADVICE, KEY_PREFIX, Change, list_parts, summarize
+from ..._typed.changes import FIELD_ADVICE, KEY_PREFIX, Change, list_parts, name_type, summarize
 from ..._typed.classes import SEQUENCES, get_label, is_excluded
 
 Required = list[tuple[str, str, int]]
@@ -34,7 +34,7 @@ def describe_missing(result: object, required: Required) -> str:
 
 
 def _find_types(value: Any, path: str) -> Iterator[tuple[str, str]]:
-    yield path, get_label(type(value))
+    yield path, name_type(value)
 
     if parts := list_parts(value):
         for name, part in parts.items():

@@ -7,6 +7,7 @@ ever selects one of the types that the program has declared, or one of `STANDARD
 
 from __future__ import annotations
 
+import functools
 import inspect
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -14,7 +15,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ... import _json, _native
-from ..._typed import providers
+from ..._typed import classes, providers
 from ..._typed.changes import Change, is_pure_json, list_changes
 from ..._typed.classes import get_label
 from ..._typed.decoding import check_type
@@ -105,8 +106,7 @@ class ResultCodec:
             self.step.fail_task(f"{error}. Its result is saved, so retrying the task won't repeat the call")
         except InvalidInput as error:
             self.step.fail_task(
-                f"{error}; make the type accept it, "
-                "or repeat the call with `agentcoord tasks retry --from-step`"
+                f"{error}; make the type accept it, or repeat the call with `agentcoord tasks retry --from-step`"
             )
 
     def _encode_and_compare(self, result: object) -> str:
@@ -114,7 +114,7 @@ class ResultCodec:
         text = _json.encode("its result", result, label=get_label(type(result))) or "null"
         label, plain = _json.split_label(_json.decode(text))
         if label is None:
-            if not _compare(result, plain):
+            if not self._compare(result, plain):
                 self.returned = plain if self.cls is None else _UNREAD
                 return text
             label = get_label(type(result))
@@ -125,12 +125,12 @@ class ResultCodec:
             returned = self._read(label, plain, shape)
         except TypeError:
             # `decode` will report this. Whichever type the program then declares has to restore the result.
-            return _add_required(text, shape, list_required(result, _compare(result, plain)))
+            return _add_required(text, shape, list_required(result, self._compare(result, plain)))
         except Exception:
             # `decode` will report this too.
             return text
 
-        changes = _compare(result, returned)
+        changes = self._compare(result, returned)
         if self.cls is not None:
             # `step_as` is meant to convert values, such as a dict to a model.
             changes = [change for change in changes if change.place]
@@ -182,12 +182,12 @@ class ResultCodec:
             )
         return declared
 
-
-def _compare(before: object, after: object) -> list[Change]:
-    # Comparing runs the program's own code. An error there is no reason to fail a step.
-    with suppress(Exception):
-        return list_changes(before, after)
-    return []
+    def _compare(self, before: object, after: object) -> list[Change]:
+        declared = functools.cache(lambda: classes.list_members(self._find_type()))
+        # Comparing runs the program's own code. An error there is no reason to fail a step.
+        with suppress(Exception):
+            return list_changes(before, after, declared=declared)
+        return []
 
 
 def _add_required(text: str, shape: Shape, required: Required) -> str:
