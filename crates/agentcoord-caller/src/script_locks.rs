@@ -224,10 +224,11 @@ impl ScriptLocks {
                 own = Some(entry.clone());
             }
             // A script may acquire the same lock over and over to renew it, and one entry is enough.
-            Some(own) if (&entry.owner, entry.mode, &entry.paths) == (&own.owner, own.mode, &own.paths) => {
-                if entry.find_holder().is_some_and(|holder| own.scripts.contains(holder)) {
-                    entry.paths.clear();
-                }
+            Some(own)
+                if (&entry.owner, entry.mode, &entry.paths) == (&own.owner, own.mode, &own.paths)
+                    && entry.find_holder().is_some_and(|holder| own.scripts.contains(holder)) =>
+            {
+                entry.paths.clear();
             }
             _ => {}
         });
