@@ -51,22 +51,22 @@ def test_a_worker_cannot_start_the_vote_on_a_suspended_task_but_a_person_can(coo
         return subprocess.run(command, capture_output=True, text=True, check=False).stderr
 
     def handle(task):
-        return vote() if task.title == "tool" else task.approval("review", "Refund").is_approved
+        return vote() if task.title == "tool" else task.approval("review", "Refund").status
 
     plan = coord.create_task("plan")
-    coord.work(handle, until_empty=True)
+    coord.work(handle, limit=1)
     request = next_request(coord, plan)
     assert "for people only" in vote()
 
     tool = coord.create_task("tool")
     coord.close()
     with CoordinationClient.session("successor") as successor:
-        successor.work(handle, until_empty=True)
+        successor.work(handle, limit=1)
         assert "for people only" in successor.tasks.get(tool).result
 
         agentcoord("approve", request, "--by", "ada")
-        successor.work(handle, until_empty=True)
-        assert successor.tasks.get(plan).result is True
+        successor.work(handle, limit=1)
+        assert successor.tasks.get(plan).result == "approved"
 
 
 def test_one_slot_serves_a_hundred_reviews_and_other_work_through_three_kills(coord):
