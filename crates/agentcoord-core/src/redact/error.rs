@@ -169,19 +169,18 @@ fn find_in_url(url: &str) -> Option<Range<usize>> {
     // Both a password and a path may contain an `@`, so prefer one that's clearly followed by a host.
     let mut signs = url.match_indices('@').map(|(at, _)| at);
     let precedes_host = |at: &usize| {
-        url[at + 1..]
-            .split(['/', '@'])
-            .next()
-            .is_some_and(|host| host.contains('.'))
+        let host = url[at + 1..].split('/').next().unwrap_or_default();
+        host.contains('.') && !host.contains('@')
     };
     let login = &url[..signs.find(precedes_host).or_else(|| url.rfind('@'))?];
 
     let Some((user, password)) = login.split_once(':') else {
         return looks_like_key(login).then_some(0..login.len());
     };
-    let (before_slash, _) = password.split_once('/')?;
-    let is_port = before_slash.bytes().all(|byte| byte.is_ascii_digit());
-    (!is_port && !user.contains(['/', '?', '['])).then_some(user.len() + 1..login.len())
+    let is_port = password
+        .split_once(['/', '?'])
+        .is_some_and(|(port, _)| port.bytes().all(|byte| byte.is_ascii_digit()));
+    (!is_port && !password.is_empty() && !user.contains(['/', '?', '['])).then_some(user.len() + 1..login.len())
 }
 
 /// Returns the password if this word starts one in quotes, which may contain spaces.
