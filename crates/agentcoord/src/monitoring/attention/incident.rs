@@ -161,11 +161,12 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
 /// Finds the backend's own trouble.
 #[boxed]
 async fn check_backend(connection: &Connection, store: &Store, now: WallMs) -> Result<Health> {
-    let opened = connection.opened().await?;
     // If Redis doesn't answer that, the other reads report why, or wait for it.
-    let may_be_evicted = async { Ok(opened.may_be_evicted().await.unwrap_or(false)) };
+    let may_be_evicted = async { Ok(connection.opened().await?.may_be_evicted().await.unwrap_or(false)) };
     let (write_error, loss, may_be_evicted) =
         tokio::try_join!(biased; connection.find_redis_write_error(), store.data_loss(), may_be_evicted)?;
+    // Those reads may have found that the workspace is gone.
+    let opened = connection.opened().await?;
     let mut health = Health::default();
 
     if write_error.as_ref().is_some_and(is_out_of_memory) {
