@@ -110,7 +110,7 @@ for _ in targets * 2:
 def test_a_program_exits_quietly_while_its_daemon_threads_are_busy(home, monkeypatch):
     for number in range(3):
         # A worker would warn about the tasks that earlier runs left claimed.
-        monkeypatch.setenv("AGENTCOORD_NAMESPACE", f"run-{number}")
+        monkeypatch.setenv("AGENTCOORD_STATE_DIR", str(home / f"run-{number}"))
         run(BUSY_THREADS)
 
 

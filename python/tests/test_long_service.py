@@ -260,7 +260,7 @@ def test_guide_restores_a_shared_server(server):
 
 
 def test_guide_restores_sqlite_and_leaves_other_keys_in_redis(server, home, agentcoord, monkeypatch):
-    monkeypatch.delenv("AGENTCOORD_BACKEND")
+    monkeypatch.setenv("AGENTCOORD_BACKEND", "fallback")
     server.run("set", "prices", "ours")
     task = start_review()
     database = home / "state/namespaces/shop/agentcoord.db"

@@ -10,7 +10,7 @@ from contextlib import suppress
 
 import anyio
 import pytest
-from agentcoord import CoordinationClient, Denied, Fatal, InvalidInput, NewTask, Snooze, aio
+from agentcoord import CoordinationClient, Denied, Fatal, InvalidInput, NewTask, Refused, Snooze, aio
 from clients import PATIENCE
 from conftest import start_redis
 from journeys import Service, finish, run_once
@@ -137,8 +137,12 @@ def test_a_mistake_stops_the_task_before_it_acts(coord, mistake):
 
     task = finish(coord, handle)
     assert task.status == "failed" and mistake in task.error and f"agentcoord tasks retry {task.id}" in task.error
-    coord.retry_task(task.id, resume=True)
-    assert finish(coord, handle, task.id).status == "failed"
+    if mistake == "undid":
+        with pytest.raises(Refused, match="may have undone"):
+            coord.retry_task(task.id)
+    else:
+        coord.retry_task(task.id, resume=True)
+        assert finish(coord, handle, task.id).status == "failed"
     assert "act" not in service.calls
 
 
