@@ -184,7 +184,6 @@ def test_flask_loses_no_write_and_no_thread(coord, postgres, monkeypatch):
     with running(gunicorn, port) as server, running(find_command("flask")) as worker:
         [_, order, *_] = start_held_orders(coord, port, range(100))
         path = f"/orders/{order}/stream"
-        [(task_key,)] = postgres.query(f'select task_key from "order" where id = {order}')
         eventually(lambda: not postgres.query("select 1 from pg_stat_activity where state = 'idle in transaction'"))
 
         # The second round needs every thread that the first has used.
@@ -192,20 +191,19 @@ def test_flask_loses_no_write_and_no_thread(coord, postgres, monkeypatch):
             for tab in [open_tab(port, path) for _ in range(threads)]:
                 tab.close()
 
-        # A deploy lets the running handlers finish.
+        # A deploy lets the running steps finish, so the stream never starts again.
         with urlopen(f"http://127.0.0.1:{port}{path}", timeout=PATIENCE) as events:
             worker.terminate()
             HOLD.unlink()
             worker.wait(PATIENCE)
-            assert coord.wait_task(coord.tasks.find(task_key), timeout=0).is_completed
-            lines = events.read().decode().splitlines()
+
+            with running(find_command("flask")) as worker:
+                lines = events.read().decode().splitlines()
+                reasons = {attempt.reason for attempt in finish_tasks(coord, 100)}
+                assert reasons == {"ConnectionError: the model is overloaded"}
+                shut_down(worker)
         values = [json.loads(line.removeprefix("data:")) for line in lines if line.startswith("data:")]
         assert values == ["About ", "order 1", "completed"]
-
-        with running(find_command("flask")) as worker:
-            reasons = {attempt.reason for attempt in finish_tasks(coord, 100)}
-            assert reasons == {"ConnectionError: the model is overloaded"}
-            shut_down(worker)
         require_summaries(postgres, '"order"', 100)
 
         [(orphan,)] = postgres.query("""insert into "order" (task_key) values ('none') returning id""")
