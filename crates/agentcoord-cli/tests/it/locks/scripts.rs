@@ -246,12 +246,14 @@ fn stopping_a_locked_script_also_stops_the_command_that_it_is_running() {
     let mut script = Script::start(&terminal);
 
     let revoke = "agentcoord locks revoke f -m stuck";
-    for stop in ["kill $!", revoke, &format!("kill -9 $!; {revoke}")] {
+    // The command can start before the watchdog, which is the other child.
+    let once_guarded = "until [ $(pgrep -P $! | wc -l) -ge 2 ]; do sleep 0.05; done";
+    for stop in ["kill $!", revoke, &format!("{once_guarded}; kill -9 $!; {revoke}")] {
         script.send("agentcoord locks run f -- sh -c 'sh inner.sh; true' &");
         script.read_up_to("started");
         script.send(stop);
 
         let output = script.read_up_to("stopped\n");
-        assert!(!output.contains("late"), "{output}");
+        assert!(!output.contains("late"), "{stop}: {output}");
     }
 }

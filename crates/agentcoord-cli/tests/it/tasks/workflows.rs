@@ -310,7 +310,8 @@ fn the_dashboard_offers_each_way_to_retry_after_a_cleanup() {
 
     for (action, keeps_draft) in [("resume", true), ("from step", false), ("from start", false)] {
         service.person.data(&["tasks", "cancel", &id]);
-        assert_contains(&server.get(&url).body, &[&format!("data-action=\"{action}\"")]);
+        let button = format!("data-action=\"{action}\"");
+        wait::until(&button, || server.get(&url).body.contains(&button));
         if keeps_draft {
             let refused = server.post(&url, &json!({"action": "try again"}));
             assert_contains(&refused.body, &["a cleanup may have undone"]);
