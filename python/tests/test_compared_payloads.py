@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal
 import pytest
 from agentcoord import InvalidInput, NewTask, Refused, Task, define
 from agentcoord._json import decode_as
-from pydantic import BaseModel, Discriminator, Field, PrivateAttr, Tag, create_model
+from pydantic import BaseModel, Discriminator, Field, PrivateAttr, RootModel, Tag, create_model
 
 
 def mail(values=None, **new_fields):
@@ -145,3 +145,12 @@ def test_a_new_task_keeps_the_values_that_it_was_built_with(coord):
     for created in map(coord.tasks.get, coord.create_tasks([task, replace(task, title="Send again")])):
         assert created.payload == {"mail": {"to": ["ada"], "cc": ["bob"]}, "more": [{"items": [1]}, [1]]}
         assert (created.tags, len(created.depends_on)) == (["mail"], 1)
+
+
+def test_a_new_task_copies_each_of_many_root_models():
+    @dataclass
+    class Item:
+        number: int
+
+    items = [RootModel[Item](Item(number)) for number in range(200)]
+    assert [item.root.number for item in NewTask("batch", payload=items).payload] == list(range(200))

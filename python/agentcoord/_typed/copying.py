@@ -11,10 +11,10 @@ from .classes import has_fields
 from .plain import SCALARS
 
 
-def capture(value: Any, copies: dict[int, object]) -> Any:
+def capture(value: Any, copies: dict[int, tuple[object, object]]) -> Any:
     """Unlike `deepcopy`, this leaves alone what's never stored, such as a client in a model's private attribute.
 
-    `copies` has the objects that have been copied so far, by ID.
+    `copies` has each object that has been copied so far, and its copy, by ID.
     """
     cls: Any = type(value)
     if cls in SCALARS:
@@ -24,12 +24,15 @@ def capture(value: Any, copies: dict[int, object]) -> Any:
     if cls in (list, tuple):
         return cls([capture(item, copies) for item in value])
     if has_fields(cls):
-        return copies[id(value)] if id(value) in copies else _capture_object(value, copies)
+        return copies[id(value)][1] if id(value) in copies else _capture_object(value, copies)
     return copy.deepcopy(value) if isinstance(value, dict | list | tuple | set | deque | bytearray) else value
 
 
-def _capture_object(value: Any, copies: dict[int, object]) -> object:
-    clone = copies[id(value)] = copy.copy(value)
+def _capture_object(value: Any, copies: dict[int, tuple[object, object]]) -> object:
+    clone = copy.copy(value)
+    # Keep the original, or its ID could be reused. It may be a temporary, such as the root of a root model's copy.
+    copies[id(value)] = value, clone
+
     for attributes in (getattr(clone, "__dict__", None), getattr(clone, "__pydantic_extra__", None)):
         if attributes:
             attributes.update(capture(attributes, copies))
