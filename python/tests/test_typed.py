@@ -297,7 +297,8 @@ def test_step_as_converts_a_result(coord, caplog):
     assert not caplog.messages
 
 
-def test_an_untyped_field_may_hold_what_keeps_its_data(coord, caplog):
+def test_an_untyped_field_may_hold_what_keeps_its_data(coord, caplog, monkeypatch):
+    monkeypatch.setattr("agentcoord._workflow.results.changes._reported", set())
     report = Report(details={"pet": Cat("Tom"), "size": (1, 2), "risk": Risk.HIGH})
     returned = run_twice(coord, lambda task: task.step("get", returning(Report, report)))
     assert returned.details == {"pet": {"name": "Tom"}, "size": [1, 2], "risk": "high"}

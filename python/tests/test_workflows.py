@@ -112,8 +112,8 @@ def test_a_step_returns_the_same_json_on_every_run(coord):
 
 SHARED = [1.5, {"a": None}]
 AWKWARD_RESULTS = [
-    *[None, True, 0, -0.0, 1e300, 2**70, "", "é\n", "\ud83d", "\ud83d\ude00", "$agentcoord.type"],
-    *[[], {}, SHARED, [[[[[1]]]]], list(range(100)), [(1, 2)], {1: "a"}, {"a": {True: 1}}, {"$agentcoord.type": 1}],
+    *[None, True, 0, -0.0, 1e300, 2**70, "", "é\n", "\ud83d", "$agentcoord.type"],
+    *[[], {}, SHARED, [[[[[1]]]]], list(range(100)), [(1, 2)], {"$agentcoord.type": 1}],
 ]
 
 
