@@ -32,7 +32,7 @@ pub struct ParkedTask {
     pub reason: String,
     /// When that happened.
     pub since: WallMs,
-    /// Its group, if that runs in order, and so can't go on.
+    /// The group that it's blocking, if that group runs its tasks in order.
     pub group: Option<String>,
     /// The task whose subtask it is.
     pub parent: Option<String>,

@@ -1,7 +1,7 @@
 //! Holds locks while a command runs, as `locks run` and `commit` do.
 //!
 //! The locks belong to this process's own session, so they're released no matter how the process exits. If it's killed
-//! while a command is running, they last until that command exits.
+//! while a command is running, they last until that command exits. `locks run` lets it finish, and `commit` stops it.
 
 use std::time::Duration;
 

@@ -15,7 +15,7 @@ use crate::record::{KeyRecord, TaskRecord};
 use crate::task::TaskStatus;
 use crate::time::NEVER;
 
-/// Returns whether a task's failure would start a cleanup: its own, or that of a parent that then fails too.
+/// Returns whether a task's failure would start its own cleanup, or fail an ancestor that has one.
 pub(super) fn would_start_cleanup(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<bool> {
     if get_extras(txn, task)?.cleanup.is_some() {
         return Ok(true);

@@ -57,7 +57,7 @@ pub(super) struct Waits {
 pub(super) struct Course {
     /// By the name of their call.
     pub(super) fingerprints: HashMap<String, Fingerprint>,
-    /// The saved calls whose arguments have changed to those of another one.
+    /// The saved calls whose arguments have changed, and now match another saved call's.
     pub(super) moved: Vec<String>,
 }
 
