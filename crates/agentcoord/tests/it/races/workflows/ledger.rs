@@ -40,6 +40,8 @@ pub(super) struct Ledger {
     pub(super) counts: BTreeMap<&'static str, u64>,
     approvals: BTreeMap<String, ApprovalRecord>,
     progress: BTreeMap<String, Progress>,
+    /// Each task's latest claim. A step that was running when its task was cancelled is still saved under it.
+    claims: BTreeMap<String, Token>,
     /// The steps that had been saved by the end of each claim.
     runs: BTreeMap<Token, Steps>,
     completed_reports: BTreeSet<String>,
@@ -109,6 +111,7 @@ impl Ledger {
             assert!(task.attempt <= 1, "a task has used an attempt: {task:?}");
 
             if let Some(token) = task.token {
+                self.claims.insert(key.clone(), token);
                 self.runs.insert(token, self.progress[key].steps.clone());
             }
             if let Some(before) = before {
@@ -171,8 +174,10 @@ impl Ledger {
 
         match verb {
             "workflow/save" | "workflow/save_many" => {
-                let earlier = progress.steps.insert(name.to_owned(), self.tasks[&key].token.unwrap());
+                let claim = self.claims[&key];
+                let earlier = progress.steps.insert(name.to_owned(), claim);
                 assert_eq!(earlier, None, "{} was saved twice", image.key);
+                self.runs.insert(claim, progress.steps.clone());
             }
             "workflow/restart" if name == "plan" => {
                 *progress = Progress::default();
