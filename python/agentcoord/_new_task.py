@@ -64,11 +64,16 @@ class NewTask:
     """A tag such as `"review.cleanup"`, for a task to create whenever this one fails permanently or is cancelled."""
     _definition: str | None = field(default=None, repr=False)
     _cleanup_attempts: int | None = field(default=None, repr=False)
+    _module: str | None = field(default=None, repr=False)
+    _arguments: dict[str, object] | None = field(default=None, repr=False)
+    # Whether a payload of `None` is stored, because it overrides a parameter's default.
+    _stores_none: bool = field(default=False, repr=False)
 
     def __post_init__(self) -> None:
         # A payload that contains itself is refused when the task is created.
         with suppress(RecursionError):
             vars(self)["payload"] = capture(self.payload, {})
+            vars(self)["_arguments"] = capture(self._arguments, {})
 
         for name in ("tags", "depends_on", "touches", "requires"):
             words = getattr(self, name)
@@ -87,9 +92,10 @@ def encode(task: object, trace_context: str | None = None, *, is_subtask: bool =
     if task.rerun not in (True, False, None, "queue"):
         raise TypeError(f'rerun must be True, False or "queue", not {task.rerun!r}')
 
-    payload = _json.encode("payload", task.payload)
+    payload = _json.encode("payload", task.payload) or ("null" if task._stores_none else None)
+    arguments = _json.encode("arguments", task._arguments or None)
     # Only these payloads are ever compared with an earlier one.
-    is_compared = payload is not None and (is_subtask or task.key is not None)
+    is_compared = is_subtask or task.key is not None
 
     return {
         "title": parse.text("title", task.title),
@@ -97,7 +103,9 @@ def encode(task: object, trace_context: str | None = None, *, is_subtask: bool =
         "tags": parse.words("tags", task.tags),
         "priority": parse.priority("priority", task.priority),
         "payload": payload,
-        "payload_defaults": _json.list_defaults(task.payload, payload) if is_compared else [],
+        "payload_defaults": _json.list_defaults(task.payload, payload) if is_compared and payload else [],
+        "arguments": arguments,
+        "argument_defaults": _json.list_defaults(task._arguments, arguments) if is_compared and arguments else [],
         "depends_on": parse.words("depends_on", task.depends_on),
         "key": parse.optional(parse.text, "key", task.key),
         "touches": parse.paths("touches", task.touches),
@@ -115,12 +123,13 @@ def encode(task: object, trace_context: str | None = None, *, is_subtask: bool =
         "cleanup": parse.optional(parse.text, "cleanup", task.cleanup),
         "cleanup_attempts": task._cleanup_attempts,
         "definition": task._definition,
+        "module": task._module,
         "trace_context": trace_context,
     }
 
 
-def require_same_classes(tasks: list[dict[str, object]], ids: list[str], stored: dict[str, str | None]) -> None:
-    """Fails if a key has found a task whose payload has the same JSON, but another class. `stored` has those by ID."""
+def require_same_classes(tasks: list[dict[str, object]], ids: list[str], stored: dict[str, list[str | None]]) -> None:
+    """Fails if a key has found a task with the same JSON, but another class. `stored` has payloads and arguments."""
     if not stored:
         return
 
@@ -128,8 +137,8 @@ def require_same_classes(tasks: list[dict[str, object]], ids: list[str], stored:
     from ._typed.trailer import find_shape
 
     for task, task_id in zip(tasks, ids, strict=True):
-        shapes = [find_shape(str(text)) or {} for text in (stored.get(task_id), task["payload"])]
-        if classes := find_other_class(*shapes):
-            old, new = classes
-            message = f"the key {task['key']!r} belongs to task {task_id}, which has a {old} instead of this {new}"
-            raise Refused(f"{message}; use another key", rule="key_reused")
+        for texts in zip(stored.get(task_id, []), [task["payload"], task["arguments"]], strict=False):
+            if classes := find_other_class(*(find_shape(str(text)) or {} for text in texts)):
+                old, new = classes
+                message = f"the key {task['key']!r} belongs to task {task_id}, which has a {old} instead of this {new}"
+                raise Refused(f"{message}; use another key", rule="key_reused")

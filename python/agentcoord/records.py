@@ -216,6 +216,8 @@ class TaskDetail(TaskInfo):
     """Reading this raises `TaskFailed` if the result exceeded 8 MiB."""
     depends_on: list[str]
     failed_attempts: list[FailedAttempt]
+    arguments: Any = field(default=None, kw_only=True)
+    """The arguments that its definition takes after the payload, as a dict by name."""
     warnings: list[str] = field(default_factory=list, kw_only=True)
     """Warnings about the task's handler, with advice on how to fix them."""
     error_step: str | None = field(default=None, kw_only=True)
@@ -231,7 +233,8 @@ class TaskDetail(TaskInfo):
     def _decode(self) -> TaskDetail:
         """Returns a copy with values in place of the native module's JSON."""
         unread = [decode(message) for message in self.unread_messages]
-        task = replace(self, payload=decode(self.payload), result=decode(self.result), unread_messages=unread)
+        payload, arguments = decode(self.payload), decode(self.arguments) or {}
+        task = replace(self, payload=payload, arguments=arguments, result=decode(self.result), unread_messages=unread)
         if self._result_error is not None:
             del vars(task)["result"]
         return task

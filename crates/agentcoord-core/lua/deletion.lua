@@ -66,6 +66,9 @@ function deletion.delete_task(key, pass)
     if record.has_description then
         delete_blob('task', record.id, record.text or 'description')
     end
+    if record.has_payload then
+        delete_blob('task', record.id, 'arguments')
+    end
     deletion.delete_blobs('task', record, {'payload', 'result'})
     delete('task', key)
     return 'deleted'

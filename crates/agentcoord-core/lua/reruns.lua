@@ -64,6 +64,7 @@ end
 function reruns.delete_texts(id)
     delete_blob('task', id, 'description')
     delete_blob('task', id, 'payload')
+    delete_blob('task', id, 'arguments')
 end
 
 -- Merges a request into the task that had its key, if that has never been claimed. Returns whether it did.

@@ -13,6 +13,7 @@ mod extras;
 #[doc(hidden)]
 pub mod facts;
 mod group;
+mod input;
 mod issue;
 mod options;
 mod pause;
@@ -48,6 +49,8 @@ pub(crate) use extras::{StoppingRun, TaskExtras};
 pub use facts::{Hold, TaskFacts};
 pub use group::{Group, Membership, split_companion};
 pub(crate) use group::{HistoryStart, Roster};
+#[doc(hidden)]
+pub use input::TaskInput;
 pub use issue::Issue;
 #[doc(hidden)]
 pub use options::TaskOptions;
@@ -329,6 +332,11 @@ pub struct TaskDetail {
     pub description: Option<String>,
     /// The payload, as JSON.
     pub payload: Option<String>,
+    /// The further arguments, as a JSON object.
+    pub arguments: Option<String>,
+    /// The Python module of the definition that built it, or that built the task it cleans up after.
+    #[doc(hidden)]
+    pub module: Option<String>,
     /// The result, as JSON.
     pub result: Option<String>,
     /// Why `result` is missing although the task returned one. That only happens if it was too large to store.

@@ -22,6 +22,9 @@ pub(crate) struct TaskOptions {
     payload: Option<String>,
     #[pyo3(from_py_with = from_list)]
     payload_defaults: Vec<String>,
+    arguments: Option<String>,
+    #[pyo3(from_py_with = from_list)]
+    argument_defaults: Vec<String>,
     #[pyo3(from_py_with = from_list)]
     depends_on: Vec<String>,
     key: Option<String>,
@@ -43,6 +46,7 @@ pub(crate) struct TaskOptions {
     cleanup: Option<String>,
     cleanup_attempts: Option<u32>,
     definition: Option<String>,
+    module: Option<String>,
     trace_context: Option<String>,
 }
 
@@ -66,6 +70,7 @@ impl TaskOptions {
         task.description = self.description;
         task.tags = self.tags;
         task.payload = self.payload;
+        task.arguments = self.arguments;
         task.depends_on = self.depends_on;
         task.key = self.key;
         task.touches = self.touches;
@@ -79,6 +84,8 @@ impl TaskOptions {
         options.cleanup_attempts = self.cleanup_attempts;
         options.definition = self.definition;
         options.payload_defaults = self.payload_defaults;
+        options.argument_defaults = self.argument_defaults;
+        options.module = self.module;
         options.trace_context = self.trace_context;
         options.group = self.group;
         if let Some(limit) = self.group_limit {

@@ -486,15 +486,16 @@ impl Session {
     }
 }
 
-/// Returns the tasks' IDs, and the stored payloads of those that were repeated with a typed payload, by ID.
+/// Returns the tasks' IDs, and the stored payloads and arguments of those that were repeated with typed ones, by ID.
 async fn create_tasks(
     writer: Writer,
     tasks: Vec<TaskOptions>,
-) -> Result<(Vec<String>, HashMap<String, Option<String>>), CallError> {
+) -> Result<(Vec<String>, HashMap<String, [Option<String>; 2]>), CallError> {
     let tasks = to_new_tasks(tasks)?;
     let has_shape = |payload: &String| json::strip_shape(payload).len() < payload.len();
     // A queued rerun stores its own payload, even as a duplicate.
-    let is_compared = |task: &NewTask| !task.options().queue_rerun && task.payload.as_ref().is_some_and(has_shape);
+    let is_compared =
+        |task: &NewTask| !task.options().queue_rerun && task.payload.iter().chain(&task.arguments).any(has_shape);
     let is_typed = Vec::from_iter(tasks.iter().map(is_compared));
     let client = writer.first_session();
 
@@ -517,10 +518,11 @@ async fn create_tasks(
     let repeated = Vec::from_iter(repeated.map(|(task, _)| task.key.clone()));
     let mut stored = Vec::new();
     if !repeated.is_empty() {
-        stored = client.store().await?.task_payloads(&repeated).await?;
+        stored = client.store().await?.task_inputs(&repeated).await?;
     }
 
     let ids = created.into_iter().map(|task| task.key).collect();
+    let stored = stored.into_iter().map(|input| [input.payload, input.arguments]);
     Ok((ids, repeated.into_iter().zip(stored).collect()))
 }
 

@@ -210,6 +210,12 @@ pub(crate) struct Task {
     /// JSON text.
     #[pyo3(get)]
     payload: Option<String>,
+    /// A JSON object.
+    #[pyo3(get)]
+    arguments: Option<String>,
+    /// The module of the definition that built the task.
+    #[pyo3(get)]
+    module: Option<String>,
     tags: Vec<String>,
     #[pyo3(get)]
     priority: u8,
@@ -257,6 +263,8 @@ impl Task {
             title: task.title().to_owned(),
             description: detail.description.clone(),
             payload: detail.payload.clone(),
+            arguments: detail.arguments.clone(),
+            module: detail.module.clone(),
             tags: detail.task.facts().own_tags(),
             group: task.group().map(str::to_owned),
             priority: detail.task.priority,

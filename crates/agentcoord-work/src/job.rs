@@ -296,6 +296,7 @@ fn fit_in_variable(front_end: &impl FrontEnd, task: &TaskDetail, task_json: &str
     let mut without_texts = task.clone();
     without_texts.description = None;
     without_texts.payload = None;
+    without_texts.arguments = None;
     without_texts.result = None;
     front_end.encode(without_texts, None)
 }

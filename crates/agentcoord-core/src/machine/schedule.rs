@@ -117,8 +117,8 @@ pub(super) fn run(txn: &mut Transaction<'_>, request: RunSchedule) -> Transactio
 }
 
 fn create_nothing(txn: &mut Transaction<'_>) -> Created {
-    // These are the task's description and payload.
-    txn.refused_blobs.extend([0, 1]);
+    // These are the task's description, payload and arguments.
+    txn.refused_blobs.extend([0, 1, 2]);
     Created { items: Vec::new() }
 }
 

@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::ids::Id;
 use crate::key_table::KeyKind;
 use crate::record::TaskRecord;
-use crate::task::{Roster, TaskEnding, TaskExtras, TaskStatus};
+use crate::task::{Roster, TaskEnding, TaskExtras};
 
 #[doc(hidden)]
 impl Store {
@@ -38,21 +38,5 @@ impl Store {
     pub(super) async fn read_extras(&self, task: &Id) -> Result<TaskExtras> {
         let stored = self.get_typed(vec![KeyKind::Extras.key(task)]).await?;
         Ok(stored.into_iter().flatten().next().unwrap_or_default())
-    }
-
-    /// Returns a cleanup task's description and payload. It has no texts of its own, since only requests carry those.
-    #[boxed]
-    pub(super) async fn read_cleanup_texts(&self, cleanup: &TaskRecord, task: &str) -> Result<[Option<String>; 2]> {
-        let Some(ending) = self.ending(cleanup).await? else {
-            return Ok([None, None]);
-        };
-        let names = self.name_payloads(&[ending.id.parse()?]).await?;
-        let payload = self.read_blobs(&names).await?.pop().flatten();
-
-        let description = match ending.status {
-            TaskStatus::Cancelled => format!("Task {task} was {}", ending.reason),
-            _ => format!("Task {task} failed: {}", ending.reason),
-        };
-        Ok([Some(description), payload])
     }
 }

@@ -1,5 +1,5 @@
 //! Recognizes a repeated request whose payload has its keys in another order, as a `HashMap` or a dict may give them.
-//! A task's payload may also have gained fields that only have their defaults.
+//! So may a task's arguments. Both may also have gained fields that only have their defaults.
 //!
 //! An idempotency key's digest covers the payload's exact text, and releases have to agree on it. So a client rewrites
 //! such a request with the text that was sent first, which gives it the same digest.
@@ -12,13 +12,13 @@ use crate::error::Result;
 use crate::key_table::KeyKind;
 use crate::record::ApprovalRecord;
 use crate::request::KeyRecord;
-use crate::task::NewTask;
+use crate::task::{NewTask, TaskInput};
 use crate::{boxed, json};
 
 /// What an idempotency key was used for.
 struct KeyUse {
     digest: String,
-    payload: String,
+    input: TaskInput,
 }
 
 #[doc(hidden)]
@@ -41,10 +41,9 @@ impl Store {
                 has_changed = true;
             }
 
-            if let Some(payload) = task.payload.clone() {
-                let digest = task.digest.clone();
-                uses.insert(name, KeyUse { digest, payload });
-            }
+            let digest = task.digest.clone();
+            let input = TaskInput::of(task);
+            uses.insert(name, KeyUse { digest, input });
         }
         Ok(has_changed)
     }
@@ -76,8 +75,8 @@ impl Store {
         Ok(true)
     }
 
-    /// Reads the uses of the keys whose stored digest differs from their task's. A pruned task has no payload left to
-    /// compare, so it's skipped.
+    /// Reads the uses of the keys whose stored digest differs from their task's. A pruned task has no input left, so
+    /// nothing matches it.
     async fn read_conflicting_uses(&self, tasks: &[NewTask]) -> Result<HashMap<String, KeyUse>> {
         let tasks = Vec::from_iter(tasks.iter().filter(|task| task.has_keyed_payload()));
         let names = Vec::from_iter(tasks.iter().filter_map(|task| task.key.as_deref()));
@@ -90,29 +89,25 @@ impl Store {
         }
 
         let keys = Vec::from_iter(conflicts.iter().map(|(_, held)| held.key.clone()));
-        let payloads = self.task_payloads(&keys).await?;
+        let inputs = self.task_inputs(&keys).await?;
 
         let mut uses = HashMap::new();
-        for ((name, KeyRecord { digest, .. }), payload) in conflicts.into_iter().zip(payloads) {
-            if let Some(payload) = payload {
-                uses.insert(name.to_owned(), KeyUse { digest, payload });
-            }
+        for ((name, KeyRecord { digest, .. }), input) in conflicts.into_iter().zip(inputs) {
+            uses.insert(name.to_owned(), KeyUse { digest, input });
         }
         Ok(uses)
     }
 }
 
-/// Returns the task with the earlier payload, if they only differ in that payload's order or new defaults.
+/// Returns the task with the earlier input, if they only differ in that input's order or new defaults.
 fn align_task(task: &NewTask, earlier: &KeyUse) -> Option<NewTask> {
-    let payload = task.payload.as_ref()?;
-    if task.digest == earlier.digest
-        || !json::is_same_apart_from(&earlier.payload, payload, &task.options.payload_defaults)
-    {
+    if task.digest == earlier.digest || !earlier.input.is_repeated_by(task) {
         return None;
     }
 
     let mut aligned = task.clone();
-    aligned.payload = Some(earlier.payload.clone());
+    aligned.payload.clone_from(&earlier.input.payload);
+    aligned.arguments.clone_from(&earlier.input.arguments);
     let aligned = aligned.seal();
     (aligned.digest == earlier.digest).then_some(aligned)
 }

@@ -15,7 +15,8 @@ use crate::page::Page;
 use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
 use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::{
-    ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, TaskExtras, TaskFilter, TaskQueue, TaskStatus,
+    ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, TaskExtras, TaskFilter, TaskInput, TaskQueue,
+    TaskStatus,
 };
 use crate::time::{LeaseClock, NEVER};
 use crate::{boxed, check};
@@ -237,17 +238,26 @@ impl Store {
         self.read_blobs(&Vec::from_iter(tasks.iter().map(name))).await
     }
 
-    /// Reads the payloads of tasks by their short IDs, in the same order. A missing task or payload is `None`.
+    /// Reads the payloads and arguments of tasks by their short IDs, in the same order. A missing task has neither.
     #[boxed]
-    pub async fn task_payloads(&self, keys: &[String]) -> Result<Vec<Option<String>>> {
+    pub async fn task_inputs(&self, keys: &[String]) -> Result<Vec<TaskInput>> {
         let tasks = self.get_keyed::<TaskRecord>(keys.to_vec()).await?;
-        let names = self
-            .name_payloads(&Vec::from_iter(tasks.iter().map(|task| task.id.clone())))
-            .await?;
+        let extras_keys = tasks.iter().map(|task| KeyKind::Extras.key(&task.id)).collect();
+        let extras = self.get_typed::<TaskExtras>(extras_keys).await?;
 
-        let payloads = self.read_blobs(&names).await?;
-        let by_key: HashMap<_, _> = tasks.iter().map(|task| &task.key).zip(payloads).collect();
-        Ok(keys.iter().map(|key| by_key.get(key).cloned().flatten()).collect())
+        let mut names = Vec::new();
+        for (task, extras) in tasks.iter().zip(extras) {
+            let id = extras.unwrap_or_default().find_texts_id(&task.id)?;
+            names.extend(["payload", "arguments"].map(|field| Blob::name("task", &id, field)));
+        }
+
+        let mut texts = self.read_blobs(&names).await?.into_iter();
+        let mut next_input = || TaskInput::from_stored(texts.next().flatten(), texts.next().flatten());
+        let by_key: HashMap<_, _> = tasks.iter().map(|task| (&task.key, next_input())).collect();
+        Ok(keys
+            .iter()
+            .map(|key| by_key.get(key).cloned().unwrap_or_default())
+            .collect())
     }
 
     /// Returns a claimed task's details, including its long texts. Whatever came with the claim isn't read again.
@@ -270,16 +280,25 @@ impl Store {
     #[boxed]
     async fn read_detail(&self, key: String, record: TaskRecord, clock: &LeaseClock) -> Result<TaskDetail> {
         // A worker is waiting for this, so only ask for what exists. On Redis, a result takes an extra round trip.
+        let has_texts = [record.has_description, record.has_payload].contains(&Some(true));
         let texts = async {
             let description = record.description_name();
             if record.has_result == Some(true) {
-                self.read_texts("task", &record.id, [description, "payload", "result"])
+                self.read_texts("task", &record.id, [description, "payload", "arguments", "result"])
                     .await
-            } else if [record.has_description, record.has_payload].contains(&Some(true)) {
-                let [description, payload] = self.read_texts("task", &record.id, [description, "payload"]).await?;
-                Ok([description, payload, None])
+            } else if has_texts {
+                let fields = [description, "payload", "arguments"];
+                let [description, payload, arguments] = self.read_texts("task", &record.id, fields).await?;
+                Ok([description, payload, arguments, None])
             } else {
-                Ok([const { None }; 3])
+                Ok([const { None }; 4])
+            }
+        };
+        let extras = async {
+            if record.definition.is_some() || (has_texts && record.key.is_some()) {
+                self.read_extras(&record.id).await
+            } else {
+                Ok(TaskExtras::default())
             }
         };
         let failed_attempts = self.read_failed_attempts(&key, record.failed_attempts.unwrap_or(0));
@@ -290,19 +309,31 @@ impl Store {
                 Ok(Vec::new())
             }
         };
-        let ([mut description, mut payload, mut result], merged, failed_attempts, depends_on) =
-            try_join4(texts, self.read_merged_texts(&record), failed_attempts, depends_on).await?;
+        let ([mut description, payload, arguments, mut result], extras, failed_attempts, depends_on) =
+            try_join4(texts, extras, failed_attempts, depends_on).await?;
+        let mut input = TaskInput::from_stored(payload, arguments);
 
-        if let Some([newest_description, newest_payload]) = merged {
+        if extras.texts_id.is_some() {
+            let (newest_description, newest_input) = self.read_newest_texts(&record.id, &extras).await?;
             if record.has_description == Some(true) && record.text.is_none() {
                 description = newest_description;
             }
-            payload = newest_payload;
+            input = newest_input;
         }
-        if let Some(task) = record.facts().cleanup_of() {
-            let [ending, inherited] = self.read_cleanup_texts(&record, task).await?;
-            description = description.or(ending);
-            payload = inherited;
+
+        // A cleanup has no texts of its own, since only requests carry those.
+        let mut module = extras.module;
+        if let Some(task) = record.facts().cleanup_of()
+            && let Some(ending) = self.ending(&record).await?
+        {
+            let id: Id = ending.id.parse()?;
+            let extras = self.read_extras(&id).await?;
+            (_, input) = self.read_newest_texts(&id, &extras).await?;
+            module = extras.module;
+            description.get_or_insert_with(|| match ending.status {
+                TaskStatus::Cancelled => format!("Task {task} was {}", ending.reason),
+                _ => format!("Task {task} failed: {}", ending.reason),
+            });
         }
 
         let placeholder = result.take_if(|json| is_placeholder(json));
@@ -313,7 +344,9 @@ impl Store {
         Ok(TaskDetail {
             task,
             description,
-            payload,
+            payload: input.payload,
+            arguments: input.arguments,
+            module,
             result,
             result_error,
             depends_on,
@@ -321,31 +354,12 @@ impl Store {
         })
     }
 
-    /// Reads the description and the payload of the last request that was merged into a task, if there was one.
-    async fn read_merged_texts(&self, task: &TaskRecord) -> Result<Option<[Option<String>; 2]>> {
-        let has_texts = [task.has_description, task.has_payload].contains(&Some(true));
-        if !has_texts || task.key.is_none() {
-            return Ok(None);
-        }
-        match self.read_extras(&task.id).await?.texts_id {
-            Some(id) => Ok(Some(
-                self.read_texts("task", &id.parse()?, ["description", "payload"])
-                    .await?,
-            )),
-            None => Ok(None),
-        }
-    }
-
-    /// Returns the names of the blobs that hold the payloads of tasks.
-    pub(super) async fn name_payloads(&self, ids: &[Id]) -> Result<Vec<String>> {
-        let keys = ids.iter().map(|id| KeyKind::Extras.key(id)).collect();
-        let extras = self.get_typed::<TaskExtras>(keys).await?;
-
-        let name = |(id, extras): (&Id, Option<TaskExtras>)| match extras.and_then(|extras| extras.texts_id) {
-            Some(merged) => Ok(Blob::name("task", &merged.parse()?, "payload")),
-            None => Ok(Blob::name("task", id, "payload")),
-        };
-        ids.iter().zip(extras).map(name).collect()
+    /// Reads the description and the input of the last request that was merged into a task, or else its own.
+    async fn read_newest_texts(&self, task: &Id, extras: &TaskExtras) -> Result<(Option<String>, TaskInput)> {
+        let id = extras.find_texts_id(task)?;
+        let fields = ["description", "payload", "arguments"];
+        let [description, payload, arguments] = self.read_texts("task", &id, fields).await?;
+        Ok((description, TaskInput::from_stored(payload, arguments)))
     }
 
     /// Reads a task's dependencies. One that has been pruned from the history has no status.

@@ -4,8 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::flow::{parse_group_tag, set_group_tag};
 use super::facts::key::check_own_key;
-use super::{Backoff, Created, Issue, TaskOptions, TaskReason, TaskRecord, check_sorted};
-use crate::content_digest::content_digest;
+use super::input::{check_arguments, count_arguments};
+use super::{Backoff, Created, Issue, TaskInput, TaskOptions, TaskReason, TaskRecord, check_sorted};
+use crate::content_digest::{DigestField, content_digest};
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
 use crate::lock::LockPath;
@@ -73,6 +74,9 @@ pub struct NewTask {
     /// The payload as JSON, which is stored as a blob.
     #[serde(skip)]
     pub payload: Option<String>,
+    /// The further arguments as a JSON object, which is stored as a blob.
+    #[serde(skip)]
+    pub arguments: Option<String>,
     /// A request sends these beside its tasks, so the rules mustn't look for them here.
     #[serde(skip)]
     pub(crate) options: TaskOptions,
@@ -114,6 +118,7 @@ impl NewTask {
             has_payload: false,
             description: None,
             payload: None,
+            arguments: None,
             options: TaskOptions::default(),
         }
     }
@@ -141,11 +146,11 @@ impl NewTask {
         }
     }
 
-    /// Returns whether the task has both an idempotency key and a payload.
+    /// Returns whether the task has an idempotency key, and a payload or arguments.
     #[doc(hidden)]
     #[must_use]
     pub fn has_keyed_payload(&self) -> bool {
-        self.key.is_some() && self.payload.is_some()
+        self.key.is_some() && (self.payload.is_some() || self.arguments.is_some())
     }
 
     /// Turns a delay into a start time, given the time on the backend's clock.
@@ -185,29 +190,40 @@ impl NewTask {
             list.dedup();
         }
 
+        self.arguments.take_if(|json| count_arguments(json) == Some(0));
         self.has_description = self.description.is_some();
-        self.has_payload = self.payload.is_some();
+        self.has_payload = self.payload.is_some() || self.arguments.is_some();
+        self.digest = self.compute_digest();
+        self
+    }
+
+    fn compute_digest(&self) -> String {
         // Earlier releases send the same payload without a shape.
         let payload = self.payload.as_deref().map(json::strip_shape);
-        if let Some(name) = &self.options.definition {
-            self.digest = content_digest(&[name, &payload]);
-            return self;
-        }
+        let arguments = self.arguments.as_deref().map(json::strip_shape);
+        let priority = u64::from(self.priority);
+        // Releases have to agree on the digest, whatever their defaults.
+        let max_attempts = u64::from(self.max_attempts.unwrap_or(3));
 
-        self.digest = content_digest(&[
-            &self.title,
-            &u64::from(self.priority),
-            &self.tags,
-            &self.requires,
-            // Releases have to agree on the digest, whatever their defaults.
-            &u64::from(self.max_attempts.unwrap_or(3)),
-            &self.lease,
-            &self.backoff,
-            &self.depends_on,
-            &self.description,
-            &payload,
-        ]);
-        self
+        let mut fields: Vec<&dyn DigestField> = match &self.options.definition {
+            Some(name) => vec![name, &payload],
+            None => vec![
+                &self.title,
+                &priority,
+                &self.tags,
+                &self.requires,
+                &max_attempts,
+                &self.lease,
+                &self.backoff,
+                &self.depends_on,
+                &self.description,
+                &payload,
+            ],
+        };
+        if arguments.is_some() {
+            fields.push(&arguments);
+        }
+        content_digest(&fields)
     }
 
     fn validate(&self) -> Result<()> {
@@ -242,11 +258,17 @@ impl NewTask {
         check::nonblank_text_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
         check_own_key(self.key.as_deref(), &self.requires)?;
         check::blob("description", self.description.as_deref().map(str::as_bytes))?;
+        check_arguments(self.arguments.as_deref())?;
         check::blob("payload", self.payload.as_deref().map(str::as_bytes))
     }
 
     pub(crate) fn blobs(&self) -> Vec<Blob> {
-        let fields = [("description", &self.description), ("payload", &self.payload)];
+        let [payload, arguments] = TaskInput::of(self).into_stored();
+        let fields = [
+            ("description", &self.description),
+            ("payload", &payload),
+            ("arguments", &arguments),
+        ];
         Blob::from_text_fields("task", &self.id, fields)
     }
 

@@ -2,10 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::error::Result;
+use crate::ids::Id;
 use crate::time::{LeaseMs, WallMs};
 
 /// What a task's own record has no room for: the options that it needs later, what has come of them, and when it was
-/// requeued. Most tasks have none of these.
+/// requeued.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TaskExtras {
     /// The tag of its cleanup tasks.
@@ -28,8 +30,20 @@ pub(crate) struct TaskExtras {
     /// The short ID of the latest rerun that has taken its key, unless it had completed by then.
     pub(crate) superseded_by: Option<String>,
     pub(crate) trace_context: Option<String>,
+    /// The Python module of the definition that built it.
+    pub(crate) module: Option<String>,
     /// When it last began to wait for a worker, unless that was when it was created.
     pub(crate) ready_since: Option<WallMs>,
+}
+
+impl TaskExtras {
+    /// Returns the ID that a task's payload and arguments are stored under.
+    pub(crate) fn find_texts_id(&self, task: &Id) -> Result<Id> {
+        match &self.texts_id {
+            Some(merged) => merged.parse(),
+            None => Ok(task.clone()),
+        }
+    }
 }
 
 /// A worker's run whose task has been cancelled, but that may still be going. The record expires when its time is up.

@@ -35,10 +35,14 @@ pub struct TaskOptions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_context: Option<String>,
     /// The name of the definition that built the task. A deploy may change its defaults, so an idempotency key then
-    /// only covers this name and the payload. Claims without tags skip the task.
+    /// only covers this name, the payload and the arguments. Claims without tags skip the task.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub definition: Option<String>,
+    /// That definition's Python module, which an idempotency key doesn't cover.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub module: Option<String>,
     /// That definition's `group_limit`, which only applies once the task is put in a group.
     #[doc(hidden)]
     #[serde(skip)]
@@ -47,6 +51,10 @@ pub struct TaskOptions {
     #[doc(hidden)]
     #[serde(skip)]
     pub payload_defaults: Vec<String>,
+    /// The same for the arguments.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub argument_defaults: Vec<String>,
 }
 
 impl TaskOptions {
@@ -71,6 +79,7 @@ impl TaskOptions {
             check::range("cleanup_attempts", attempts.into(), 1, 1_000)?;
         }
         check::nonblank_text_opt("trace_context", self.trace_context.as_deref(), limits::NOTE_BYTES)?;
+        check::nonblank_text_opt("module", self.module.as_deref(), limits::NOTE_BYTES)?;
 
         if let Some(limit) = self.group_limit {
             let refuse = |allowed: &str| Err(Error::invalid("group_limit", limit.to_string(), allowed));

@@ -34,6 +34,15 @@ impl NewTask {
         Ok(self)
     }
 
+    /// Sets the arguments that a Python definition takes after its first. Pass a struct or a map with their names.
+    ///
+    /// # Errors
+    /// Returns `Invalid` if the value can't be represented as JSON.
+    pub fn arguments(mut self, arguments: impl Serialize) -> Result<Self> {
+        self.arguments = Some(json::encode("arguments", &arguments)?);
+        Ok(self)
+    }
+
     /// Adds a tag. Workers choose tasks by their tags.
     #[must_use]
     pub fn tag(mut self, tag: impl Into<String>) -> Self {

@@ -15,6 +15,7 @@ const ORDER_FIELDS: &[&str] = &["waves", "phases", "dependencies", "edges", "ord
 /// Our own fields that no tracker has. An object with one of them is in our format, so its other fields are refused.
 const DISTINCTIVE_FIELDS: &[&str] = &[
     "payload",
+    "arguments",
     "max_attempts",
     "lease",
     "backoff",

@@ -89,6 +89,7 @@ struct TaskFields {
     #[serde(default)]
     depends_on: Vec<String>,
     payload: Option<JsonText>,
+    arguments: Option<JsonText>,
     key: Option<String>,
     rerun: Option<Value>,
     group: Option<String>,
@@ -192,6 +193,7 @@ fn build_task(root: &Path, fields: TaskFields) -> Result<NewTask, LineError> {
     task.requires = fields.requires;
     task.depends_on = fields.depends_on;
     task.payload = fields.payload.map(|payload| payload.to_string());
+    task.arguments = fields.arguments.map(|arguments| arguments.to_string());
     task.key = fields.key;
 
     if let Some(priority) = fields.priority {

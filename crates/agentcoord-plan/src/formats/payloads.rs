@@ -12,7 +12,7 @@ use serde_json::{Deserializer, Error, Value, json};
 
 use super::json::group_into_lists;
 
-/// How the `payload` field of a task is written.
+/// How the `payload` and `arguments` fields of a task are written.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Payloads {
     /// As a string that holds its JSON.
@@ -45,7 +45,9 @@ fn to_strict_json(node: &Node<'_>, payloads: Payloads) -> String {
         Node::Object(object) => {
             let is_task = payloads == Payloads::Quoted && object.get("title").is_some();
             join_fields(object.properties.iter().map(|field| match field.name.as_str() {
-                name @ "payload" if is_task => (name, json!(to_strict_json(&field.value, Payloads::Plain)).to_string()),
+                name @ ("payload" | "arguments") if is_task => {
+                    (name, json!(to_strict_json(&field.value, Payloads::Plain)).to_string())
+                }
                 name => (name, to_strict_json(&field.value, payloads)),
             }))
         }
@@ -72,7 +74,7 @@ fn to_json_line(entry: Value) -> String {
         Value::String(title) => json!({ "title": title }).to_string(),
         Value::Object(task) if task.contains_key("title") => {
             join_fields(task.iter().map(|(name, value)| match value {
-                Value::String(payload) if name == "payload" => (name.as_str(), payload.clone()),
+                Value::String(payload) if name == "payload" || name == "arguments" => (name.as_str(), payload.clone()),
                 value => (name.as_str(), value.to_string()),
             }))
         }

@@ -238,6 +238,7 @@ fn detail_record(
         py,
         description = detail.description,
         payload = detail.payload,
+        arguments = detail.arguments,
         result = detail.result,
         warnings = log.list_warnings(&detail.task, unread.len()),
         error_step = site.step,

@@ -67,6 +67,7 @@ pub async fn finished_records_are_pruned_with_their_blobs(scene: Scene) {
         let mut task = NewTask::titled("ship it");
         task.description = Some("with care".to_owned());
         task.payload = Some("[1]".to_owned());
+        task.arguments = Some(r#"{"to":"eu"}"#.to_owned());
         task.key = Some("release".to_owned());
         task
     };
@@ -95,6 +96,7 @@ pub async fn finished_records_are_pruned_with_their_blobs(scene: Scene) {
     let blobs = [
         Blob::name("task", &task.id, "description"),
         Blob::name("task", &task.id, "payload"),
+        Blob::name("task", &task.id, "arguments"),
         Blob::name("task", &task.id, "result"),
         Blob::name("message", &message, "text"),
         Blob::name("approval", &request_id, "payload"),

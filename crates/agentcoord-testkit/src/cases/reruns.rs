@@ -13,6 +13,7 @@ const TAG: &str = "index.cleanup";
 fn index(version: u32) -> NewTask {
     let task = NewTask::titled(format!("Index {version}")).description(format!("Version {version}"));
     task.payload(version)
+        .and_then(|task| task.arguments(std::collections::BTreeMap::from([("version", version)])))
         .expect("JSON")
         .max_attempts(1)
         .key("file")
@@ -46,6 +47,7 @@ pub async fn queued_reruns_merge_until_the_first_claim(scene: Scene) {
     assert_eq!(detail.task.title, "Index 3");
     assert_eq!(detail.description.as_deref(), Some("Version 3"));
     assert_eq!(detail.payload.as_deref(), Some("3"));
+    assert_eq!(detail.arguments.as_deref(), Some(r#"{"version":3}"#));
 
     let edit = EditTask::new(detail.task.id.clone()).description(Some("Edited".to_owned()));
     blobs.extend(edit.blobs());
@@ -63,7 +65,9 @@ pub async fn queued_reruns_merge_until_the_first_claim(scene: Scene) {
 
     ada.cancel(&key, None).await.expect("pending");
     let cleanup = expect_claimed(ada.try_claim(&[TAG]).await);
-    assert_eq!(scene.detail(&cleanup.key).await.payload.as_deref(), Some("4"));
+    let inherited = scene.detail(&cleanup.key).await;
+    assert_eq!(inherited.payload.as_deref(), Some("4"));
+    assert_eq!(inherited.arguments.as_deref(), Some(r#"{"version":4}"#));
     ada.complete(&cleanup).await.expect("claimed");
     assert_eq!(scene.detail(&next).await.payload.as_deref(), Some("6"));
     assert_eq!(ada.drain().await, [next]);

@@ -67,6 +67,10 @@ impl Generator {
 
         task.description = self.maybe(4, "much to do".to_owned());
         task.payload = self.maybe(4, "[]".to_owned());
+        if task.description.is_some() && task.payload.is_some() {
+            task.arguments = Some(r#"{"to":"eu"}"#.to_owned());
+            task.options_mut().module = Some("jobs".to_owned());
+        }
         task
     }
 

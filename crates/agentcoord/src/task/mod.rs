@@ -258,9 +258,27 @@ impl Task {
     /// Decodes the task's payload. A missing payload is treated as `null`.
     ///
     /// # Errors
-    /// Fails if the payload can't be deserialized as a `T`.
+    /// Fails if the payload can't be deserialized as a `T`, or if the task has further arguments, which it mustn't run
+    /// without. To accept those, use [`Task::payload_and_arguments`].
     pub fn payload<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
-        serde_json::from_str(self.detail.payload.as_deref().unwrap_or("null"))
+        if self.detail.arguments.is_some() {
+            return Err(serde::de::Error::custom(
+                "the task has further arguments, which this handler doesn't take",
+            ));
+        }
+        let (payload, serde::de::IgnoredAny) = self.payload_and_arguments()?;
+        Ok(payload)
+    }
+
+    /// Decodes the task's payload, and its [further arguments](NewTask::arguments()), which are `{}` if it has none.
+    /// Give `A` the attribute `#[serde(deny_unknown_fields)]`, so that an argument from a newer deploy isn't ignored.
+    ///
+    /// # Errors
+    /// Fails if they can't be deserialized as a `T` and an `A`.
+    pub fn payload_and_arguments<T: DeserializeOwned, A: DeserializeOwned>(&self) -> Result<(T, A), serde_json::Error> {
+        let payload = serde_json::from_str(self.detail.payload.as_deref().unwrap_or("null"))?;
+        let arguments = serde_json::from_str(self.detail.arguments.as_deref().unwrap_or("{}"))?;
+        Ok((payload, arguments))
     }
 
     /// Returns the outcomes of the tasks that this one depends on, in the order they were created. They're all

@@ -258,6 +258,10 @@ impl RouteTable {
 
 fn decode_payload<P: DeserializeOwned>(task: &Task, name: &str) -> Result<P, Failure> {
     task.payload().map_err(|error| {
+        // During a deploy, the next attempt may reach a worker that takes them.
+        if task.detail().arguments.is_some() {
+            return Failure::retry(error.to_string());
+        }
         Failure::fatal(format!(
             "the payload doesn't fit `{name}`: {error}; make the type accept it and retry the task, or create a new one"
         ))

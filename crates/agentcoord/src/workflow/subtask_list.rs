@@ -2,9 +2,9 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use agentcoord_core::task::NewTask;
+use agentcoord_core::task::{NewTask, TaskInput};
 use agentcoord_core::workflow::{SavedStep, StepKind};
-use agentcoord_core::{Error, Noun, boxed, json};
+use agentcoord_core::{Error, Noun, boxed};
 use agentcoord_util::digest::digest;
 
 use crate::task::Task;
@@ -56,7 +56,7 @@ impl Task {
     ) -> Result<Vec<usize>, WorkflowError> {
         let store = self.patient_client().store().await?;
         let keys = &saved.targets;
-        let (found, payloads) = tokio::try_join!(store.task_records(keys), store.task_payloads(keys))?;
+        let (found, inputs) = tokio::try_join!(store.task_records(keys), store.task_inputs(keys))?;
         let mut records = Vec::new();
         for (record, key) in found.into_iter().zip(keys) {
             records.push(record.ok_or_else(|| Error::not_found(Noun::Task, key))?);
@@ -71,7 +71,7 @@ impl Task {
         let mut ranks = vec![usize::MAX; tasks.len()];
         let mut others = Vec::new();
         for (rank, record) in records.iter().enumerate() {
-            let work = identify(&record.title, descriptions[rank].as_deref(), payloads[rank].as_deref());
+            let work = identify(&record.title, descriptions[rank].as_deref(), &inputs[rank]);
             match unmatched.get_mut(&work).and_then(VecDeque::pop_front) {
                 Some(place) => ranks[place] = rank,
                 None => others.push(rank),
@@ -82,11 +82,7 @@ impl Task {
         for rank in others {
             let title = &records[rank].title;
             let is_same = |task: &NewTask| {
-                let defaults = &task.options().payload_defaults;
-                let pair = payloads[rank].as_ref().zip(task.payload.as_ref());
-                task.title == *title
-                    && task.description == descriptions[rank]
-                    && pair.is_some_and(|(old, new)| json::is_same_apart_from(old, new, defaults))
+                task.title == *title && task.description == descriptions[rank] && inputs[rank].is_repeated_by(task)
             };
             let Some(place) = (0..tasks.len()).find(|place| ranks[*place] == usize::MAX && is_same(&tasks[*place]))
             else {
@@ -111,20 +107,26 @@ fn digest_list<'a>(tasks: impl IntoIterator<Item = &'a NewTask>) -> String {
     digest(tasks.into_iter().flat_map(identify_new))
 }
 
-fn identify_new(task: &NewTask) -> [String; 3] {
-    identify(&task.title, task.description.as_deref(), task.payload.as_deref())
+fn identify_new(task: &NewTask) -> Vec<String> {
+    identify(&task.title, task.description.as_deref(), &TaskInput::of(task))
 }
 
 /// Identifies the work in a subtask. A deploy may change how it's scheduled.
-fn identify(title: &str, description: Option<&str>, payload: Option<&str>) -> [String; 3] {
-    // The keys of a hash map come in a different order each time.
-    let payload = payload.unwrap_or_default();
-    let payload = match serde_json::from_str::<serde_json::Value>(payload) {
+fn identify(title: &str, description: Option<&str>, input: &TaskInput) -> Vec<String> {
+    let payload = sort_keys(input.payload.as_deref().unwrap_or_default());
+    let mut parts = vec![title.to_owned(), description.unwrap_or_default().to_owned(), payload];
+    // Without arguments, the digest has to be the one that earlier releases have saved.
+    parts.extend(input.arguments.as_deref().map(sort_keys).filter(|json| json != "{}"));
+    parts
+}
+
+/// The keys of a hash map come in a different order each time.
+fn sort_keys(json: &str) -> String {
+    match serde_json::from_str::<serde_json::Value>(json) {
         Ok(mut value) => {
             value.sort_all_objects();
             value.to_string()
         }
-        Err(_) => payload.to_owned(),
-    };
-    [title.to_owned(), description.unwrap_or_default().to_owned(), payload]
+        Err(_) => json.to_owned(),
+    }
 }

@@ -62,6 +62,9 @@ pub(super) struct TaskFields {
     /// Like --payload, but always stored as text, even if it looks like JSON
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true, conflicts_with = "payload")]
     payload_text: Option<String>,
+    /// The arguments that a Python definition takes after its first, as a JSON object; use @FILE to read a file
+    #[arg(long, value_name = "JSON")]
+    arguments: Option<String>,
 }
 
 impl TaskFields {
@@ -72,6 +75,10 @@ impl TaskFields {
             .map(|typed| input::text("description", typed))
             .transpose()?;
         task.payload = input::json(context, "payload", self.payload, self.payload_text)?;
+        task.arguments = self
+            .arguments
+            .map(|typed| input::text_or_file(context, "arguments", typed))
+            .transpose()?;
         task.priority = self.priority;
         if let Some(tag) = self.tags.iter().find(|tag| tag.contains(',')) {
             context.note(&format!("`{tag}` is one tag; to add several, repeat --tag"));

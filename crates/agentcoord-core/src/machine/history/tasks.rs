@@ -107,6 +107,7 @@ fn delete_task(
 
     let blobs = [
         (task.has_description, task.description_name()),
+        (task.has_payload, "arguments"),
         (task.has_payload, "payload"),
         (task.has_result, "result"),
     ];

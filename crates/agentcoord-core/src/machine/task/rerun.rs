@@ -121,10 +121,11 @@ fn has_other_dependencies(txn: &mut Transaction<'_>, key: &str, new: &NewTask) -
     Ok(!requested.is_empty())
 }
 
-/// Deletes the payload and the description that came with a request.
+/// Deletes the payload, the arguments and the description that came with a request.
 pub(in crate::machine) fn delete_texts(txn: &mut Transaction<'_>, id: &str) -> TransactionResult<()> {
     let id = id.parse()?;
     txn.delete_blob("task", &id, "description");
     txn.delete_blob("task", &id, "payload");
+    txn.delete_blob("task", &id, "arguments");
     Ok(())
 }

@@ -54,6 +54,7 @@ You can also import JSON lines or a JSON array. Each object describes one task, 
 - touches: a list of paths that the task will change, relative to the worktree root, as in `tasks add`
 - depends_on: a list of keys from earlier lines, or IDs of existing tasks
 - payload: any JSON
+- arguments: a JSON object, as for `tasks add --arguments`
 - key: a name for the line, which is also an idempotency key for the whole workspace
 - group, group_limit, cleanup: as in `tasks add`
 - rerun, replace: true or false, as in `tasks add`; rerun can also be \"queue\"

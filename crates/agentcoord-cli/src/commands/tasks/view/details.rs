@@ -44,6 +44,9 @@ pub(super) fn print_details(task: &TaskView, audience: Audience, page: &mut Page
     if let Some(payload) = &details.payload {
         print_section(page.payload_heading(), &payload.pretty(), page);
     }
+    if let Some(arguments) = &details.arguments {
+        print_section("arguments", &arguments.pretty(), page);
+    }
     if let Some(result) = &details.result {
         print_result(result, page);
     }

@@ -139,6 +139,8 @@ struct DetailFields {
     failed_attempts: Vec<FailedAttemptView>,
     description: Option<String>,
     payload: Option<JsonText>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    arguments: Option<JsonText>,
     result: Option<JsonText>,
     #[serde(skip_serializing_if = "Option::is_none")]
     result_error: Option<String>,
@@ -267,6 +269,7 @@ impl From<TaskDetail> for TaskView {
                 .collect(),
             description: detail.description,
             payload: detail.payload.as_deref().map(JsonText::parse_or_quote),
+            arguments: detail.arguments.as_deref().map(JsonText::parse_or_quote),
             result: detail.result.as_deref().map(JsonText::parse_or_quote),
             result_error: detail.result_error,
         };

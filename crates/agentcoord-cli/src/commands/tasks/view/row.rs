@@ -31,8 +31,8 @@ pub(crate) struct TaskRow<'a> {
 /// Reads the start of each task's payload, which is all that tells some tasks apart.
 pub(crate) async fn load_payloads(store: &Store, tasks: &mut [TaskView]) -> Result<()> {
     let ids = Vec::from_iter(tasks.iter().map(|task| task.id.clone()));
-    for (task, payload) in tasks.iter_mut().zip(store.task_payloads(&ids).await?) {
-        task.payload_start = payload.as_deref().map(shorten_text);
+    for (task, input) in tasks.iter_mut().zip(store.task_inputs(&ids).await?) {
+        task.payload_start = input.payload.as_deref().map(shorten_text);
     }
     Ok(())
 }
