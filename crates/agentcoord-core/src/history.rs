@@ -17,9 +17,11 @@ use crate::{check, limits};
 /// sessions. An agent is deleted along with its last session, and blobs along with their records. Audit entries are
 /// never deleted. The idempotency keys of tasks and posts are kept until they expire.
 ///
-/// A task is kept until every task that depends on it has been completed or deleted.
+/// A task is kept until every task that depends on it has been completed or deleted. A completed task from a plan or
+/// an issue leaves its title and fingerprint behind, so that it isn't imported again.
 ///
 /// # Behavior
+/// - `pruning_remembers_the_imported_tasks_that_were_completed`.
 /// - `a_task_is_kept_while_its_dependents_need_it`.
 /// - `kept_tasks_do_not_hold_up_the_rest`.
 /// - `kept_tasks_do_not_push_out_younger_ones`.
@@ -62,6 +64,18 @@ pub(crate) struct SparedTasks {
     pub(crate) kept: u64,
     /// When this expires, on the lease clock. Those tasks are then checked again.
     pub(crate) expires: u64,
+}
+
+/// The fields of a pruned task by which an import recognizes that its item is done.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct PrunedImport {
+    pub(crate) short_id: String,
+    pub(crate) title: String,
+    pub(crate) key: Option<String>,
+    pub(crate) text: Option<String>,
+    pub(crate) seq: u64,
+    pub(crate) created_at: u64,
+    pub(crate) completed_at: Option<u64>,
 }
 
 /// Deletes one finished task or decided approval, whatever its age.

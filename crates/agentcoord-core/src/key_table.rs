@@ -141,6 +141,8 @@ key_kinds! {
     Skipped = "skipped/" as crate::task::SkippedTasks,
     /// `spared/AGE/COUNT` says how far a prune with these limits can skip ahead.
     Spared = "spared/" as crate::history::SparedTasks,
+    /// `imported/TASK_ID` is what's left of an imported task that was completed, and then pruned.
+    PrunedImport = "imported/" as crate::history::PrunedImport,
     /// `sample/NAME` has a member of each type.
     #[cfg(test)]
     Sample = "sample/" as typed::Sample,

@@ -164,6 +164,18 @@ local function close_pass(pass, is_complete, has_freed)
     return true
 end
 
+-- Keeps later imports from queuing a pruned task's item again, if it was completed.
+local function remember_import(key, record)
+    local is_from_plan = string.find(record.key or '', '^import/')
+        and string.find(record.key, '/' .. record.id .. '/', 1, true)
+    if record.status == 'completed' and (record.issue or is_from_plan) then
+        key_table.put(key_kinds.PrunedImport, record.id, {
+            short_id = key, title = record.title, key = record.key, text = record.text,
+            seq = record.seq, created_at = record.created_at, completed_at = record.completed_at,
+        }, limits.NEVER)
+    end
+end
+
 local NOUNS = {
     {table = 'thread', counter = 'threads', delete = delete_thread},
     {table = 'session', counter = 'sessions', delete = delete_session},
@@ -187,7 +199,11 @@ return run_transaction(function(request)
         if has_failed and record.completed_at > finished_by and state.counts.failed + state.counts.dead <= max_failures then
             return 'spared', 0
         end
-        return deletion.visit_task(key, pass)
+        local outcome, reads = deletion.visit_task(key, pass)
+        if record and outcome == 'deleted' then
+            remember_import(key, record)
+        end
+        return outcome, reads
     end
 
     local pruned = {tasks = 0, threads = 0, approvals = 0, sessions = 0, agents = 0, more = false}

@@ -8,6 +8,7 @@ use futures_util::future::{try_join, try_join3, try_join4};
 use super::{MAX_CANDIDATES, SCAN_PAGE_SIZE, Store, record_keys};
 use crate::error::{Error, Noun, Result};
 use crate::formats::lost_result::is_placeholder;
+use crate::history::PrunedImport;
 use crate::ids::{Id, IdPrefix, SHORT_ID, candidate_keys};
 use crate::key_table::KeyKind;
 use crate::op::Blob;
@@ -170,6 +171,32 @@ impl Store {
     pub async fn tasks_of_issues(&self, numbers: &[u32]) -> Result<Vec<Option<Keyed<TaskRecord>>>> {
         let ids: Vec<Id> = numbers.iter().copied().map(Issue::task_id).collect();
         self.tasks_of(&ids).await
+    }
+
+    /// Like [`Store::tasks_of`], for imported tasks that were completed and have since been pruned. These only have
+    /// the fields that an import recognizes them by.
+    #[doc(hidden)]
+    pub async fn pruned_imports(&self, ids: &[Id]) -> Result<Vec<Option<Keyed<TaskRecord>>>> {
+        let keys = ids.iter().map(|id| KeyKind::PrunedImport.key(id)).collect();
+        let stored = self.get_typed::<PrunedImport>(keys).await?;
+
+        let to_task = |(id, pruned): (&Id, Option<PrunedImport>)| {
+            let pruned = pruned?;
+            let record = TaskRecord {
+                id: id.clone(),
+                status: TaskStatus::Completed,
+                title: pruned.title,
+                key: pruned.key,
+                text: pruned.text,
+                seq: pruned.seq,
+                created_at: pruned.created_at,
+                completed_at: pruned.completed_at,
+                ..TaskRecord::default()
+            };
+            let key = pruned.short_id;
+            Some(Keyed { key, record })
+        };
+        Ok(ids.iter().zip(stored).map(to_task).collect())
     }
 
     /// Looks up tasks by their full IDs, in the order given. An unknown ID yields `None`.

@@ -22,6 +22,8 @@ pub enum TaskReason {
     AwaitingAnswer,
     /// A team has put it aside until other tasks are done.
     AwaitingTasks,
+    /// A team has put it aside because its item has left the plan.
+    Withheld,
     /// An import has cancelled it, and a later one may requeue it.
     Suspended,
     /// It was completed, and a team has dropped its work.
@@ -43,6 +45,7 @@ impl From<TaskReason> for String {
             TaskReason::Landing => "landing".to_owned(),
             TaskReason::AwaitingAnswer => "awaiting_answer".to_owned(),
             TaskReason::AwaitingTasks => "awaiting_tasks".to_owned(),
+            TaskReason::Withheld => "withheld".to_owned(),
             TaskReason::Suspended => "suspended".to_owned(),
             TaskReason::Dropped => "dropped".to_owned(),
             TaskReason::StandsInFor(key) => format!("stands_in_for/{key}"),
@@ -65,6 +68,7 @@ impl From<String> for TaskReason {
             "landing" => Self::Landing,
             "awaiting_answer" => Self::AwaitingAnswer,
             "awaiting_tasks" => Self::AwaitingTasks,
+            "withheld" => Self::Withheld,
             "suspended" => Self::Suspended,
             "dropped" => Self::Dropped,
             "stands_in_for" => Self::StandsInFor(detail.to_owned()),

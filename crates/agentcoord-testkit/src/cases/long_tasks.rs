@@ -3,7 +3,7 @@
 use agentcoord_core::history::{EraseRecord, PruneHistory};
 use agentcoord_core::limits;
 use agentcoord_core::table::Range;
-use agentcoord_core::task::{CreateTasks, NewTask, TaskStatus};
+use agentcoord_core::task::{CreateTasks, NewTask, SettleTask, TaskStatus};
 use agentcoord_core::time::Clock;
 
 use super::history::{PRUNE_ALL, prune};
@@ -209,6 +209,43 @@ pub async fn erasing_leaves_what_is_unfinished_or_needed(scene: Scene) {
     assert_eq!(erase_all().await, [0, 0, 1]);
     assert_eq!(erase_all().await, [1, 1, 1]);
     assert!(!scene.has_blob(&draft).await);
+}
+
+/// Checks that nothing is left of a task that was cancelled or erased, or that no import has created.
+pub async fn pruning_remembers_the_imported_tasks_that_were_completed(scene: Scene) {
+    let grace = scene.human("grace").await;
+    let mut tasks = ["Say \"done\"", "cancelled", "erased", "added"].map(NewTask::titled);
+    for task in &mut tasks[..3] {
+        task.key = Some(format!("import/{}/hashes", task.id));
+    }
+    let ids = Vec::from_iter(tasks.iter().map(|task| task.id.clone()));
+    let created = grace.run(CreateTasks::new(tasks.into())).await.expect("accepted").items;
+
+    grace.cancel(&created[1].key, None).await.expect("pending");
+    for index in [0, 2, 3] {
+        let key = created[index].key.clone();
+        grace.run(SettleTask { key, note: None }).await.expect("pending");
+    }
+    grace
+        .run(EraseRecord::task(created[2].key.clone()))
+        .await
+        .expect("accepted");
+    let before = scene
+        .store()
+        .tasks_of(&ids)
+        .await
+        .expect("readable")
+        .remove(0)
+        .expect("a task");
+    grace.run(PRUNE_ALL).await.expect("accepted");
+
+    let pruned = scene.store().pruned_imports(&ids).await.expect("readable");
+    let [Some(left), None, None, None] = &pruned[..] else {
+        panic!("{pruned:?}");
+    };
+    assert_eq!((&left.key, &left.title), (&before.key, &before.title));
+    assert_eq!((&left.record.key, left.seq), (&before.record.key, before.seq));
+    assert_eq!(left.completed_at, before.completed_at);
 }
 
 /// Checks that tasks that began to wait at about the same time are rechecked together.

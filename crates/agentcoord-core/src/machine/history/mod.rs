@@ -61,7 +61,12 @@ pub(super) fn prune(txn: &mut Transaction<'_>, request: PruneHistory) -> Transac
         if tasks::is_spared(txn, key, &cutoff)? {
             return Ok(Visit::Spared);
         }
-        tasks::visit(txn, key, reads, &mut has_freed)
+        let task = txn.get::<TaskRecord>(key)?;
+        let visit = tasks::visit(txn, key, reads, &mut has_freed)?;
+        if let (Visit::Deleted, Some(task)) = (&visit, task) {
+            tasks::remember_import(txn, key, task)?;
+        }
+        Ok(visit)
     };
 
     let is_complete = approvals.advance(txn, &cutoff, &mut pruned.approvals, &mut visit_approval)?

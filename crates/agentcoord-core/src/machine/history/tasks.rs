@@ -2,12 +2,14 @@
 
 use super::cutoff::Cutoff;
 use super::pass::{Visit, may_be_replayed, may_run_again};
+use crate::history::PrunedImport;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::{task, workflow};
 use crate::record::{DependencyRecord, FailedAttemptRecord, TaskRecord};
 use crate::table::{Entry, Range, index};
 use crate::task::TaskStatus;
+use crate::time::NEVER;
 use crate::workflow::steps_of;
 
 /// Returns whether a task has failed, and other tasks should go first. Its saved steps may have been paid for.
@@ -39,6 +41,25 @@ pub(super) fn visit(
         return Ok(Visit::Kept);
     }
     delete_task(txn, key, task, has_freed)
+}
+
+/// Keeps later imports from queuing a pruned task's item again, if it was completed.
+pub(super) fn remember_import(txn: &mut Transaction<'_>, key: &str, task: TaskRecord) -> TransactionResult<()> {
+    let is_imported = task.issue.is_some() || task.facts().is_from_plan();
+    if !is_imported || task.status != TaskStatus::Completed {
+        return Ok(());
+    }
+
+    let pruned = PrunedImport {
+        short_id: key.to_owned(),
+        title: task.title,
+        key: task.key,
+        text: task.text,
+        seq: task.seq,
+        created_at: task.created_at,
+        completed_at: task.completed_at,
+    };
+    txn.put_typed(task.id.as_str(), &pruned, NEVER)
 }
 
 /// Whether any of a task's dependents may still run.

@@ -55,7 +55,7 @@ impl<'a> TaskFacts<'a> {
         let status = self.task.status;
         let is_current = match reason {
             TaskReason::Plain => true,
-            TaskReason::Wait(_) | TaskReason::AwaitingAnswer | TaskReason::AwaitingTasks => {
+            TaskReason::Wait(_) | TaskReason::AwaitingAnswer | TaskReason::AwaitingTasks | TaskReason::Withheld => {
                 status == TaskStatus::Scheduled
             }
             TaskReason::Landing => matches!(status, TaskStatus::Claimed | TaskStatus::InProgress),

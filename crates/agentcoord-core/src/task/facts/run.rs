@@ -92,6 +92,12 @@ impl<'a> TaskFacts<'a> {
         self.reason() == TaskReason::AwaitingTasks
     }
 
+    /// Returns whether a team has put the task aside because its item has left the plan.
+    #[must_use]
+    pub fn is_withheld(self) -> bool {
+        self.reason() == TaskReason::Withheld
+    }
+
     /// Lists the marks of the tasks that its agent has waited for, or is still waiting for.
     pub fn awaited_marks(self) -> impl Iterator<Item = &'a str> {
         self.tag_values(WAIT_PREFIX).filter(|mark| is_id(mark))

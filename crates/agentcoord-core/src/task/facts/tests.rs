@@ -163,6 +163,7 @@ fn reasons_are_stored_as_these_strings() {
         (TaskReason::Landing, "landing"),
         (TaskReason::AwaitingAnswer, "awaiting_answer"),
         (TaskReason::AwaitingTasks, "awaiting_tasks"),
+        (TaskReason::Withheld, "withheld"),
         (TaskReason::Suspended, "suspended"),
         (TaskReason::Dropped, "dropped"),
         (TaskReason::StandsInFor("13decfa3".into()), "stands_in_for/13decfa3"),
