@@ -20,7 +20,7 @@ use crate::commands::mcp;
 use crate::commands::{
     Running, agents, approvals, audit, board, commands, commit, completions, config, demo, doctor, export, help, hook,
     hung, inbox, init, land, land_worker, lock_keeper, locks, log, me, queue, report, restore, run, slot_keeper,
-    status, store, switch, tasks, team, tell, trust, r#try, version, watch,
+    status, store, switch, tasks, team, tell, trust, r#try, version, watch, worker,
 };
 use crate::context::Context;
 use crate::error::CliError;
@@ -80,6 +80,8 @@ commands! {
         Try(r#try),
         /// List, add, claim and complete tasks
         Tasks(tasks),
+        /// Run the tasks that your Python modules define
+        Worker(worker),
         /// Read and post messages
         Board(board),
         /// List and request approvals

@@ -91,20 +91,34 @@ impl OpenSession {
 #[pyfunction]
 #[pyo3(signature = (error=None))]
 pub(crate) fn close_sessions(error: Option<&str>) -> Option<Call> {
-    let sessions: Vec<_> = lock(SESSIONS.get()?).iter().filter_map(Weak::upgrade).collect();
+    SESSIONS.get()?;
     if let Some(error) = error {
-        for open in &sessions {
+        for open in list_sessions() {
             open.sessions.current().report_crash(error);
         }
     }
 
+    let closing = close_all();
     Some(Call::new(async move {
+        closing.await;
+        Ok(())
+    }))
+}
+
+fn list_sessions() -> Vec<Arc<OpenSession>> {
+    let sessions = lock(SESSIONS.get_or_init(Mutex::default));
+    sessions.iter().filter_map(Weak::upgrade).collect()
+}
+
+/// Closes the sessions that are open now.
+pub(crate) fn close_all() -> impl Future<Output = ()> {
+    let sessions = list_sessions();
+    async move {
         let closing: JoinSet<_> = sessions
             .into_iter()
             .map(|session| session.close(Closer::Program))
             .collect();
         // A session that can't be closed will expire.
         closing.join_all().await;
-        Ok(())
-    }))
+    }
 }

@@ -18,6 +18,7 @@ mod error;
 mod events;
 mod fate;
 mod holds;
+mod hung;
 mod inbox;
 mod interpreter;
 mod limiter;
@@ -58,6 +59,8 @@ mod _native {
     use super::ending::Ending;
     #[pymodule_export]
     use super::events::{Events, follow_events};
+    #[pymodule_export]
+    use super::hung::take_hung_tasks;
     #[pymodule_export]
     use super::inbox::Inbox;
     #[pymodule_export]

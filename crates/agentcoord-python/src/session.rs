@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use agentcoord::backend::{BackendChoice, Durability};
+use agentcoord::backend::{BackendChoice, Durability, EngineKind};
 use agentcoord::core::board::{Mail, ThreadPriority};
 use agentcoord::core::{json, limits};
 use agentcoord::session::SessionBuilder;
@@ -152,6 +152,21 @@ impl Session {
             Ok(open) => open.sessions.current().name().to_owned(),
             Err(_) => self.first_name.clone(),
         }
+    }
+
+    /// Names the workspace, and says where it's stored.
+    fn describe_workspace(&self, py: Python<'_>) -> PyResult<Call> {
+        let client = self.client(py)?;
+        Ok(Call::new(async move {
+            let connection = client.connection();
+            let opened = connection.opened().await?;
+            let place = if opened.serving.engine == EngineKind::Redis {
+                connection.shown_redis_url()
+            } else {
+                connection.config().state_dir.display().to_string()
+            };
+            Ok(format!("{} ({place})", connection.namespace()))
+        }))
     }
 
     /// Keeps a lock or a permit that the program has thrown away.

@@ -22,6 +22,7 @@ use crate::convert::{in_range, not_negative, seconds, time_limit};
 use crate::ending::Ending;
 use crate::error::{CallError, raise};
 use crate::fate::Fates;
+use crate::hung::HangWatch;
 use crate::interpreter::{from_list, to_object, without_collector};
 use crate::record::{Object, fields, record};
 use crate::runtime::{Owned, lock, runtime};
@@ -58,6 +59,8 @@ struct Handlers {
     open: Arc<OpenSession>,
     phase: watch::Receiver<Phase>,
     is_tracing: bool,
+    /// The tags that have a timeout.
+    timed_tags: Arc<[String]>,
 }
 
 /// What a job holds until its handler has returned.
@@ -75,12 +78,16 @@ pub(crate) struct Job {
     deadline: Arc<OnceLock<Instant>>,
     phase: Owned<watch::Receiver<Phase>>,
     trace_context: Option<String>,
+    watch: Option<Arc<HangWatch>>,
 }
 
 #[pymethods]
 impl Job {
     fn task(&self, py: Python<'_>) -> PyResult<Py<Task>> {
         let claim = Arc::clone(self.claim.get(py)?);
+        if let Some(watch) = &self.watch {
+            watch.set_running(true);
+        }
         to_object(py, Task::in_worker(claim, self.trace_context.clone()))
     }
 
@@ -110,6 +117,13 @@ impl Job {
         }
     }
 
+    /// Reports that the handler is leaving a thread behind that can't be stopped.
+    fn report_hung_thread(&self) {
+        if let Some(watch) = &self.watch {
+            watch.report();
+        }
+    }
+
     /// Reports that the handler has returned, which frees its slot.
     fn finish(&self, py: Python<'_>, mut ending: Ending) -> PyResult<()> {
         // A signal may have reached the handler's subprocesses too, and cut its work short.
@@ -122,6 +136,9 @@ impl Job {
             ending = Ending(Err(Failure::put_back("the worker is shutting down")));
         }
 
+        if let Some(watch) = &self.watch {
+            watch.set_running(false);
+        }
         let reply = lock(self.reply.get(py)?).take();
         if let Some(reply) = reply {
             drop(reply.is_running);
@@ -163,12 +180,18 @@ async fn handle(task: Arc<agentcoord::Task>, mut claim_over: ClaimLost, handlers
     let (sender, mut returned) = oneshot::channel();
     let is_running = Box::new(task.mark_running());
     let deadline = Arc::new(OnceLock::new());
+    let has_timeout = handlers
+        .timed_tags
+        .iter()
+        .any(|tag| task.detail().task.tags.contains(tag));
+    let watch = if has_timeout { HangWatch::new(task.id()) } else { None };
     let job = Job {
         claim: Owned::new(Arc::clone(&claim)),
         reply: Owned::new(Some(Reply { sender, is_running }).into()),
         deadline: Arc::clone(&deadline),
         phase: Owned::new(handlers.phase),
         trace_context,
+        watch: watch.clone(),
     };
     // If this fails, the job is dropped and so its task is released.
     drop(handlers.orders.send(Order::Start(job)));
@@ -195,6 +218,9 @@ async fn handle(task: Arc<agentcoord::Task>, mut claim_over: ClaimLost, handlers
         );
         deadline.get_or_init(|| lost_at + TIME_TO_INTERRUPT);
         handlers.abandoned.fetch_add(1, Ordering::Relaxed);
+        if let Some(watch) = watch {
+            tokio::spawn(watch.enforce((lost_at + TIME_TO_INTERRUPT + TIME_TO_STOP).into()));
+        }
     }
     Err(Failure::put_back("the claim is over"))
 }
@@ -353,6 +379,7 @@ impl NativeWorker {
         let writer = session.writer(py)?;
         let concurrency = options.concurrency;
         let is_tracing = options.is_tracing;
+        let timed_tags = options.timeouts.iter().map(|(tag, _)| tag.clone()).collect();
         let termination_grace = options.termination_grace().map_err(|error| raise(py, error))?;
         let phase = watch::Sender::new(Phase::Working);
         let worker = options
@@ -374,6 +401,7 @@ impl NativeWorker {
             open: writer.open,
             phase: phase.subscribe(),
             is_tracing,
+            timed_tags,
         };
         let work = worker.run_raw(Arc::new(move |task, claim_over| {
             Box::pin(handle(task, claim_over, handlers.clone()))

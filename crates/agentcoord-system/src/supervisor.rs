@@ -11,6 +11,9 @@ use tokio::process::{Child, Command};
 use crate::signals::{Signal, send_to_group};
 use crate::system::groups::Groups;
 
+/// The code with which a supervised process exits if it finds that it can no longer do any work.
+pub const FROZEN_EXIT_CODE: i32 = 113;
+
 /// How often a group is checked while it's exiting. There's no way to wait for a process that isn't our child.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 

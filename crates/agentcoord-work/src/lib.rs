@@ -1,4 +1,5 @@
 //! Runs a command for each task that a [`Worker`](agentcoord::worker::Worker) claims, for `agentcoord tasks work`.
+//! [`python`] supervises the processes of `agentcoord worker`.
 //!
 //! This crate is internal to AgentCoord, and its API may change in any release.
 
@@ -8,6 +9,7 @@ mod capture;
 mod exit_codes;
 mod front_end;
 mod job;
+pub mod python;
 mod runner;
 mod shutdown;
 

@@ -44,6 +44,7 @@ pub(crate) mod trust;
 pub(crate) mod r#try;
 pub(crate) mod version;
 pub(crate) mod watch;
+pub(crate) mod worker;
 
 use futures_util::future::LocalBoxFuture;
 

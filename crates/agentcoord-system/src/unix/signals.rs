@@ -88,6 +88,18 @@ pub fn send_to_group(pid: u32, signal: Signal) {
     }
 }
 
+/// Asks a process that was started with [`in_new_group`] to exit. Its children are left alone.
+pub fn ask_to_exit(pid: u32) {
+    send(pid, Signal::TERM);
+}
+
+/// Ends this process without running its libraries' exit handlers, which could wait for a thread that's stuck.
+#[allow(unsafe_code, reason = "only libc has `_exit`")]
+pub fn exit_immediately(code: i32) -> ! {
+    // SAFETY: the call has no requirements.
+    unsafe { libc::_exit(code) }
+}
+
 /// Suspends this process group, as Ctrl-Z does. The system ignores this if there's no shell to resume it.
 pub fn suspend() {
     kill_current_process_group(Signal::TSTP).unwrap_or_default();

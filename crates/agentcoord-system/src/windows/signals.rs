@@ -133,6 +133,16 @@ pub fn send_to_group(pid: u32, signal: Signal) {
     }
 }
 
+/// Asks a process that was registered with [`track_group`] to exit. Its whole group gets Ctrl-Break.
+pub fn ask_to_exit(pid: u32) {
+    send_to_group(pid, Signal::TERM);
+}
+
+/// Ends this process. Windows stops its other threads first.
+pub fn exit_immediately(code: i32) -> ! {
+    std::process::exit(code)
+}
+
 /// Keeps a command's child processes in its group, even after the command exits. Call this right after spawning,
 /// because any children that it has already started stay outside the group.
 pub fn track_group(pid: u32) {

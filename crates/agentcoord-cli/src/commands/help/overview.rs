@@ -12,7 +12,7 @@ const EVERYDAY: [Group; 3] = [
         "Work with coding agents",
         &["demo", "init", "team", "tell", "report", "land", "restore"],
     ),
-    ("Run a service", &["tasks", "store", "notify"]),
+    ("Run a service", &["worker", "tasks", "store", "notify"]),
     (
         "Supervise them",
         &[
@@ -37,6 +37,7 @@ const ALL: [Group; 6] = [
             "tell",
             "locks",
             "tasks",
+            "worker",
             "board",
             "approvals",
             "audit",
