@@ -44,6 +44,13 @@ pub enum CommitError {
     #[error("other agents have started working on files that have your uncommitted changes: {}", list_with_agents(.0))]
     Contested(Vec<(RepoPath, String)>),
 
+    #[error(
+        "a person or a command changed {} before you did, or between your turns; nothing was committed, because those \
+         changes would go with yours",
+        list_paths(.0)
+    )]
+    Inherited(Vec<RepoPath>),
+
     #[error("this commit includes other agents' unfinished work: {}; nothing was committed", list_with_agents(.0))]
     ChangedByOthers(Vec<(RepoPath, String)>),
 
@@ -65,6 +72,11 @@ pub enum CommitError {
 
     #[error("HEAD is detached in this checkout, so your commit wouldn't be on any branch; nothing was committed")]
     DetachedHead,
+
+    #[error(
+        "a landing has moved {0} on without this checkout, so your commit wouldn't be on any branch; nothing was committed"
+    )]
+    LeftBehind(String),
 
     #[error("your files or the branch have changed since the check began; nothing was committed, so try again")]
     ChangedSinceCheck,

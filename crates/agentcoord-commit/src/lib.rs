@@ -30,6 +30,7 @@ mod notice;
 #[cfg(test)]
 mod tests;
 
+pub use self::branch::ensure_not_left_behind;
 pub use self::changes::{Author, Ending, Journal, ToolCall};
 pub use self::check::{Candidate, CheckResult, OutputMode, RunOptions, TreeCheck};
 pub use self::commit::{CommitRequest, GitExit, NewCommit, Outcome, create_commit};

@@ -9,6 +9,9 @@ use crate::error::{GitError, Result};
 use crate::id::{CommitId, TreeId};
 use crate::ref_files::RefValue;
 
+/// Comes before the branch in the reflog entry of [`Git::leave_branch`].
+const LEFT_BEHIND: &str = "; left behind by ";
+
 /// Returns the full name of a branch's ref.
 pub fn branch_ref(branch: &str) -> String {
     format!("refs/heads/{branch}")
@@ -170,6 +173,25 @@ impl Git {
         let entry = |(commit, tree)| Ok((CommitId::parse(commit)?, TreeId::parse(tree)?));
         let log = walk.text()?;
         log.lines().filter_map(|line| line.split_once(' ')).map(entry).collect()
+    }
+
+    /// Detaches `HEAD` where it is, so that `branch` can move on without this checkout.
+    pub fn leave_branch(&self, branch: &str, at: &CommitId, reason: &str) -> Result<()> {
+        let entry = format!("{reason}{LEFT_BEHIND}{branch}");
+        let update = self.command(["update-ref", "--create-reflog", "--no-deref", "-m", &entry, "HEAD"]);
+        update.args([at, at]).run().map(drop)
+    }
+
+    /// Returns the branch that was given to [`Self::leave_branch`], if nothing has been checked out since.
+    pub fn find_branch_left(&self) -> Result<Option<String>> {
+        if self.current_branch()?.is_some() {
+            return Ok(None);
+        }
+        let reflog = self.reflog("HEAD")?;
+        let mut since_checkout = reflog
+            .iter()
+            .take_while(|(_, reason)| !reason.starts_with("checkout: "));
+        Ok(since_checkout.find_map(|(_, reason)| Some(reason.rsplit_once(LEFT_BEHIND)?.1.to_owned())))
     }
 
     /// Lists the values a ref has had, newest first, each with git's reason for the change.

@@ -210,8 +210,17 @@ impl Git {
 
     /// Lists the old and new name of each file that was renamed between two commits.
     pub fn renamed_paths(&self, old: &CommitId, new: &CommitId) -> Result<Vec<[RepoPath; 2]>> {
-        let diff = self.command(["diff-tree", "-r", "-z", "--name-status", "-M", "--diff-filter=R"]);
-        let fields = diff.args([old, new]).list_paths()?;
+        self.list_renames("diff-tree", &[old, new])
+    }
+
+    /// Like [`Self::renamed_paths`], from a commit to the tracked files on disk.
+    pub fn renamed_since(&self, old: &CommitId) -> Result<Vec<[RepoPath; 2]>> {
+        self.list_renames("diff-index", &[old])
+    }
+
+    fn list_renames(&self, command: &str, commits: &[&CommitId]) -> Result<Vec<[RepoPath; 2]>> {
+        let diff = self.command([command, "-r", "-z", "--name-status", "-M", "--diff-filter=R"]);
+        let fields = diff.args(commits).list_paths()?;
 
         // Each rename has three fields: a status such as `R100`, the old name and the new name.
         let renames = fields.chunks_exact(3);

@@ -60,6 +60,10 @@ pub struct Target {
 }
 
 impl Target {
+    pub(crate) fn destroys(&self, path: &RepoPath) -> bool {
+        self.discarded.contains(path) || self.names(path)
+    }
+
     pub(crate) fn names(&self, path: &RepoPath) -> bool {
         self.named.contains(path) || path.parents().any(|dir| self.named.contains(&dir))
     }

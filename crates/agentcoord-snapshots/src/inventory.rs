@@ -1,6 +1,7 @@
 //! What was last seen of a checkout's uncommitted files.
 
 use std::collections::BTreeSet;
+use std::fs::Metadata;
 
 use agentcoord_git::{CommitId, RepoPath};
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,15 @@ pub(crate) struct Inventory {
     departed: Vec<Entry>,
     /// The gaps that have been reported.
     told: BTreeSet<String>,
+    pub(crate) withheld: Vec<Withheld>,
+}
+
+/// An uncommitted file whose copies a person has deleted. It isn't saved until a call is about to destroy it.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Withheld {
+    pub(crate) path: RepoPath,
+    /// If they didn't single it out, it's also saved once it no longer has this stamp.
+    pub(crate) stamp: Option<Stamp>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -54,6 +64,11 @@ pub(crate) struct Step {
 }
 
 impl Inventory {
+    pub(crate) fn withholds(&self, path: &RepoPath, found: &Metadata) -> bool {
+        let mut files = self.withheld.iter();
+        files.any(|file| file.path == *path && file.stamp.is_none_or(|stamp| stamp == Stamp::new(found)))
+    }
+
     pub(crate) fn record_departure(&mut self, entry: &Entry) {
         // Anyone's build may produce the same file again.
         let is_generated = |step: &Step| matches!(step.origin, Origin::SideEffect(_));

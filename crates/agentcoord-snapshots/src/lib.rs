@@ -10,7 +10,7 @@
 //! 2. `scan` compares them with the checkout's `inventory`, and copies new versions into the `store`.
 //! 3. Every version that has been replaced is recorded in a [`Change`], and `verdict` decides whether that's a loss.
 //!
-//! The verdict only determines who's told. `restore` can revert any call, and records that as another change.
+//! Whatever the verdict, `restore` can revert any call, and records that as another change.
 //!
 //! Every call blocks.
 
@@ -19,6 +19,7 @@
 mod call;
 mod change;
 mod commits;
+mod deletion;
 mod error;
 mod formats;
 mod gap;

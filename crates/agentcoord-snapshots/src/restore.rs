@@ -1,4 +1,4 @@
-//! Reverts a tool call or brings back a version, without losing anything that has happened since.
+//! Brings back a loss or a version, or reverts a tool call, without losing anything that has happened since.
 //!
 //! Whatever is about to be replaced is first recorded as another change, so a restore can be undone even if it's killed
 //! halfway. A file that can't be recorded is never replaced.
@@ -6,10 +6,10 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
-use agentcoord_git::{CommitId, Git, GitError, RepoPath, TreeEntry, find_root, read_head};
+use agentcoord_git::{CommitId, Git, GitError, Mode, RepoPath, TreeEntry, find_root, read_head};
 use agentcoord_system::files::has_dot_git;
 use agentcoord_util::duration::now_millis;
-use similar::TextDiff;
+use similar::{ChangeTag, TextDiff};
 
 use crate::call::Suspects;
 use crate::change::{Change, ChangeKind, FileChange};
@@ -27,7 +27,7 @@ use crate::working_file::{self, find_obstacle};
 pub struct RestoreRequest {
     /// The files and directories to restore. If there are none, it's all of them.
     pub paths: Vec<RepoPath>,
-    /// Whether to replace later edits, instead of merging with them.
+    /// Whether to revert the whole call, and replace later edits instead of merging with them.
     pub overwrites: bool,
     /// Whether to only work out the differences.
     pub is_dry_run: bool,
@@ -51,12 +51,12 @@ pub struct Restoration {
 pub struct RestoredFile {
     /// The file.
     pub path: RepoPath,
+    /// Its name when it was saved, which differs if it has been renamed since.
+    pub saved_path: RepoPath,
     /// What has happened to it.
     pub outcome: Outcome,
     /// How many lines have gone that were neither in the saved version nor in its commit.
     pub removed_lines: usize,
-    /// Whether it's missing because a later commit has renamed or deleted it.
-    pub was_removed_by_commit: bool,
     /// In a dry run, what would change.
     pub diff: Option<String>,
 }
@@ -78,7 +78,7 @@ pub enum Outcome {
     Included,
     /// It conflicts with what's there now, so the saved version is at this path instead.
     Beside(RepoPath),
-    /// It didn't exist before, but it's been edited since, so it stays.
+    /// It didn't exist before, but it stays, because its content may not survive anywhere else.
     Kept,
     /// Nothing has been done, because of this error.
     Failed(String),
@@ -87,7 +87,7 @@ pub enum Outcome {
 impl RestoredFile {
     /// Whether the file is as it should be.
     pub(crate) fn is_done(&self) -> bool {
-        !matches!(self.outcome, Outcome::Beside(_) | Outcome::Kept | Outcome::Failed(_))
+        !matches!(self.outcome, Outcome::Beside(_) | Outcome::Failed(_))
     }
 }
 
@@ -106,15 +106,24 @@ pub(crate) struct Restore<'a> {
 
 impl Restore<'_> {
     pub(crate) fn run(&self, mut change: Change, inventory: &mut Inventory) -> Result<Restoration> {
-        let mut plans = Vec::new();
+        let saved_paths: Vec<RepoPath> = change.files.iter().map(|file| file.path.clone()).collect();
+        let renames = self.list_renames(&change);
         for file in &mut change.files {
-            self.consult_commits(file);
+            let rename = renames
+                .iter()
+                .find(|[old, new]| *old == file.path && !saved_paths.contains(new));
+            self.consult_commits(file, rename.map(|[_, new]| new));
         }
+
+        let mut plans = Vec::new();
         for file in &change.files {
             plans.push(self.plan(&change, file).unwrap_or_else(|error| Plan {
                 outcome: Outcome::Failed(error.to_string()),
                 write: None,
             }));
+        }
+        if change.kind != ChangeKind::Restore && !self.request.overwrites {
+            keep_only_copies(&change, &mut plans);
         }
 
         let undo_id = if self.request.is_dry_run {
@@ -124,12 +133,12 @@ impl Restore<'_> {
         };
 
         let mut files = Vec::new();
-        for (file, plan) in change.files.iter().zip(plans) {
+        for ((file, saved_path), plan) in change.files.iter().zip(saved_paths).zip(plans) {
             let mut restored = RestoredFile {
                 path: file.path.clone(),
+                saved_path,
                 outcome: plan.outcome.clone(),
                 removed_lines: self.count_removed_lines(file, &plan).unwrap_or_default(),
-                was_removed_by_commit: self.was_removed_by_commit(file),
                 diff: None,
             };
 
@@ -163,8 +172,24 @@ impl Restore<'_> {
         &self.place.root
     }
 
-    /// Fills in a file's base, and forgets what the change has left if a commit may have brought that.
-    fn consult_commits(&self, file: &mut FileChange) {
+    /// Lists the old and new name of each file that a loss has left in place, but that has been renamed since.
+    fn list_renames(&self, change: &Change) -> Vec<[RepoPath; 2]> {
+        let gone = change.files.iter().filter(|file| file.replacement.is_some());
+        let gone: Vec<&FileChange> = gone.filter(|file| !file.path.under(self.root()).is_file()).collect();
+        let head = gone.first().and_then(|file| file.head_after.as_ref());
+
+        // If git can't tell, the files come back under their old names.
+        let find = |head| Git::at(self.root()).renamed_since(head).ok();
+        let mut renames = head
+            .filter(|_| change.kind.is_loss())
+            .and_then(find)
+            .unwrap_or_default();
+        renames.retain(|[old, _]| gone.iter().any(|file| file.path == *old));
+        renames
+    }
+
+    /// Fills in what git knows about a file, and forgets what the change has left if a commit may have brought that.
+    fn consult_commits(&self, file: &mut FileChange, new_name: Option<&RepoPath>) {
         let full_path = file.path.under(self.root());
         let root = full_path.parent().and_then(find_root).unwrap_or(self.root());
         let git = Git::at(root);
@@ -180,28 +205,27 @@ impl Restore<'_> {
             file.replacement = None;
         }
 
+        if let Some(name) = new_name {
+            file.path = name.clone();
+        }
+
         // Without its base, a version can still be restored, but it's merged less well.
         if file.base.is_none()
-            && full_path.is_file()
-            && let Some(saved) = file.before.version()
+            && (file.was_clean || file.path.under(self.root()).symlink_metadata().is_ok())
             && let Ok(Some(entry)) = find(&file.head_before)
             && let Ok(content) = git.read_as_checked_out(&entry)
         {
-            // A version that equals its commit has no changes that a merge could bring back.
-            let base = Version::new(&content, saved.kind);
-            if base != *saved && self.store.write_object(&base, &content).is_ok() {
-                file.base = Some(base);
-            }
+            let kind = match entry.mode {
+                Mode::Symlink => FileKind::Link,
+                Mode::Executable => FileKind::File(0o755),
+                Mode::File | Mode::Submodule => FileKind::File(0o644),
+            };
+            let base = Version::new(&content, kind);
+            file.base = self.store.write_object(&base, &content).is_ok().then_some(base);
         }
-    }
-
-    fn was_removed_by_commit(&self, file: &FileChange) -> bool {
-        let (Some(before), Some(now)) = (&file.head_before, read_head(self.root())) else {
-            return false;
-        };
-        let find = |commit| Git::at(self.root()).find_file(commit, &file.path);
-        let is_missing = *before != now && !file.path.under(self.root()).exists();
-        is_missing && matches!((find(before), find(&now)), (Ok(Some(_)), Ok(None)))
+        if file.was_clean {
+            file.before = file.base.clone().map_or(State::Unsaved, State::Saved);
+        }
     }
 
     fn plan(&self, change: &Change, file: &FileChange) -> Result<Plan> {
@@ -243,20 +267,26 @@ impl Restore<'_> {
         };
         let is_at = |version: Option<&Version>| version.is_some_and(|version| version.has_same_content(found));
 
+        // A version that equals its commit has no changes that a merge could bring back.
+        let base = file.base.as_ref().filter(|base| !base.has_same_content(saved));
         let is_version = change.kind == ChangeKind::Ordinary && change.call.is_none();
         let merge_base = if is_version {
             // The next version still had the work. Merging from there would keep whatever has erased it since.
-            file.base.as_ref()
+            base
         } else if change.running.is_empty() {
             // Without a call, what was left may include later edits.
-            file.base.as_ref().or(after)
+            base.or(after)
         } else {
             // All that a call did to the file is taken back.
-            after.or(file.base.as_ref())
+            after.or(base)
         };
 
-        let (outcome, wanted) = if is_at(Some(saved)) || is_at(file.base.as_ref()) {
+        let (outcome, wanted) = if is_at(Some(saved)) || is_at(base) {
             (Outcome::Restored, with_mode(saved.clone()))
+        } else if change.kind.is_loss()
+            && let Some(merged) = self.merge(found, self.find_common_base(file)?.as_ref(), saved)?
+        {
+            (Outcome::Merged, with_mode(merged))
         } else if is_at(merge_base) {
             (Outcome::Replaced, with_mode(saved.clone()))
         } else if let Some(merged) = self.merge(found, merge_base, saved)?
@@ -299,6 +329,27 @@ impl Restore<'_> {
             number += 1;
             suffix = format!(".restored-{number}");
         }
+    }
+
+    /// Finds the base of a merge that keeps both the lost work and the call's own. If the file wasn't committed, that's
+    /// the lines that the call has left alone.
+    fn find_common_base(&self, file: &FileChange) -> Result<Option<Version>> {
+        let (None, Some(saved), Some(left)) = (&file.base, file.before.version(), &file.replacement) else {
+            return Ok(file.base.clone());
+        };
+        // If either can't be read as text, the call is reverted instead.
+        let read = |version| String::from_utf8(self.store.read_object(version).ok()?).ok();
+        let (Some(old), Some(new)) = (read(saved), read(left)) else {
+            return Ok(None);
+        };
+
+        let diff = TextDiff::configure().timeout(COPYING_TIMEOUT).diff_lines(&*old, &*new);
+        let common = diff.iter_all_changes().filter(|line| line.tag() == ChangeTag::Equal);
+        let content: String = common.map(|line| line.value()).collect();
+
+        let base = Version::new(content.as_bytes(), saved.kind);
+        self.store.write_object(&base, content.as_bytes())?;
+        Ok(Some(base))
     }
 
     /// Returns `None` if the versions conflict, or aren't text.
@@ -439,5 +490,23 @@ impl Restore<'_> {
                 .header(&name("a", &state), &name("b", wanted))
                 .to_string(),
         )
+    }
+}
+
+/// Drops each removal, unless the file's content has been committed, or is about to come back under another name.
+fn keep_only_copies(change: &Change, plans: &mut [Plan]) {
+    let writes = plans.iter().filter_map(|plan| plan.write.as_ref());
+    let restored: Vec<Version> = writes.filter_map(|(_, _, wanted)| wanted.version().cloned()).collect();
+
+    for (file, plan) in change.files.iter().zip(plans) {
+        let is_copy = |other: &Version| {
+            file.replacement
+                .as_ref()
+                .is_some_and(|left| left.has_same_content(other))
+        };
+        if plan.outcome == Outcome::Removed && !restored.iter().chain(&file.base).any(is_copy) {
+            plan.outcome = Outcome::Kept;
+            plan.write = None;
+        }
     }
 }

@@ -35,8 +35,8 @@ pub(crate) struct Scan<'a> {
     /// The versions that are still on disk, but have been committed or ignored.
     retired: Vec<Entry>,
     arrivals: Vec<Arrival>,
-    /// The files that a restore may remove again.
-    creations: Vec<(Suspects<'a>, FileChange)>,
+    /// The files that have appeared or gone without replacing a saved version.
+    uncopied: Vec<(Suspects<'a>, FileChange)>,
     gaps: Vec<Gap>,
 }
 
@@ -68,7 +68,7 @@ impl<'a> Scan<'a> {
             departures: Vec::new(),
             retired: Vec::new(),
             arrivals: Vec::new(),
-            creations: Vec::new(),
+            uncopied: Vec::new(),
             gaps: Vec::new(),
         }
     }
@@ -116,6 +116,9 @@ impl<'a> Scan<'a> {
         self.track_absences(&root, listing);
         if matches!(listing.scope, Scope::Complete(_)) {
             self.rebase_entries();
+            self.inventory
+                .withheld
+                .retain(|file| listing.files.contains(&file.path));
         }
         self.conclude(&root)
     }
@@ -153,6 +156,7 @@ impl<'a> Scan<'a> {
                     self.find_gap(GapReason::Repository).push(path.clone());
                 }
                 Ok(None) => {}
+                Ok(Some(found)) if self.inventory.withholds(path, &found) => {}
                 Ok(Some(found)) if found.len() > MAX_FILE_BYTES => {
                     self.find_gap(GapReason::TooLarge).push(path.clone());
                 }
@@ -256,6 +260,7 @@ impl<'a> Scan<'a> {
         if matches!(listing.scope, Scope::Complete(_)) {
             let deleted = listing.files.iter().filter(|path| is_missing(path));
             self.inventory.deleted = deleted.take(MAX_CHECKOUT_FILES).cloned().collect();
+            self.record_removed_directories(root, &known);
             self.inventory.deleted_from.clone_from(&self.head);
         }
 
@@ -282,6 +287,28 @@ impl<'a> Scan<'a> {
         }
     }
 
+    /// Records the clean files of each directory that a call has removed along with uncommitted work.
+    fn record_removed_directories(&mut self, root: &Path, known: &BTreeSet<RepoPath>) {
+        let departed: BTreeSet<&RepoPath> = self.departures.iter().map(|one| &one.entry.path).collect();
+        let mut removed: BTreeSet<RepoPath> = departed.iter().flat_map(|path| path.parents()).collect();
+        removed.retain(|dir| !dir.under(root).exists());
+
+        for path in self.inventory.deleted.difference(known) {
+            let suspects = Suspects::find(self.calls, root, path);
+            let is_inside = path.parents().any(|dir| removed.contains(&dir));
+            if is_inside && !departed.contains(path) && !suspects.calls.is_empty() {
+                let file = FileChange {
+                    path: path.clone(),
+                    before: State::Unsaved,
+                    was_clean: true,
+                    head_before: self.inventory.deleted_from.clone(),
+                    ..FileChange::default()
+                };
+                self.uncopied.push((suspects, file));
+            }
+        }
+    }
+
     fn add_creation(&mut self, root: &Path, path: RepoPath, replacement: Option<Version>, head: Option<CommitId>) {
         let suspects = Suspects::find(self.calls, root, &path);
         let file = FileChange {
@@ -291,7 +318,7 @@ impl<'a> Scan<'a> {
             head_after: self.head.clone(),
             ..FileChange::default()
         };
-        self.creations.push((suspects, file));
+        self.uncopied.push((suspects, file));
     }
 
     fn save(&self, root: &Path, path: &RepoPath) -> Result<State> {
@@ -433,10 +460,14 @@ impl<'a> Scan<'a> {
         let mut changes: BTreeMap<_, Change> = BTreeMap::new();
         let mut add = |kind, suspects: &Suspects<'_>, file: FileChange, saved_at: u64| {
             let calls: Vec<String> = suspects.calls.iter().map(|open| open.call.id.clone()).collect();
-            let change = changes.entry((kind, suspects.is_named, calls)).or_insert_with(|| {
-                let seed = format!("{:?} {:?} {saved_at}", file.path, file.before);
-                Change::new(kind, &self.inventory.place, suspects, &seed)
-            });
+            // A loss is reported as a whole, but only brings back those of the other files that the call was aimed at.
+            let is_aimed_at = kind == ChangeKind::Ordinary && suspects.is_discarded;
+            let change = changes
+                .entry((kind, suspects.is_named, is_aimed_at, calls))
+                .or_insert_with(|| {
+                    let seed = format!("{:?} {:?} {saved_at}", file.path, file.before);
+                    Change::new(kind, &self.inventory.place, suspects, &seed)
+                });
             change.is_discarded |= suspects.is_discarded;
             change.files.push(file);
         };
@@ -459,11 +490,11 @@ impl<'a> Scan<'a> {
                 replacement,
                 head_before: entry.head.clone(),
                 head_after: self.head.clone(),
-                is_settled: false,
+                ..FileChange::default()
             };
             add(kind, suspects, file, entry.saved_at);
         }
-        for (suspects, file) in &self.creations {
+        for (suspects, file) in &self.uncopied {
             add(ChangeKind::Ordinary, suspects, file.clone(), now_millis());
         }
 

@@ -1,7 +1,7 @@
 //! What hooks and commands can do with a repository's snapshots.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -17,15 +17,15 @@ use crate::formats;
 use crate::gap::{Gap, GapReason};
 use crate::ignore::is_ignored;
 use crate::inventory::Inventory;
-use crate::limits::{COPYING_TIMEOUT, LISTING_TIMEOUT, MAX_HISTORY_BYTES, PATIENT_TIMEOUT};
+use crate::limits::{COPYING_TIMEOUT, LISTING_TIMEOUT, PATIENT_TIMEOUT};
 use crate::listing::{Listing, Scope, Status};
 use crate::place::{Place, Places};
-use crate::prune::{keep_within_limits, prune};
+use crate::prune::keep_within_limits;
 use crate::restore::{Restoration, Restore, RestoreRequest, RestoredFile};
 use crate::scan::Scan;
 use crate::slowness::{is_resting, record_speed};
 use crate::stash::Stash;
-use crate::store::{CALLS, CHECKOUTS, LOSSES, LockedStore, OBJECTS, STASH, Store, is_older_than, read_json, remove};
+use crate::store::{CALLS, CHECKOUTS, LOSSES, LockedStore, STOPPED, Store, is_older_than, read_json, remove};
 use crate::working_file;
 
 /// How long people are reminded of a loss.
@@ -34,13 +34,13 @@ const ALARM_PERIOD: Duration = Duration::from_secs(24 * 3_600);
 /// The snapshots of one repository, with all its worktrees.
 #[derive(Debug)]
 pub struct Snapshots {
-    store: Store,
-    places: Places,
-    environment: Environment,
+    pub(crate) store: Store,
+    pub(crate) places: Places,
+    pub(crate) environment: Environment,
 }
 
 /// How well a checkout is covered.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Coverage {
     /// How many uncommitted files have a copy.
     pub files: usize,
@@ -141,8 +141,11 @@ impl Snapshots {
         Ok(())
     }
 
-    /// Takes a snapshot of this checkout now, as a hook would before a command.
+    /// Takes a snapshot of this checkout now, as a hook would before a command, unless the hooks have been removed.
     pub fn refresh(&self) -> Result<Coverage> {
+        if self.store.dir.join(STOPPED).exists() {
+            return Ok(Coverage::default());
+        }
         let target = Target {
             root: self.places.home.clone(),
             ..Target::default()
@@ -172,30 +175,6 @@ impl Snapshots {
             keep_within_limits(&self.store.lock(LISTING_TIMEOUT)?, true)?;
         }
         Ok(())
-    }
-
-    /// Deletes every copy of a file or directory, in all checkouts. Returns whether that has freed any content.
-    pub fn delete(&self, path: &RepoPath) -> Result<bool> {
-        let store = self.store.lock(PATIENT_TIMEOUT)?;
-        let objects = store.list(OBJECTS)?.len();
-
-        // Pruning removes the changes that are left without files.
-        for mut change in self.list_changes()? {
-            change.files.retain(|file| !file.path.starts_with(path));
-            store.write_change(&change)?;
-        }
-        for mut inventory in store.read_all::<Inventory>(CHECKOUTS)? {
-            let (_, dir) = inventory.place.parent.clone().unwrap_or_default();
-            inventory
-                .entries
-                .retain(|entry| !dir.join(entry.path.as_bytes()).starts_with(path));
-            store.write_inventory(&inventory)?;
-        }
-
-        // Git still has the stash, so that can be copied again.
-        remove(&store.dir.join(STASH))?;
-        prune(&store, MAX_HISTORY_BYTES)?;
-        Ok(store.list(OBJECTS)?.len() < objects)
     }
 
     /// Whether anything has ever been saved.
@@ -257,9 +236,9 @@ impl Snapshots {
         formats::has_legacy_copies(&self.places)
     }
 
-    /// Reverts a call, or brings back a version. If its worktree has been removed, the files go to this checkout.
+    /// Brings back a loss or a version, or reverts a call. If its worktree has gone, the files go to this checkout.
     pub fn restore(&self, id: &str, request: &RestoreRequest) -> Result<Restoration> {
-        let (store, mut change, parts) = self.select(id, &request.paths)?;
+        let (store, mut change, parts) = self.select(id, &request.paths, request.overwrites)?;
         let place = self.places.locate(&change.place);
         let place = place
             .or_else(|| self.places.identify(&self.places.home))
@@ -302,13 +281,13 @@ impl Snapshots {
 
     /// Takes some files of a call off the list, or all of them. They can still be restored. Returns their paths.
     pub fn dismiss(&self, id: &str, paths: &[RepoPath]) -> Result<Vec<RepoPath>> {
-        let (store, change, parts) = self.select(id, paths)?;
+        let (store, change, parts) = self.select(id, paths, true)?;
         settle(&store, parts, &change.files)?;
         Ok(change.files.into_iter().map(|file| file.path).collect())
     }
 
     /// Finds what an ID stands for, and the changes that it's made of. If there are `paths`, it only has those files.
-    fn select(&self, id: &str, paths: &[RepoPath]) -> Result<(LockedStore<'_>, Change, Vec<Change>)> {
+    fn select(&self, id: &str, paths: &[RepoPath], is_whole: bool) -> Result<(LockedStore<'_>, Change, Vec<Change>)> {
         let missing = || SnapshotError::NoSuchChange(id.to_owned());
         if !self.exist() {
             return Err(missing());
@@ -316,8 +295,10 @@ impl Snapshots {
         let store = self.store.lock(PATIENT_TIMEOUT)?;
         let mut parts = self.list_changes()?;
 
-        // A loss stands for its whole call, but a version from a file's history only for itself.
-        let call = match parts.iter().find(|part| part.id == id) {
+        // A loss leads to the rest of its call, but a version from a file's history only stands for itself.
+        let own_part = parts.iter().find(|part| part.id == id);
+        let kind = own_part.map_or(ChangeKind::Ordinary, |part| part.kind);
+        let call = match own_part {
             None => Some(id.to_owned()),
             Some(part) if part.kind == ChangeKind::Ordinary => None,
             Some(part) => part.call.clone(),
@@ -325,6 +306,17 @@ impl Snapshots {
         parts.retain(|part| part.id == id || (call.is_some() && part.call == call));
         let mut change = Change::combine(id, &parts).ok_or_else(missing)?;
         change.call = call;
+        change.kind = kind;
+
+        // Anyone may have changed the other files while the call was running.
+        if kind.is_loss() && !is_whole {
+            let is_calls_doing = |part: &&Change| part.kind.is_loss() || part.is_named || part.is_discarded;
+            let files = parts.iter().filter(is_calls_doing).flat_map(|part| &part.files);
+            let wanted: BTreeSet<&RepoPath> = files.map(|file| &file.path).chain(paths).collect();
+            change
+                .files
+                .retain(|file| file.was_clean || wanted.contains(&file.path));
+        }
 
         let has_file = |path: &RepoPath| change.files.iter().any(|file| file.path.starts_with(path));
         if let Some(path) = paths.iter().find(|path| !has_file(path)).cloned() {
@@ -336,7 +328,7 @@ impl Snapshots {
         Ok((store, change, parts))
     }
 
-    fn list_changes(&self) -> Result<Vec<Change>> {
+    pub(crate) fn list_changes(&self) -> Result<Vec<Change>> {
         let mut changes = self.store.read_changes()?;
         formats::upgrade_changes(&mut changes, &self.places);
         Ok(changes)
@@ -420,9 +412,17 @@ impl Snapshots {
         let deadline = Instant::now() + patience;
         let calls = list_running_calls(store, occasion)?;
         let mut gaps = Vec::new();
+        if call.is_some() {
+            remove(&store.dir.join(STOPPED))?;
+        }
 
         for (place, listing) in listings {
             let mut inventory = store.read_inventory(place)?;
+            if let Occasion::Before(call) = occasion
+                && let Some(target) = call.targets.iter().find(|target| target.root == place.root)
+            {
+                inventory.withheld.retain(|file| !target.destroys(&file.path));
+            }
             let findings = Scan::new(store, &mut inventory, &calls, finished, deadline).run(listing)?;
             note_losses(store, &calls, &findings.changes)?;
 

@@ -38,6 +38,8 @@ pub(crate) const CALLS: &str = "calls";
 pub(crate) const IGNORED: &str = "ignored";
 pub(crate) const LOSSES: &str = "losses";
 pub(crate) const STASH: &str = "stash";
+/// An empty file that's there from when the hooks are removed until one runs again.
+pub(crate) const STOPPED: &str = "stopped";
 pub(crate) const VERSIONS: &str = "versions";
 
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -213,7 +215,7 @@ impl LockedStore<'_> {
         self.write(path, &json)
     }
 
-    fn write(&self, path: &Path, content: &[u8]) -> Result<()> {
+    pub(crate) fn write(&self, path: &Path, content: &[u8]) -> Result<()> {
         // There's one writer at a time, so one draft is enough, and kills can't pile up any more.
         let draft = self.dir.join("draft");
         let write = || {

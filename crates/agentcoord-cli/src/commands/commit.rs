@@ -10,7 +10,7 @@ use agentcoord::settings::keys::COMMIT_TRAILER;
 use agentcoord_caller::{CallerError, IfUnknown, LockOwner, workspace_variables};
 use agentcoord_commit::{
     AgentLocks, Candidate, CommitCredits, CommitError, CommitRequest, GitExit, NewCommit, Notice, Outcome, Reporter,
-    Selection, create_commit, lock_conflicts, message,
+    Selection, create_commit, ensure_not_left_behind, lock_conflicts, message,
 };
 use agentcoord_git::{Checkout, RepoPath, TreeId};
 use agentcoord_hooks::PendingCommit;
@@ -70,7 +70,7 @@ pub(crate) struct Args {
     /// Run the project's check on exactly what would be committed, and only commit if it passes
     #[arg(long = "try")]
     tries: bool,
-    /// Don't commit; just exit with code 4 if another agent has locked a staged file (used by the pre-commit hook)
+    /// Don't commit; just exit with code 4 if another agent has locked a staged file, or `land` has detached HEAD (used by the pre-commit hook)
     #[arg(long, conflicts_with_all = ["message", "paths", "include", "exclude", "keep", "done", "tries"])]
     check: bool,
 }
@@ -180,6 +180,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let invocation = context.invocation();
     if args.check && !lock_conflicts::needs_check(invocation) {
         return Ok(View::default());
+    }
+    if args.check {
+        ensure_not_left_behind(&context.settings().cwd)?;
     }
     let owner = match invocation.find_lock_owner(IfUnknown::Fail).await {
         // An agent that has never run a command has no locks.

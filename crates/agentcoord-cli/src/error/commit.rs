@@ -26,6 +26,7 @@ impl From<CommitError> for CliError {
                     .map(|(path, agent)| json!({"path": path.to_string(), "holder": agent}));
                 refused.details(json!({"conflicts": conflicts.collect::<Vec<_>>()}))
             }
+            CommitError::Inherited(_) => refused,
             CommitError::ChangedByOthers(_) => Self::new(Exit::Held, "LOCK_HELD", message)
                 .next("commit only your files", "agentcoord commit -m MESSAGE")
                 .next(
@@ -64,6 +65,13 @@ impl From<CommitError> for CliError {
                 .next("show the status", "git status")
                 .next("if you started it, finish it", operation.finish_command()),
             CommitError::DetachedHead => refused.next("create a branch here", "git switch --create NAME"),
+            // The git hook only stops a commit for this exit code.
+            CommitError::LeftBehind(branch) => Self::new(Exit::Held, "LOCK_HELD", message)
+                .next(
+                    "catch up first",
+                    format!("git stash && git switch {} && git stash pop", shell_quote(&branch)),
+                )
+                .next("or create a branch here", "git switch --create NAME"),
             CommitError::ChangedSinceCheck | CommitError::ChangedSinceSelected(_) | CommitError::BranchMoved => {
                 refused.retryable()
             }

@@ -94,6 +94,11 @@ pub(crate) async fn select_files(
 
     let selection = Selection::new(checkout.clone(), context.invocation(), owner, choice).await;
     let selection = selection.map_err(|error| advisor.explain(error))?;
+    if purpose != Purpose::Try {
+        selection
+            .ensure_nothing_inherited()
+            .map_err(|error| advisor.explain(error))?;
+    }
     let remarks = advisor.remark_on(&selection);
     Ok((selection, remarks))
 }
@@ -238,6 +243,17 @@ impl Advisor<'_> {
                 CliError::from(error)
                     .next(format!("{verb} the rest of your work"), without)
                     .next(format!("once they've finished, {verb} their changes too"), with)
+            }
+            CommitError::Inherited(files) => {
+                let without = self.repeat_with("--exclude", files);
+                let with = self.repeat_with("--include", files);
+
+                CliError::from(error)
+                    .next("commit the rest of your work", without)
+                    .next(
+                        "if everything in `git diff HEAD` for those files is meant to be committed",
+                        with,
+                    )
             }
             _ => error.into(),
         }

@@ -152,6 +152,28 @@ impl Journal {
         calls
     }
 
+    /// Records the state of the files that an agent or its subagents were the last to change. Call this as a turn ends
+    /// and as the next begins, to tell a person's changes from those of a formatter that runs after each edit.
+    pub fn mark_turn(&self, agent: &Author, is_beginning: bool) -> Result<()> {
+        let contents = self.read()?;
+        let mut steps = Vec::new();
+
+        for (path, history) in &contents.histories {
+            let last_author = history.steps.iter().rev().find_map(|step| step.author.as_ref());
+            let is_busy = |call: &OpenCall| call.paths.iter().any(|other| path.starts_with(other));
+            if last_author.is_none_or(|author| author.lead != agent.lead) || contents.calls.iter().any(is_busy) {
+                continue;
+            }
+
+            let mut step = Step::new(None, self.read_state(path));
+            step.is_between_turns = is_beginning;
+            if history.state() != Some(&step.state) {
+                steps.push((path.clone(), step));
+            }
+        }
+        self.add_steps(steps)
+    }
+
     /// Records that a file has changed during a command of the agent that holds it. The command probably did that, as
     /// a formatter would, but someone else may have.
     pub fn adopt(&self, author: &Author, paths: &BTreeSet<RepoPath>) -> Result<()> {

@@ -118,6 +118,18 @@ impl Committer {
         contributors
     }
 
+    /// Whether a file that the agent has changed had been changed unseen before that, or between its turns.
+    pub(super) fn has_inherited_changes(&self, steps: &[&Step]) -> bool {
+        let Some(first) = steps.iter().position(|step| self.has_made(step)) else {
+            return false;
+        };
+
+        // A change that's only probably an agent's is recorded twice, at first without an author.
+        let is_unseen =
+            |pair: &[&Step]| pair[0].author.is_none() && (pair[0].state != pair[1].state || pair[1].staging.is_some());
+        steps[..=first].windows(2).any(is_unseen) || steps.iter().any(|step| step.is_between_turns)
+    }
+
     fn has_made(&self, step: &Step) -> bool {
         step.author
             .as_ref()

@@ -30,6 +30,7 @@ pub struct Selection {
     mapper: PathMapper,
     changes: TreeChanges,
     left_out: Vec<RepoPath>,
+    inherited: Vec<RepoPath>,
     contributors: Vec<(RepoPath, Option<String>)>,
     /// When the files were selected, in milliseconds since the epoch.
     at: u64,
@@ -55,6 +56,8 @@ struct Partition<'a> {
     taken: Vec<(&'a RepoPath, &'a ChangedFile)>,
     /// The files that aren't taken, but that the agent should hear about.
     left_out: Vec<RepoPath>,
+    /// The files that are taken without being named, and probably have a person's changes too.
+    inherited: Vec<RepoPath>,
 }
 
 impl Choice {
@@ -93,7 +96,17 @@ impl Choice {
         if !contested.is_empty() {
             return Err(CommitError::Contested(contested));
         }
-        Ok(Partition { taken, left_out })
+
+        let is_inherited = |path: &RepoPath, file: &ChangedFile| {
+            file.has_inherited_changes && !file.is_removed && !named.contains(path)
+        };
+        let inherited = taken.iter().filter(|(path, file)| is_inherited(path, file));
+        let inherited = inherited.map(|(path, _)| (*path).clone()).collect();
+        Ok(Partition {
+            taken,
+            left_out,
+            inherited,
+        })
     }
 }
 
@@ -108,7 +121,11 @@ impl Selection {
         let at = now_millis();
         let survey = Survey::take(&checkout, invocation, owner).await?;
 
-        let Partition { taken, left_out } = choice.partition(&checkout, &survey)?;
+        let Partition {
+            taken,
+            left_out,
+            inherited,
+        } = choice.partition(&checkout, &survey)?;
         if taken.is_empty() {
             let reason = explain_no_changes(&checkout, choice.list_named_paths(), &survey.locked)?;
             return Err(CommitError::NoChanges { reason, left_out });
@@ -131,6 +148,7 @@ impl Selection {
         Ok(Self {
             mapper: PathMapper::new(&invocation.settings().root, &checkout.root),
             left_out,
+            inherited,
             contributors: contributors.collect(),
             at,
             states: changes.files.iter().map(read_state).collect(),
@@ -158,6 +176,14 @@ impl Selection {
     /// The changed files that weren't selected, and don't belong to another agent.
     pub fn left_out(&self) -> &[RepoPath] {
         &self.left_out
+    }
+
+    /// Fails if a commit would include changes that are probably a person's, in a file that hasn't been named.
+    pub fn ensure_nothing_inherited(&self) -> Result<()> {
+        match self.inherited.as_slice() {
+            [] => Ok(()),
+            files => Err(CommitError::Inherited(files.to_vec())),
+        }
     }
 
     /// The selected files that have someone else's changes too, each with that agent if it's known.

@@ -22,6 +22,8 @@ pub(super) struct ChangedFile {
     pub(super) contributors: BTreeSet<Option<String>>,
     /// Whether anyone could have made its latest change, because no hook saw that and nobody holds it.
     pub(super) has_unknown_change: bool,
+    /// Whether it has changes from when the agent wasn't working on it, which are probably a person's.
+    pub(super) has_inherited_changes: bool,
     /// Whether a commit would remove it from git. It may still be on disk, as it is after `git rm --cached`.
     pub(super) is_removed: bool,
     pub(super) is_staged: bool,
@@ -118,6 +120,7 @@ impl ChangedFile {
             ownership,
             contributors: committer.list_contributors(&steps),
             has_unknown_change: is_last_change_unseen && !is_held_by_others,
+            has_inherited_changes: committer.has_inherited_changes(&steps),
             is_removed: status.is_removed && !is_recreated,
             is_staged: status.is_staged,
             is_locked: locks.is_explicit || locks.is_automatic,

@@ -34,6 +34,7 @@ impl EventHandler {
 
         // Some coding agents don't report that the user has interrupted a turn.
         self.finish_turn(&agent);
+        self.authorship(&agent).mark_turn(true);
 
         let locks = agent.held_locks(&agent.store().await?).await?;
         let mut lines = self.foreign_changes(&agent).report(&locks)?;
@@ -52,6 +53,7 @@ impl EventHandler {
         let agent = self.identify_agent().await?;
         let has_background_work = self.running_commands(&agent).may_outlast_turn();
         self.finish_turn(&agent);
+        self.authorship(&agent).mark_turn(false);
         self.authorship(&agent).tidy_up(false);
         sweep(&self.settings().state_dir);
 

@@ -123,6 +123,13 @@ impl Authorship<'_> {
         }
     }
 
+    /// Records what has become of the agent's files, as a turn begins or ends.
+    pub(crate) fn mark_turn(&self, is_beginning: bool) {
+        for root in self.list_own_roots() {
+            log_failure(Journal::of(&root).mark_turn(&self.author(), is_beginning));
+        }
+    }
+
     /// Records that files which the agent holds have changed during its command.
     pub(crate) fn adopt(&self, files: &[(PathBuf, LockPath)]) {
         let files: BTreeSet<PathBuf> = files.iter().map(|(root, path)| root.join(path.as_str())).collect();

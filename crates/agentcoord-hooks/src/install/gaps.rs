@@ -7,6 +7,7 @@ use std::path::Path;
 
 use agentcoord::internal::Workspace;
 use agentcoord::settings::Settings;
+use agentcoord_caller::is_team_worktree;
 use agentcoord_git::checkout_roots;
 use agentcoord_system::files::free_space;
 use agentcoord_util::environment::Environment;
@@ -110,6 +111,16 @@ pub fn find_gaps(settings: &Settings) -> Vec<Gap> {
     }
     gaps.extend(check_other_worktrees(&workspace, &installed));
     gaps
+}
+
+/// Whether any coding agent has hooks in this checkout, or in another one that someone may work in.
+pub fn has_any_hooks(workspace: &Workspace) -> bool {
+    let mut roots = workspace.git_dir.as_deref().map(checkout_roots).unwrap_or_default();
+    roots.retain(|root| !is_team_worktree(root));
+    roots.push(workspace.root.clone());
+
+    let is_set_up = |root: &Path| INTEGRATIONS.iter().any(|integration| has_hooks(root, integration));
+    roots.iter().any(|root| is_set_up(root))
 }
 
 fn has_hooks(root: &Path, integration: &Integration) -> bool {

@@ -24,7 +24,7 @@ pub use self::detect::detect_coding_agents;
 pub use self::edit::is_our_git_hook;
 pub use self::error::ConfigError;
 pub use self::file_change::{ChangeKind, Consumer, Edited, FileChange, Skipped};
-pub use self::gaps::{Gap, Protection, find_gaps};
+pub use self::gaps::{Gap, Protection, find_gaps, has_any_hooks};
 pub use self::plan::{Plan, Report};
 pub use self::planner::{plan_install, plan_removal, plan_repair};
 pub use self::project_commands::{ProjectCommand, find_configured, propose_commands};

@@ -254,11 +254,10 @@ impl FastForward<'_> {
         let name = &branch_ref(self.branch);
 
         let detach = |holder: &Checkout| {
-            let git = holder.git.in_own_process_group();
-            git.command(["update-ref", "--no-deref", "-m", reason, "HEAD"])
-                .args([from, from])
-                .run()
-                .map(drop)
+            holder
+                .git
+                .in_own_process_group()
+                .leave_branch(self.branch, from, reason)
         };
         let moved = holders
             .iter()

@@ -12,12 +12,14 @@ use agentcoord_hooks::install::{
     self, ChangeKind, Consumer, Edited, FileChange, Gap, Plan, Protection, Report, find_configured,
 };
 use agentcoord_hooks::integrations::{INTEGRATIONS, Integration};
+use agentcoord_hooks::open_snapshots;
 use serde::Serialize;
 
 use self::proposal::{describe_choices, describe_proposal};
 use crate::context::{Context, input};
 use crate::error::CliError;
 use crate::exit::Exit;
+use crate::output::losses::LossView;
 use crate::output::{self, Page, Render, Tone};
 
 /// The coding agents whose permission prompts can be answered from elsewhere.
@@ -65,7 +67,7 @@ pub(crate) struct Args {
     /// Don't ask for confirmation
     #[arg(short, long)]
     yes: bool,
-    /// Remove the hooks, the MCP server configuration and the allow rules
+    /// Remove the hooks, the MCP server configuration and the allow rules. The snapshots go with the last hooks
     #[arg(long)]
     remove: bool,
     /// Also wake an idle Claude Code when it gets a message, an approval or a file that it's waiting for (recommended,
@@ -107,6 +109,7 @@ pub(crate) async fn run(context: &Context, mut args: Args) -> Result<View, CliEr
         waking::turn_on(context)?;
     }
     let had_changes = plan.has_changes();
+    let had_hooks = install::has_any_hooks(&workspace);
     let report = if args.dry_run {
         plan.preview()
     } else {
@@ -118,11 +121,15 @@ pub(crate) async fn run(context: &Context, mut args: Args) -> Result<View, CliEr
         is_removal: args.remove,
         lacks_check: !args.remove && own_check.is_none() && proposal.check.is_none(),
         report,
+        kept_losses: Vec::new(),
         gaps: Vec::new(),
         hints: Vec::new(),
         next_step: None,
     };
     if args.remove {
+        if had_hooks && !install::has_any_hooks(&workspace) {
+            view.kept_losses = remove_snapshots(context)?;
+        }
         return Ok(view);
     }
 
@@ -149,6 +156,21 @@ pub(crate) async fn run(context: &Context, mut args: Args) -> Result<View, CliEr
         view.next_step = Some(next_step);
     }
     Ok(view)
+}
+
+/// Deletes the snapshots, which nothing would expire without hooks. Returns the losses that keep their copies.
+fn remove_snapshots(context: &Context) -> Result<Vec<LossView>, CliError> {
+    let settings = context.settings();
+    let Some(snapshots) = open_snapshots(settings).filter(|snapshots| snapshots.exist()) else {
+        return Ok(Vec::new());
+    };
+    if is_agent(settings) {
+        context.note("only a person can delete the snapshots, so have your user run `agentcoord restore --delete-all`");
+        return Ok(Vec::new());
+    }
+
+    let kept = snapshots.stop()?;
+    Ok(kept.iter().map(|loss| LossView::new(loss, &settings.root)).collect())
 }
 
 /// Plans the changes, and has the user confirm them unless the flags say otherwise. Their answer can set `--wake`.
@@ -256,6 +278,9 @@ fn choose_hint(settings: &Settings, report: &Report) -> Option<&'static str> {
 pub(crate) struct View {
     #[serde(flatten)]
     report: Report,
+    /// The erased work whose copies have outlived the hooks.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    kept_losses: Vec<LossView>,
     #[serde(rename = "unprotected")]
     gaps: Vec<Gap>,
     #[serde(skip)]
@@ -306,6 +331,17 @@ impl Render for View {
                 )
             };
             page.toned(Tone::Warn, message);
+        }
+
+        for loss in &self.kept_losses {
+            page.toned(
+                Tone::Warn,
+                format!("kept the copy of erased work in {}", loss.summarize_files()),
+            );
+            page.hint("bring it back", &format!("agentcoord restore {}", loss.id));
+        }
+        if !self.kept_losses.is_empty() {
+            page.hint("delete those copies", "agentcoord restore --delete-all");
         }
 
         for skipped in report.describe_skipped() {

@@ -26,7 +26,7 @@ pub(super) async fn refuse_if_held(context: &Context, id: &str, planned: &Restor
     };
 
     let changes = |file: &RestoredFile, path: &LockPath| {
-        file.outcome != Outcome::Unchanged
+        !matches!(file.outcome, Outcome::Unchanged | Outcome::Included | Outcome::Kept)
             && LockPath::parse(&file.path.to_string()).is_ok_and(|file| file.overlaps(path))
     };
     held.retain(|held| planned.files.iter().any(|file| changes(file, &held.path)));

@@ -24,10 +24,10 @@ use crate::output::{Answer, IntoAnswer};
 const AFTER_HELP: &str = "\
 Hooks save uncommitted files before an agent's command or edit could erase them.
 
-A restore reverts a tool call, as `git revert` does with a commit. It brings back what the call erased and removes the \
-lines that it added, but keeps later edits and any changes that came from commits. It only deletes a file if the call \
-both named and created it, or if the call brought it back after it had been deleted. If you restore a version from \
---history, its changes since the commit it was based on are merged into the current file.
+A loss's ID brings back the lost files and any directory that went with them, as well as what the call named or \
+discarded. The saved work is merged with what's there now, and the call's own lines are only taken back if they \
+conflict with it. A version from --history is merged too. Any other call is reverted, as `git revert` does with a \
+commit. Later edits stay, and so does any file whose content would survive nowhere else.
 
 If a file conflicts, it stays as it is, the saved version is written next to it as FILE.restored, and the exit code is \
 12. An agent can't restore over a file that another agent holds. Every restore prints the command that undoes it.
@@ -51,7 +51,7 @@ pub(crate) struct Args {
     /// Show what would change, and change nothing
     #[arg(long, requires = "id")]
     diff: bool,
-    /// Replace later edits instead of merging with them
+    /// Revert the whole call, and replace later edits instead of merging with them
     #[arg(long, requires = "id")]
     overwrite: bool,
     /// Take the work off the list without restoring it

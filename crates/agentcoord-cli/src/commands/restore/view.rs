@@ -113,8 +113,7 @@ impl Render for Deleted {
             Some(path) => page.line(format!("No copies of {path} are left.")),
         }
         if self.are_snapshots_on {
-            page.line("If an uncommitted file is still here, the next hook or `agentcoord restore` saves it again, unless git \
-                 ignores it.");
+            page.line("If a file is still here, it's saved again before a call that would destroy it.");
         }
     }
 }
@@ -171,9 +170,7 @@ struct FileView {
     diff: Option<String>,
     #[serde(skip)]
     result: Outcome,
-    #[serde(skip)]
-    was_removed_by_commit: bool,
-    /// The path as it would be typed.
+    /// The path under which it was saved, as that would be typed.
     #[serde(skip)]
     argument: String,
 }
@@ -189,9 +186,9 @@ impl Restored {
         let is_elsewhere = root != settings.root;
         let view = |file: RestoredFile| {
             let argument = if is_elsewhere {
-                quote_path(file.path.under(&root).as_os_str().as_encoded_bytes())
+                quote_path(file.saved_path.under(&root).as_os_str().as_encoded_bytes())
             } else {
-                to_argument(&root, &settings.cwd, &file.path)
+                to_argument(&root, &settings.cwd, &file.saved_path)
             };
             FileView::new(file, argument)
         };
@@ -207,6 +204,11 @@ impl Restored {
             missing_submodules: missing_submodules.iter().map(ToString::to_string).collect(),
         }
     }
+
+    fn list_arguments(&self, is_wanted: fn(&FileView) -> bool) -> Vec<&str> {
+        let files = self.files.iter().filter(|file| is_wanted(file));
+        files.map(|file| file.argument.as_str()).collect()
+    }
 }
 
 impl FileView {
@@ -218,7 +220,7 @@ impl FileView {
             Outcome::Removed => ("removed", None, None),
             Outcome::Unchanged | Outcome::Included => ("unchanged", None, None),
             Outcome::Beside(copy) => ("conflict", Some(copy.to_string()), None),
-            Outcome::Kept => ("conflict", None, None),
+            Outcome::Kept => ("kept", None, None),
             Outcome::Failed(error) => ("failed", None, Some(error.clone())),
         };
 
@@ -230,13 +232,12 @@ impl FileView {
             error,
             diff: file.diff,
             result: file.outcome,
-            was_removed_by_commit: file.was_removed_by_commit,
             argument,
         }
     }
 
     fn is_conflict(&self) -> bool {
-        matches!(self.result, Outcome::Beside(_) | Outcome::Kept)
+        matches!(self.result, Outcome::Beside(_))
     }
 
     fn describe(&self, is_dry_run: bool) -> (Tone, String) {
@@ -247,22 +248,22 @@ impl FileView {
         match &self.result {
             Outcome::Restored => (Tone::Plain, format!("{restored} {path}")),
             Outcome::Replaced => (Tone::Plain, format!("{restored} {path}, in place of a newer version")),
-            Outcome::Merged => (Tone::Plain, format!("{restored} {path} by merging it with later edits")),
+            Outcome::Merged => (
+                Tone::Plain,
+                format!("{restored} {path} by merging it with newer changes"),
+            ),
             Outcome::Removed => (Tone::Plain, format!("{} {path}", verb("Removed", "Would remove"))),
             Outcome::Unchanged => (Tone::Plain, format!("Nothing to restore in {path}")),
             Outcome::Included => (
                 Tone::Plain,
-                format!("{path} already has that work, as well as later edits"),
+                format!("{path} already has that work, as well as newer changes"),
             ),
             Outcome::Beside(copy) => {
                 let goes = verb("is in", "would go in");
                 let line = format!("{path} conflicts with what's there now, so the saved version {goes} {copy}");
                 (Tone::Warn, line)
             }
-            Outcome::Kept => (
-                Tone::Warn,
-                format!("{path} has been changed by a later edit or a commit, so it stays"),
-            ),
+            Outcome::Kept => (Tone::Plain, format!("{path} stays, so that its content isn't lost")),
             Outcome::Failed(error) => (Tone::Bad, format!("Could not restore {path}: {error}")),
         }
     }
@@ -285,10 +286,6 @@ impl Render for Restored {
                 };
                 page.toned(Tone::Warn, format!("  That {verb} back {lines}."));
             }
-            if file.was_removed_by_commit {
-                let warning = "  A later commit has renamed or deleted this file, so you may have to move the work.";
-                page.toned(Tone::Warn, warning);
-            }
             if let Some(diff) = file.diff.as_ref().filter(|diff| !diff.is_empty()) {
                 page.diff(diff, 0);
                 page.gap();
@@ -302,13 +299,14 @@ impl Render for Restored {
             );
             page.toned(Tone::Warn, warning);
         }
-        for file in self.files.iter().filter(|file| file.result == Outcome::Included) {
-            let command = format!("agentcoord restore {} {} --overwrite", self.id, file.argument);
-            page.hint("drop the later edits", &command);
+        let combined =
+            self.list_arguments(|file| matches!(file.result, Outcome::Merged | Outcome::Included | Outcome::Kept));
+        if !combined.is_empty() && !self.overwrites {
+            let command = format!("agentcoord restore {} {} --overwrite", self.id, combined.join(" "));
+            page.hint("drop the newer changes", &command);
         }
 
-        let conflicts = self.files.iter().filter(|file| file.is_conflict());
-        let conflicts: Vec<&str> = conflicts.map(|file| file.argument.as_str()).collect();
+        let conflicts = self.list_arguments(FileView::is_conflict);
         if !conflicts.is_empty() {
             let command = format!("agentcoord restore {} {}", self.id, conflicts.join(" "));
             page.hint("once you've merged by hand", &format!("{command} --dismiss"));

@@ -54,6 +54,49 @@ fn file_that_another_agent_has_edited_since_is_not_decided_silently() {
 }
 
 #[test]
+fn persons_lines_are_only_committed_on_request() {
+    for is_between_turns in [false, true] {
+        let (checkout, ann, _) = with_two_agents();
+        if is_between_turns {
+            ann.edit("src/a");
+            ann.fire("Stop");
+        }
+        checkout.sh("echo my-key >> src/a");
+        ann.fire("UserPromptSubmit");
+        ann.edit("src/a");
+        ann.edit("src/b");
+
+        ann.shell(0, "AGENTCOORD_CHECK=true agentcoord try");
+        let refusal = ann.shell(5, "agentcoord commit -m work");
+        ann.shell(0, find_advice(&refusal, "the rest of your work"));
+        assert_eq!(checkout.last_commit(), "M src/b");
+
+        ann.shell(0, find_advice(&refusal, "meant to be committed"));
+        assert_eq!(checkout.last_commit(), "M src/a");
+    }
+}
+
+#[test]
+fn formatters_and_interruptions_do_not_stop_a_commit() {
+    let (checkout, ann, _) = with_two_agents();
+    ann.begin_edit("src/b").unwrap();
+    checkout.sh("echo interrupted >> src/b");
+
+    for _ in 0..2 {
+        ann.fire("UserPromptSubmit");
+        ann.edit("src/a");
+        ann.shell(0, r#"sh -c "$(echo 'echo formatted >> src/a')""#);
+        ann.edit("src/a");
+        checkout.sh("echo 'formatted by a hook' >> src/a");
+        ann.fire("Stop");
+    }
+
+    ann.fire("UserPromptSubmit");
+    ann.commit();
+    assert_eq!(checkout.last_commit(), "M src/a, M src/b");
+}
+
+#[test]
 fn every_kind_of_change_is_committed_as_it_was_made() {
     let (checkout, ann, _) = with_two_agents();
 

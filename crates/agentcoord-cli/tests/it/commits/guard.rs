@@ -32,6 +32,32 @@ fn git_refuses_to_commit_files_that_another_agent_holds() {
 }
 
 #[test]
+fn git_refuses_a_commit_on_a_head_that_a_landing_has_detached() {
+    let (repository, person) = repository();
+    let person = person.variable("AGENTCOORD_CHECK", "true");
+    let sh = |script: &str| person.run_program("sh", &["-ec", script]).expect_success();
+    sh("agentcoord init --host claude-code --yes; seq 40 > a.rs; git add -A; git commit -qm Count");
+    sh("git config core.logAllRefUpdates false; rm -r .git/logs; git worktree add -q ../work; echo mine >> a.rs");
+    sh("cd ../work; (echo theirs; seq 40) > a.rs; git commit -qam Theirs; agentcoord --as amber land");
+
+    sh("git stash -q; git stash pop -q");
+    let said = refused(&repository, &person, "a.rs").expect("refused");
+    sh(said[said.find("git stash &&").expect(&said)..].lines().next().unwrap());
+    assert_eq!(refused(&repository, &person, "a.rs"), None);
+    assert_eq!(
+        sh("git show main:a.rs | grep '[a-z]'"),
+        "theirs\nmine\nchanged\nchanged\n"
+    );
+
+    sh("git switch -q --detach HEAD~2");
+    assert_eq!(
+        refused(&repository, &person, "a.rs"),
+        None,
+        "they've detached it themselves"
+    );
+}
+
+#[test]
 fn person_can_commit_the_work_of_an_agent_that_has_finished_its_turn() {
     let (repository, person) = repository();
     person.data(&["init", "--host", "claude-code", "--yes"]);

@@ -189,7 +189,7 @@ impl Story {
         // Where there's a choice to make, the agent takes the first suggestion.
         let mut output = String::new();
         let mut command = "agentcoord commit -m work".to_owned();
-        for _ in 0..2 {
+        for _ in 0..3 {
             let said = agent.try_shell(&format!("{command} --json")).unwrap();
             let text = format!("{}{}", said.stdout, said.stderr);
             self.note(format!("{name}$ {command}\n  exit {}: {}", said.exit, text.trim()));

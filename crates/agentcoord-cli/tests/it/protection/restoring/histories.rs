@@ -285,7 +285,19 @@ fn reverting_the_latest_call_brings_back_every_earlier_version_and_can_be_undone
                 .iter()
                 .find(|id| !earlier_calls.contains(id))
                 .expect("the call is listed");
+
+            // By default, a file only goes if it's been committed or has come back under another name.
             let restored = scene.terminal.data(&["restore", id]);
+            let found = scene.read_working_files();
+            for (file, text) in after.iter().filter(|(file, _)| !found.contains_key(*file)) {
+                let survives = uncommitted.contains(file) || found.values().any(|other| other == text);
+                assert!(survives, "{file}: {restored}");
+            }
+            if let Some(undo) = restored["undo"].as_str() {
+                scene.terminal.data(&["restore", undo]);
+            }
+
+            let restored = scene.terminal.data(&["restore", id, "--overwrite"]);
             reverted += 1;
 
             let found = scene.read_working_files();

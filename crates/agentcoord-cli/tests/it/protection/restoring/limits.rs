@@ -18,7 +18,7 @@ impl Scene {
         self.terminal = self.terminal.clone().variable("PATH", &path);
     }
 
-    fn has_copy_of(&self, text: &str) -> bool {
+    pub(super) fn has_copy_of(&self, text: &str) -> bool {
         let args = ["-rq", text, ".git/agentcoord/snapshots"];
         self.terminal.run_program("grep", &args).exit == 0
     }

@@ -1,5 +1,6 @@
 //! Whatever an agent erases can be brought back.
 
+mod deleting;
 mod histories;
 mod limits;
 mod reporting;

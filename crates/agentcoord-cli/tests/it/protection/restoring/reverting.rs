@@ -1,4 +1,4 @@
-//! A restore reverts a whole tool call, whatever the hooks made of it.
+//! Which of a tool call's changes a restore takes back.
 
 use serde_json::{Value, json};
 
@@ -54,15 +54,75 @@ fn version_whose_work_is_still_there_says_how_to_go_back_to_it() {
 }
 
 #[test]
-fn restore_says_that_a_commit_has_renamed_the_file() {
+fn lost_work_follows_a_later_rename() {
+    for rename in ["git mv a.rs z.rs", "git mv a.rs z.rs; git commit -qm Rename"] {
+        let scene = Scene::new();
+        scene.sh("seq 20 > a.rs; git commit -qam Count; echo mine >> a.rs");
+        let mine = scene.read("a.rs");
+        scene.claude("one").run("git checkout a.rs");
+        scene.sh(&format!("(echo later; seq 20) > a.rs; git add a.rs; {rename}"));
+
+        let said = scene.restore_latest();
+        assert_eq!(scene.read("z.rs"), format!("later\n{mine}"), "{said}");
+        assert!(!scene.path("a.rs").exists() && scene.list_losses().is_empty());
+    }
+}
+
+#[test]
+fn loss_leaves_alone_what_a_person_saved_during_the_call() {
     let scene = Scene::new();
-    scene.sh("echo 'fn parse() {}' | tee -a a.rs b.rs");
-    scene.claude("one").run("git checkout a.rs b.rs");
-    scene.sh("git mv a.rs z.rs; git commit -qm Rename");
+    let agent = scene.claude("one");
+    scene.sh("echo 'fn parse() {}' | tee -a a.rs b.rs; git rm -q src/a.rs");
+
+    let command = "git checkout HEAD a.rs src/a.rs && make";
+    agent.shell("PreToolUse", command);
+    scene.sh("git checkout HEAD a.rs src/a.rs; echo newer >> b.rs");
+    let response = agent.shell("PostToolUse", command);
+    let id = last_word(shown(&response));
+
+    scene.terminal.data(&["restore", id]);
+    assert_eq!(scene.sh("cat a.rs; tail -1 b.rs"), "old\nfn parse() {}\nnewer\n");
+    assert!(!scene.path("src/a.rs").exists());
+
+    scene.terminal.data(&["restore", id, "--overwrite"]);
+    assert_eq!(scene.read("b.rs"), "old\nfn parse() {}\n");
+}
+
+#[test]
+fn loss_is_merged_with_the_calls_own_work() {
+    for file in ["a.rs", "untracked.rs"] {
+        let scene = Scene::new();
+        scene.sh("seq 20 > a.rs; git commit -qam Count; echo first > log");
+        scene.sh(&format!("(seq 20; echo mine) > {file}; echo 'Use UTC' > notes.md"));
+        let mine = scene.read(file);
+
+        let command = format!("(echo theirs; seq 20) > {file}; echo theirs >> log; rm notes.md");
+        scene.claude("one").run(&command);
+        let id = scene.find_loss();
+
+        scene.terminal.data(&["restore", &id]);
+        assert_eq!(
+            scene.sh(&format!("cat log {file}")),
+            format!("first\ntheirs\ntheirs\n{mine}")
+        );
+        scene.terminal.data(&["restore", &id, "--overwrite"]);
+        assert_eq!(scene.sh(&format!("cat log {file}")), format!("first\n{mine}"));
+    }
+}
+
+#[test]
+fn directory_comes_back_with_its_committed_files() {
+    let scene = Scene::new();
+    scene.sh("chmod +x src/b.rs; ln -s a.rs src/link; git add src; git commit -qm Link");
+    scene.sh("echo 'fn parse() {}' >> src/a.rs; rm src/deep/c.rs; echo 'rm -r src b.rs' > .git/clean.sh");
+    scene.claude("one").run("sh .git/clean.sh");
 
     let said = scene.restore_latest();
-    assert!(said.contains("Restored a.rs\n  A later commit has renamed"), "{said}");
-    assert_eq!(said.matches("A later commit").count(), 1, "{said}");
+    let status = || scene.sh("git status --porcelain -- ':!.claude'");
+    assert_eq!(status(), " D b.rs\n M src/a.rs\n D src/deep/c.rs\n");
+
+    scene.terminal.data(&["restore", last_word(&said)]);
+    assert_eq!(status().matches(" D ").count(), 5);
 }
 
 #[test]
@@ -105,10 +165,11 @@ fn lost_rename_comes_back_whole() {
 }
 
 #[test]
-fn only_a_file_that_the_call_named_and_created_is_removed() {
+fn new_file_is_only_removed_if_its_content_survives() {
     for (command, status) in [
         ("mv notes.md plan.md", ""),
-        ("echo new > notes.md; echo new > plan.md", ""),
+        ("echo new > notes.md; echo new > plan.md", "?? plan.md\n"),
+        ("rm notes.md; mv .env sample", "?? sample\n"),
         ("rm notes.md; sh .git/build.sh", "?? report.txt\n"),
         ("rm notes.md; echo more >> .env; : > .git/info/exclude", "?? .env\n"),
         ("rm notes.md; mv b.rs c.rs", " D b.rs\n?? c.rs\n"),
@@ -136,7 +197,7 @@ fn file_that_has_been_edited_since_is_not_removed() {
     scene.claude("one").run("mv notes.md plan.md");
     scene.sh("echo later >> plan.md");
 
-    assert_eq!(scene.terminal.run(&["restore", &scene.find_other_call()]).exit, 12);
+    assert_eq!(scene.terminal.run(&["restore", &scene.find_other_call()]).exit, 0);
     assert_eq!(
         scene.sh("cat notes.md plan.md"),
         "Use UTC everywhere\nUse UTC everywhere\nlater\n"
@@ -152,11 +213,7 @@ fn what_commits_brought_during_the_call_stays() {
     scene.claude("one").run("git reset --hard upstream");
 
     let said = scene.terminal.run(&["restore", &scene.find_loss()]);
-    assert!(
-        said.exit == 12 && said.stdout.contains("b.rs has been changed"),
-        "{}",
-        said.text()
-    );
+    assert!(said.exit == 0 && said.stdout.contains("b.rs stays"), "{}", said.text());
     assert_eq!(
         scene.sh("cat b.rs; sed -n '1p;$p' a.rs"),
         "theirs\ntheirs\nUse UTC everywhere\n"

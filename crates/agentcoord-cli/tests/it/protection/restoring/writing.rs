@@ -96,12 +96,12 @@ fn conflict_keeps_both_versions_and_is_not_a_success() {
 }
 
 #[test]
-fn restore_takes_back_all_of_an_accident_and_keeps_later_edits() {
+fn restore_takes_back_an_accident_that_conflicts_and_keeps_later_edits() {
     for accident in ["git checkout HEAD~1 -- a.rs", "seq 40 > a.rs"] {
         let scene = Scene::new();
         scene.sh("seq 40 > a.rs; git commit -qam Count; seq 50 > a.rs; git commit -qam Continue");
         let text = scene.read("a.rs");
-        scene.repository.write("a.rs", &format!("Use UTC everywhere\n{text}"));
+        scene.repository.write("a.rs", &format!("{text}Use UTC everywhere\n"));
 
         scene.claude("one").run(accident);
         let id = scene.find_loss();
@@ -111,7 +111,7 @@ fn restore_takes_back_all_of_an_accident_and_keeps_later_edits() {
         scene.terminal.data(&["restore", &id]);
         assert_eq!(
             scene.read("a.rs"),
-            format!("Use UTC everywhere\n{}", edit(text)),
+            format!("{}Use UTC everywhere\n", edit(text)),
             "{accident}"
         );
     }
