@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use agentcoord::backend::state_file::StateFileError;
 use agentcoord_git::{GitError, RepoPath};
+use agentcoord_util::text::summarize_paths;
 
 /// The result of preparing or running a check.
 pub type Result<T, E = CheckError> = std::result::Result<T, E>;
@@ -29,6 +30,17 @@ pub enum CheckError {
         path: RepoPath,
         reason: &'static str,
         root: PathBuf,
+    },
+
+    #[error(
+        "the check didn't run, because no checkout has installed the dependencies in {}. To install them for each \
+         check, {advice}. Or reinstall {path} from scratch, on a branch that's up to date, and land again",
+        summarize_paths(manifests)
+    )]
+    WrongDependencies {
+        path: RepoPath,
+        manifests: Vec<RepoPath>,
+        advice: String,
     },
 }
 

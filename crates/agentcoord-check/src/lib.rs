@@ -24,7 +24,9 @@ pub use configured::find_shell;
 pub use detect::{Detected, detect_commands, is_usual_command, is_usual_input};
 pub use error::{CheckError, Result};
 pub use log::{last_line_of_check, last_lines, read_log_end};
-pub use manifest::{Ecosystem, describe_uninstalled, list_changed_manifests};
+pub use manifest::Ecosystem;
 pub use recipe::{Recipe, Setup, Step};
 pub use runner::{CheckFailure, CheckOutput, CheckRunner, Verdict};
-pub use scratch::{Contents, PreparedWorktree, Purpose, ScratchSettings, is_generated};
+pub use scratch::{
+    Contents, PreparedWorktree, Purpose, ScratchSettings, is_disposable, is_generated, remove_unwanted_links,
+};

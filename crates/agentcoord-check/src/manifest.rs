@@ -2,15 +2,12 @@
 //!
 //! Cargo, Go, Gradle and the like are absent, because they fetch what a build needs by themselves.
 
-use std::ffi::OsStr;
 use std::path::Path;
 
 use agentcoord::settings::REPOSITORY_FILE;
-use agentcoord_git::{Git, RepoPath};
-use agentcoord_util::text::summarize_paths;
+use agentcoord_git::RepoPath;
 
 use crate::detect::detect_commands;
-use crate::error::Result;
 
 /// Manifests in these directories belong to someone else's package, or to a test.
 const FOREIGN_DIRS: [&str; 5] = ["node_modules", "vendor", "fixtures", "__fixtures__", "testdata"];
@@ -55,23 +52,6 @@ impl Ecosystem {
             .any(|dir| FOREIGN_DIRS.contains(&dir.file_name().as_str()));
         if is_foreign { None } else { Some(ecosystem) }
     }
-}
-
-/// Lists the manifests and lockfiles that differ between two commits or trees.
-pub fn list_changed_manifests(git: &Git, old: impl AsRef<OsStr>, new: impl AsRef<OsStr>) -> Result<Vec<RepoPath>> {
-    let mut paths = git.changed_paths(old, new)?;
-    paths.retain(|path| Ecosystem::of_manifest(path).is_some());
-    Ok(paths)
-}
-
-/// Says that nothing has installed the dependencies for these manifests, and how to fix that in the project at `root`.
-pub fn describe_uninstalled(root: &Path, manifests: &[RepoPath]) -> String {
-    format!(
-        "the dependencies weren't installed for the changes to {}, because there's no `setup`. To install them for \
-         each check, {}",
-        summarize_paths(manifests),
-        advise_setup(root)
-    )
 }
 
 /// Says how to give the project at `root` a setup command.

@@ -112,6 +112,9 @@ pub enum LandError {
     #[error("a merge on the branch brings back changes that landed and were later undone, in {}", summarize_paths(.0))]
     UndoneChangeReturns(Vec<RepoPath>),
 
+    #[error("the pre-commit hook refused your resolution of the conflicts\n{0}")]
+    ResolutionRefused(String),
+
     #[error("the commit that had conflicts has been reset, so none of its changes are left")]
     ConflictWasReset,
 
@@ -179,9 +182,6 @@ pub enum LandError {
     #[error("{0} keeps moving, so no check has stayed valid long enough to land")]
     TargetKeepsMoving(String),
 
-    #[error("no checkout has the dependencies that these branches need together")]
-    NoDependenciesForBatch,
-
     #[error("gave up waiting for the merge queue for {0}")]
     QueueStalled(String),
 
@@ -193,6 +193,16 @@ pub enum LandError {
         branch: String,
         remote: String,
         commit: CommitId,
+    },
+
+    #[error(
+        "the pull request would publish commits of your {branch} that aren't on {remote} or on this branch: {}",
+        summarize(commits, 5)
+    )]
+    PublishesOtherCommits {
+        branch: String,
+        remote: String,
+        commits: Vec<String>,
     },
 
     #[error("could not push {branch} to {remote}: {message}")]
@@ -275,6 +285,11 @@ impl LandError {
             Self::Check(error) => error.is_cancellation(),
             _ => matches!(self, Self::Cancelled | Self::Git(GitError::Interrupted { .. })),
         }
+    }
+
+    /// Returns whether the check couldn't run for want of the right dependencies, which says nothing about the work.
+    pub fn needs_setup(&self) -> bool {
+        matches!(self, Self::Check(CheckError::WrongDependencies { .. }))
     }
 
     /// Returns a function for `map_err` that says what was being done to which file.

@@ -184,6 +184,24 @@ impl Target {
         })
     }
 
+    /// Fails if a pull request for `tip`, on top of `base`, would publish commits that the branch doesn't contain.
+    pub(crate) fn ensure_nothing_else_is_published(&self, git: &Git, base: &CommitId, tip: &CommitId) -> Result<()> {
+        let Delivery::PullRequest(remote) = &self.delivery else {
+            return Ok(());
+        };
+        let others = git.command(["log", "--format=%h %s", base.as_str(), "--not", tip.as_str()]);
+        let others = others.arg(self.tracking_ref(remote)).arg("--").text()?;
+        if others.is_empty() {
+            return Ok(());
+        }
+
+        Err(LandError::PublishesOtherCommits {
+            branch: self.branch.clone(),
+            remote: remote.clone(),
+            commits: others.lines().map(str::to_owned).collect(),
+        })
+    }
+
     /// Returns the name of the ref that tracks it on a remote.
     pub fn tracking_ref(&self, remote: &str) -> String {
         format!("refs/remotes/{remote}/{}", self.branch)

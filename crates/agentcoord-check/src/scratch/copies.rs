@@ -73,14 +73,23 @@ fn group_by_checkout<'a>(dependencies: &[IgnoredEntry], relocator: &'a Relocator
     let mut by_checkout: BTreeMap<&Path, Vec<PathBuf>> = BTreeMap::new();
 
     for dependency in dependencies {
-        // A broken link becomes the empty path, in which no installed files will be found.
-        let dir = real(&dependency.source).unwrap_or_default();
-        // A link belongs to the checkout that it leads into. If it leads elsewhere, it belongs to the one that it's in.
-        if let Some((root, _)) = relocator.split(&dir).or_else(|| relocator.split(&dependency.source)) {
+        if let Some((root, dir)) = locate_installation(dependency, relocator) {
             by_checkout.entry(root).or_default().push(dir);
         }
     }
     by_checkout
+}
+
+/// Returns the root of the checkout that a dependency was installed for, and where its files really are.
+pub(super) fn locate_installation<'a>(
+    dependency: &IgnoredEntry,
+    relocator: &'a Relocator,
+) -> Option<(&'a Path, PathBuf)> {
+    // A broken link becomes the empty path, in which no installed files will be found.
+    let dir = real(&dependency.source).unwrap_or_default();
+    // A link belongs to the checkout that it leads into. If it leads elsewhere, it belongs to the one that it's in.
+    let (root, _) = relocator.split(&dir).or_else(|| relocator.split(&dependency.source))?;
+    Some((root, dir))
 }
 
 /// Returns whether a checkout's `manifest` has the `wanted` content, and something was installed after it was written.
@@ -98,6 +107,6 @@ fn is_installed_for(dependency_dirs: &[PathBuf], manifest: &Path, wanted: &[u8])
 }
 
 /// A checkout may not have the manifest yet. Like an empty one, that lists no dependencies.
-fn read_manifest(file: &Path) -> Vec<u8> {
+pub(super) fn read_manifest(file: &Path) -> Vec<u8> {
     std::fs::read(file).unwrap_or_default()
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use agentcoord::settings::keys::{SCRATCH_COPY, WORKTREE_DIR};
+use agentcoord::settings::keys::{SCRATCH_COPY, SCRATCH_LINK, WORKTREE_DIR};
 use agentcoord_git::{Checkout, RepoPath};
 use agentcoord_util::text::summarize_paths;
 
@@ -60,7 +60,7 @@ pub(super) fn describe_missing(
     missing.sort_by_key(|path| is_generated(settings, &checkout.root, path));
     Some(format!(
         "it ran without these ignored files from your checkout: {}. If it needs one, have it built there, or list it \
-         in the setting `{SCRATCH_COPY}`",
+         in the setting `{SCRATCH_COPY}`. `{SCRATCH_LINK}` shares it instead, so a check can change yours",
         summarize_paths(&missing)
     ))
 }

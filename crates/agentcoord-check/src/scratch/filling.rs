@@ -3,6 +3,7 @@
 //! Worktrees are reused, so each run leaves an [`Inventory`] of what it has put there. The next run reads that to
 //! decide what it can keep.
 
+use std::cell::RefCell;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -10,15 +11,17 @@ use std::time::Duration;
 use agentcoord::backend::state_file::DurableFile;
 use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, ScratchWorktree};
 use agentcoord_system::files;
+use agentcoord_util::text::summarize_paths;
 use serde::{Deserialize, Serialize};
+use walkdir::WalkDir;
 
 use super::ignored::{self, Classifier, IgnoredEntry, Treatment};
 use super::imports::Imports;
 use super::installation::{Installation, hash_inputs};
-use super::mirror::Mirror;
+use super::mirror::{self, Mirror, is_behind_link};
 use super::python;
 use super::relocate::Relocator;
-use super::settings::{Contents, Purpose, ScratchSettings};
+use super::settings::{Contents, Purpose, ScratchSettings, matches};
 use super::tracked::TrackedFiles;
 use super::variables::{Overrides, choose_overrides};
 use crate::error::{CheckError, Result};
@@ -63,6 +66,28 @@ struct Inventory {
     has_suggested_inputs: bool,
 }
 
+impl Inventory {
+    /// Removes the links that lead out of the worktree at `root`, unless the settings ask for them.
+    fn remove_unwanted_links(&self, root: &Path, settings: &ScratchSettings) -> Result<()> {
+        for path in self.sources.iter().map(CopySource::path) {
+            let copy = path.under(root);
+            if matches(&settings.link, path) || ignored::is_dependency(path, &copy) || is_behind_link(root, path) {
+                continue;
+            }
+
+            // A linked directory is a real one that's full of links.
+            let entries = WalkDir::new(copy).follow_root_links(false).max_depth(1);
+            for file in entries.into_iter().flatten().map(walkdir::DirEntry::into_path) {
+                let leads_outside = |target: PathBuf| target.is_absolute() && !target.starts_with(root);
+                if file.read_link().is_ok_and(leads_outside) {
+                    mirror::remove(&file).map_err(CheckError::io("remove", &file))?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
 /// What has been put into a scratch worktree for one run.
 #[derive(Debug)]
 pub(super) struct Filling {
@@ -92,7 +117,8 @@ impl Filling {
         settings: &ScratchSettings,
         interrupt: &Interrupt,
     ) -> Result<Self> {
-        let previous = inventory_file(worktree).read()?.unwrap_or_default();
+        let previous: Inventory = inventory_file(&worktree.git_dir).read()?.unwrap_or_default();
+        previous.remove_unwanted_links(&worktree.root, settings)?;
         let entries = checkout.git.list_tree(contents.tree)?;
         let tracked = TrackedFiles::new(checkout, worktree, purpose, settings, entries);
         let relocator = Relocator::new(checkout, &worktree.root);
@@ -141,7 +167,7 @@ impl Filling {
             installation,
             has_suggested_inputs: previous.has_suggested_inputs,
         };
-        inventory_file(worktree).write(&inventory)?;
+        inventory_file(&worktree.git_dir).write(&inventory)?;
 
         Ok(Self {
             settings: settings.clone(),
@@ -167,7 +193,7 @@ impl Filling {
                     duration.as_secs()
                 ));
                 self.inventory.has_suggested_inputs = true;
-                inventory_file(worktree).write(&self.inventory)?;
+                inventory_file(&worktree.git_dir).write(&self.inventory)?;
             }
             return Ok(());
         };
@@ -178,7 +204,7 @@ impl Filling {
         paths.retain(|path| !ignored::is_cache(&self.settings, path) && !provided.contains(path));
 
         self.inventory.installation = Some(Installation::record(root, inputs, paths));
-        Ok(inventory_file(worktree).write(&self.inventory)?)
+        Ok(inventory_file(&worktree.git_dir).write(&self.inventory)?)
     }
 }
 
@@ -248,6 +274,7 @@ impl Filler<'_> {
     /// Copies or links the ignored files, and returns the source of each one that's worth keeping for the next run.
     fn provide_imports(&self, imports: &Imports, notes: &mut Vec<String>) -> Result<Vec<CopySource>> {
         let mut sources = Vec::new();
+        let unfollowed_links = RefCell::default();
 
         for entry in &imports.entries {
             if entry.treatment == Treatment::Skip {
@@ -260,6 +287,7 @@ impl Filler<'_> {
                 relocator: self.classifier.relocator,
                 interrupt: self.interrupt,
                 has_same_source: self.previous.sources.contains(&source),
+                unfollowed_links: &unfollowed_links,
             };
             match mirror.update() {
                 Ok(()) => {}
@@ -274,6 +302,15 @@ impl Filler<'_> {
             if is_worth_keeping(entry) {
                 sources.push(source);
             }
+        }
+
+        let links = unfollowed_links.into_inner();
+        if !links.is_empty() {
+            let links: Vec<_> = links.iter().map(|link| link.display()).collect();
+            let links = summarize_paths(&links);
+            notes.push(format!(
+                "the check ran without these links out of the repository: {links}"
+            ));
         }
         Ok(sources)
     }
@@ -310,8 +347,15 @@ impl Filler<'_> {
     }
 }
 
-fn inventory_file(worktree: &ScratchWorktree) -> DurableFile<Inventory> {
-    DurableFile::new(worktree.git_dir.join("inventory.json"))
+/// Removes the links to a checkout's files from a worktree that's used again without being filled. Earlier releases
+/// linked whatever was large.
+pub fn remove_unwanted_links(worktree: &Checkout, settings: &ScratchSettings) -> Result<()> {
+    let inventory = inventory_file(&worktree.git_dir).read()?.unwrap_or_default();
+    inventory.remove_unwanted_links(&worktree.root, settings)
+}
+
+fn inventory_file(git_dir: &Path) -> DurableFile<Inventory> {
+    DurableFile::new(git_dir.join("inventory.json"))
 }
 
 /// Lists the untracked files and directories of the worktree at `root`, including those in its `submodules`.

@@ -5,6 +5,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use agentcoord_git::{Git, RepoPath};
+use agentcoord_system::files;
 use walkdir::WalkDir;
 
 use super::python::is_virtual_env;
@@ -12,9 +13,11 @@ use super::relocate::Relocator;
 use super::settings::{ScratchSettings, matches};
 use crate::error::Result;
 
-/// Anything larger is linked rather than copied, unless it holds dependencies.
-const MAX_COPIED_BYTES: u64 = 32 << 20;
+/// Anything larger is only copied if it holds dependencies, or if the file system can clone it.
+pub(super) const MAX_COPIED_BYTES: u64 = 32 << 20;
 const MAX_COPIED_FILES: usize = 2_000;
+/// A clone takes no space, but each file still takes time.
+const MAX_CLONED_FILES: usize = 20_000;
 
 const DEPENDENCIES: [&str; 13] = [
     ".venv",
@@ -69,6 +72,20 @@ const BUILD_OUTPUT_EXTENSIONS: [&str; 16] = [
     "tsbuildinfo",
 ];
 
+/// What tools leave behind, besides the build caches that a scratch worktree keeps.
+const LITTER: [&str; 6] = [".DS_Store", ".cache", ".hypothesis", ".next", ".nyc_output", ".vite"];
+/// Directories that only belong to a tool if they're beside one of the `PROJECT_FILES`.
+const COMMON_NAMES: [&str; 3] = ["deps", "target", "vendor"];
+const PROJECT_FILES: [&str; 7] = [
+    "Cargo.toml",
+    "Gemfile",
+    "build.sbt",
+    "composer.json",
+    "go.mod",
+    "mix.exs",
+    "pom.xml",
+];
+
 const CODE_EXTENSIONS: [&str; 22] = [
     "c", "cc", "cjs", "cpp", "cs", "css", "dart", "go", "h", "hs", "java", "js", "jsx", "kt", "mjs", "php", "py", "rb",
     "rs", "swift", "ts", "tsx",
@@ -81,9 +98,9 @@ pub(super) enum Treatment {
     Dependency,
     /// Copied, and made to look old, so that a build tool regenerates it if it can.
     Copy,
-    /// Linked, because it's too large to copy or the settings say so.
+    /// Linked, because the settings say so.
     Link,
-    /// Build output, a nested checkout, or something the settings leave out.
+    /// Build output, a nested checkout, or something that's too large or that the settings leave out.
     Skip,
 }
 
@@ -184,10 +201,11 @@ impl Classifier<'_> {
             return Some(if is_copied { Treatment::Copy } else { Treatment::Skip });
         }
 
-        if is_small(source) {
+        // A link would be cheaper, but whatever runs in the worktree could then destroy the original.
+        if is_small(source) || can_clone(source, &self.relocator.scratch) {
             Some(Treatment::Copy)
         } else {
-            Some(Treatment::Link)
+            Some(Treatment::Skip)
         }
     }
 }
@@ -222,6 +240,27 @@ pub fn is_generated(settings: &ScratchSettings, root: &Path, path: &RepoPath) ->
         is_dependency(&path, &source) || is_build_output(&path, &source)
     };
     is_cache(settings, path) || path.parents().chain([path.clone()]).any(is_match)
+}
+
+/// Returns whether an ignored path in the checkout at `root` isn't worth saving, because it holds dependencies, a cache
+/// or a large build. Anything else may be somebody's work, whatever it's called.
+pub fn is_disposable(settings: &ScratchSettings, root: &Path, path: &RepoPath) -> bool {
+    let belongs_to_tool = |path: RepoPath| {
+        let source = path.under(root);
+        let name = path.file_name();
+        if source.join("CACHEDIR.TAG").exists() || LITTER.contains(&name.as_str()) {
+            return true;
+        }
+        if COMMON_NAMES.contains(&name.as_str()) {
+            return PROJECT_FILES.iter().any(|file| source.with_file_name(file).exists());
+        }
+        is_dependency(&path, &source) || is_cache(settings, &RepoPath::new(name))
+    };
+
+    let source = path.under(root);
+    matches(&settings.cache, path)
+        || path.parents().chain([path.clone()]).any(belongs_to_tool)
+        || (is_generated(settings, root, path) && !is_small(&source))
 }
 
 pub(super) fn is_dependency(path: &RepoPath, source: &Path) -> bool {
@@ -270,8 +309,26 @@ fn is_native_program(file: &Path) -> bool {
     read.is_ok() && [ELF, MACH_O].contains(&magic)
 }
 
+pub(super) fn is_small(source: &Path) -> bool {
+    is_within(source, MAX_COPIED_BYTES, MAX_COPIED_FILES)
+}
+
+/// Returns whether copies of these files in the directory `scratch` would be clones, by trying that with the first.
+fn can_clone(source: &Path, scratch: &Path) -> bool {
+    let mut entries = WalkDir::new(source).into_iter().take(MAX_CLONED_FILES).flatten();
+    let Some(file) = entries.find(|entry| entry.file_type().is_file()) else {
+        return false;
+    };
+
+    let probe = scratch.join(".agentcoord-clone");
+    let is_cloned = files::clone_file(file.path(), &probe).is_ok();
+    // If this fails, it goes when the worktree is cleaned.
+    drop(std::fs::remove_file(probe));
+    is_cloned && is_within(source, u64::MAX, MAX_CLONED_FILES)
+}
+
 /// Measures only as much as it needs to, since the directory may be huge.
-fn is_small(source: &Path) -> bool {
+fn is_within(source: &Path, max_bytes: u64, max_files: usize) -> bool {
     let mut bytes = 0;
     for (count, entry) in WalkDir::new(source).into_iter().enumerate() {
         // What we can't read, we can't copy either.
@@ -281,7 +338,7 @@ fn is_small(source: &Path) -> bool {
         if metadata.is_file() {
             bytes += metadata.len();
         }
-        if bytes > MAX_COPIED_BYTES || count > MAX_COPIED_FILES {
+        if bytes > max_bytes || count > max_files {
             return false;
         }
     }

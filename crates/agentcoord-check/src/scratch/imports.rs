@@ -15,19 +15,18 @@ use super::dependencies::find_matching_dependencies;
 use super::ignored::{self, Classifier, IgnoredEntry, Treatment};
 use super::included::list_included;
 use super::instructions::list_instructions;
+use super::outdated::list_uninstalled_manifests;
 use super::tracked::TrackedFiles;
 use crate::error::{CheckError, Result};
-use crate::manifest::{advise_setup, describe_uninstalled, list_changed_manifests};
+use crate::manifest::advise_setup;
 
 /// The ignored files for one run.
 #[derive(Debug)]
 pub(super) struct Imports {
     /// The files and directories, including those that are skipped and only mentioned in notes.
     pub(super) entries: Vec<IgnoredEntry>,
-    /// The manifests that the copied dependencies may not have been installed for.
-    pub(super) unmatched_manifests: Vec<RepoPath>,
-    /// The manifests that the tree changes, if no checkout has installed their dependencies.
-    uninstalled_manifests: Vec<RepoPath>,
+    /// The manifests that the dependencies may not have been installed for.
+    unmatched_manifests: Vec<RepoPath>,
     /// Whether the tree has manifests, but there are neither dependencies to copy nor a command to install them.
     lacks_dependencies: bool,
 }
@@ -47,7 +46,6 @@ impl Imports {
         let mut imports = Self {
             entries,
             unmatched_manifests: Vec::new(),
-            uninstalled_manifests: Vec::new(),
             lacks_dependencies: false,
         };
 
@@ -68,6 +66,7 @@ impl Imports {
     /// Replaces the agent's dependencies with another checkout's, if only those match the `manifests` of `tree`.
     ///
     /// A landing's tree includes other branches' work, so its manifests may not be the ones in the agent's checkout.
+    /// This fails if nobody's match, and the agent's are known to be wrong.
     fn choose_dependencies_for_landing(
         &mut self,
         checkout: &Checkout,
@@ -82,10 +81,23 @@ impl Imports {
 
         if let Some(matching) = find_matching_dependencies(classifier, &own_dependencies, manifests) {
             self.entries = matching;
+        } else if own_dependencies.is_empty() {
+            // They're installed outside the checkouts, or by the check itself, so we can't tell what they're for.
+            self.unmatched_manifests = checkout.git.changed_paths(base, tree)?;
+            self.unmatched_manifests.retain(|path| manifests.contains(path));
         } else {
-            // The check may well pass with outdated dependencies, so it runs, and a note says what it has used.
+            for dependency in &own_dependencies {
+                let uninstalled =
+                    list_uninstalled_manifests(checkout, classifier.relocator, dependency, manifests, base)?;
+                if !uninstalled.is_empty() {
+                    return Err(CheckError::WrongDependencies {
+                        path: dependency.path.clone(),
+                        manifests: uninstalled,
+                        advice: advise_setup(&checkout.root),
+                    });
+                }
+            }
             self.unmatched_manifests = find_unmatched_manifests(&own_dependencies, manifests, classifier.relocator);
-            self.uninstalled_manifests = list_changed_manifests(&checkout.git, base, tree)?;
             self.entries = own_dependencies;
         }
 
@@ -126,27 +138,23 @@ impl Imports {
         notes
     }
 
-    /// Warns that the copied dependencies may be outdated. If the branch itself has changed a manifest, only that is
-    /// mentioned.
+    /// Warns that the dependencies may be outdated.
     fn describe_dependencies(&self, root: &Path) -> Option<String> {
-        if !self.uninstalled_manifests.is_empty() {
-            return Some(describe_uninstalled(root, &self.uninstalled_manifests));
-        }
         if self.unmatched_manifests.is_empty() {
             return None;
         }
 
         let paths = summarize_paths(&self.unmatched_manifests);
         Some(format!(
-            "the dependencies weren't installed for the check. It used your checkout's, which may not match {paths}. \
-             To install them each time, {}",
+            "the dependencies weren't installed for the check, so they may not match {paths}. To install them each \
+             time, {}",
             advise_setup(root)
         ))
     }
 
     /// Says that there were no dependencies to copy, unless another note already says to add a setup command.
     pub(super) fn describe_lack_of_dependencies(&self, root: &Path) -> Option<String> {
-        if !self.lacks_dependencies || !self.uninstalled_manifests.is_empty() {
+        if !self.lacks_dependencies || !self.unmatched_manifests.is_empty() {
             return None;
         }
         Some(format!(

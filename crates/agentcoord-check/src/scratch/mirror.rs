@@ -2,6 +2,7 @@
 //!
 //! Nothing here writes through a link, because a link in the scratch worktree may lead into a checkout.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::{self, Metadata};
@@ -12,7 +13,7 @@ use std::time::{Duration, SystemTime};
 use agentcoord_git::{Interrupt, RepoPath};
 use agentcoord_system::files::{self, normalize};
 
-use super::ignored::{IgnoredEntry, Treatment};
+use super::ignored::{IgnoredEntry, MAX_COPIED_BYTES, Treatment};
 use super::relocate::Relocator;
 
 /// How much older a copy looks than its original, unless it's a dependency. It may have been generated from other
@@ -28,6 +29,8 @@ pub(super) struct Mirror<'a> {
     pub(super) interrupt: &'a Interrupt,
     /// Whether the existing copy came from the same directory. Otherwise equal sizes and times prove nothing.
     pub(super) has_same_source: bool,
+    /// Collects the links that the copy lacks, because they lead out of the repository.
+    pub(super) unfollowed_links: &'a RefCell<Vec<PathBuf>>,
 }
 
 impl Mirror<'_> {
@@ -222,6 +225,24 @@ impl Mirror<'_> {
 
     fn copy_link(&self, from: &Path, to: &Path) -> io::Result<()> {
         let target = self.choose_link_target(from, to)?;
+
+        // Writing through a link that leaves the worktree would change somebody's files. Installations can't do without
+        // such links, as to a Python interpreter.
+        let leads_outside = target.is_absolute() && !target.starts_with(&self.relocator.scratch);
+        if leads_outside && !self.entry.is_dependency() {
+            match target.metadata() {
+                Ok(found) if found.is_file() && files::is_executable(&found) => {}
+                Ok(found) if found.is_file() && found.len() <= MAX_COPIED_BYTES => {
+                    return self.copy_file(&target, &found, to);
+                }
+                Ok(_) => {
+                    self.unfollowed_links.borrow_mut().push(from.to_owned());
+                    return remove(to);
+                }
+                Err(_) => return remove(to),
+            }
+        }
+
         if to.read_link().is_ok_and(|existing| existing == target) {
             return Ok(());
         }
@@ -264,6 +285,11 @@ pub(super) fn create_parents(root: &Path, path: &RepoPath) -> io::Result<bool> {
         }
     }
     Ok(true)
+}
+
+/// Returns whether a directory above a path is a link, which may lead out of the worktree at `root`.
+pub(super) fn is_behind_link(root: &Path, path: &RepoPath) -> bool {
+    path.parents().any(|dir| dir.under(root).is_symlink())
 }
 
 /// Removes whatever is at a path, without following links.

@@ -14,6 +14,7 @@ mod included;
 mod installation;
 mod instructions;
 mod mirror;
+mod outdated;
 mod python;
 mod relocate;
 mod settings;
@@ -22,6 +23,7 @@ mod tracked;
 mod variables;
 mod worktree;
 
-pub use ignored::is_generated;
+pub use filling::remove_unwanted_links;
+pub use ignored::{is_disposable, is_generated};
 pub use settings::{Contents, Purpose, ScratchSettings};
 pub use worktree::PreparedWorktree;

@@ -212,7 +212,7 @@ fn relocate_import_hook(source: &str, relocator: &Relocator) -> Vec<PathBuf> {
 
 /// Lists an environment's package directories, such as `lib/python3.13/site-packages`, or `Lib/site-packages` on
 /// Windows.
-fn site_packages(prefix: &Path) -> Vec<PathBuf> {
+pub(super) fn site_packages(prefix: &Path) -> Vec<PathBuf> {
     let is_python = |dir: &PathBuf| {
         dir.file_name()
             .is_some_and(|name| name.to_string_lossy().starts_with("py"))
@@ -227,7 +227,7 @@ fn site_packages(prefix: &Path) -> Vec<PathBuf> {
 }
 
 /// Python can't import from a directory that we can't read, so such a directory counts as empty.
-fn children(dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+pub(super) fn children(dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     std::fs::read_dir(dir)
         .into_iter()
         .flatten()

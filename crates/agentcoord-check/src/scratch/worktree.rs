@@ -1,7 +1,7 @@
 //! A scratch worktree that's ready for a check or for hooks.
 
 use std::ffi::{OsStr, OsString};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use agentcoord_git::{Checkout, Git, Interrupt, RepoPath, ScratchWorktree};
 
 use super::explanation::{describe_missing, describe_place};
 use super::filling::Filling;
-use super::ignored::{Treatment, is_generated};
+use super::ignored::{Treatment, is_disposable, is_small};
+use super::mirror::{self, is_behind_link};
 use super::settings::{Contents, Purpose, ScratchSettings};
 use crate::error::{CheckError, Result};
 use crate::formats::retire_former_pools;
@@ -19,8 +20,31 @@ use crate::formats::retire_former_pools;
 pub struct PreparedWorktree {
     /// Where its ignored files come from.
     checkout: Checkout,
+    /// This comes before `worktree`, so that it's dropped while that's still locked.
+    temporary: Option<TemporaryCopies>,
     worktree: ScratchWorktree,
     filling: Filling,
+}
+
+/// The small ignored files that a worktree was given, such as `.env`. They may be secrets, and are quick to copy again,
+/// so they're deleted however the command ends.
+#[derive(Debug)]
+struct TemporaryCopies {
+    root: PathBuf,
+    paths: Vec<RepoPath>,
+}
+
+impl Drop for TemporaryCopies {
+    fn drop(&mut self) {
+        for path in self.paths.iter().filter(|path| !is_behind_link(&self.root, path)) {
+            if let Err(error) = mirror::remove(&path.under(&self.root)) {
+                tracing::warn!(
+                    "could not remove the copy of {path} in {}: {error}",
+                    self.root.display()
+                );
+            }
+        }
+    }
 }
 
 impl PreparedWorktree {
@@ -48,14 +72,25 @@ impl PreparedWorktree {
 
             match Filling::new(checkout, &worktree, purpose, contents, settings, interrupt) {
                 Ok(filling) => {
+                    let imports = &filling.imports;
+                    let temporary = TemporaryCopies {
+                        root: worktree.root.clone(),
+                        paths: imports
+                            .paths_where(|entry| entry.treatment == Treatment::Copy && is_small(&entry.source)),
+                    };
                     return Ok(Self {
                         checkout: checkout.clone(),
+                        temporary: Some(temporary),
                         worktree,
                         filling,
                     });
                 }
                 // These are problems with the project, so the worktree is fine, and another one wouldn't help.
-                Err(error @ (CheckError::NeedsSetup { .. } | CheckError::UnpublishedSubmodule { .. })) => {
+                Err(
+                    error @ (CheckError::NeedsSetup { .. }
+                    | CheckError::WrongDependencies { .. }
+                    | CheckError::UnpublishedSubmodule { .. }),
+                ) => {
                     worktree.release();
                     return Err(error);
                 }
@@ -83,6 +118,7 @@ impl PreparedWorktree {
         let filling = Filling::new(checkout, &worktree, &Purpose::Work, contents, settings, interrupt)?;
         Ok(Self {
             checkout: checkout.clone(),
+            temporary: None,
             worktree,
             filling,
         })
@@ -125,13 +161,13 @@ impl PreparedWorktree {
         self.filling.imports.provided_paths()
     }
 
-    /// Like [`provided_paths`](Self::provided_paths), but names each file of a copied directory, except in dependencies.
+    /// Like [`provided_paths`](Self::provided_paths), but names each file in a directory, except in dependencies.
     pub fn provided_files(&self) -> Vec<RepoPath> {
         let imports = &self.filling.imports;
         let root = &self.worktree.root;
-        let mut paths = imports.paths_where(|entry| matches!(entry.treatment, Treatment::Dependency | Treatment::Link));
+        let mut paths = imports.paths_where(|entry| entry.treatment == Treatment::Dependency);
 
-        let mut pending = imports.paths_where(|entry| entry.treatment == Treatment::Copy);
+        let mut pending = imports.paths_where(|entry| matches!(entry.treatment, Treatment::Copy | Treatment::Link));
         while let Some(path) = pending.pop() {
             let dir = path.under(root);
             match std::fs::read_dir(&dir).and_then(Iterator::collect::<std::io::Result<Vec<_>>>) {
@@ -146,10 +182,10 @@ impl PreparedWorktree {
         paths
     }
 
-    /// Lists the ignored files that it has now, apart from dependencies, caches and the usual build output.
+    /// Lists the ignored files that it has now, apart from dependencies, caches and large builds.
     pub fn list_ignored_files(&self) -> Result<Vec<RepoPath>> {
         let mut ignored = self.git().ignored_paths()?;
-        ignored.retain(|path| !is_generated(&self.filling.settings, self.root(), path));
+        ignored.retain(|path| !is_disposable(&self.filling.settings, self.root(), path));
         if ignored.is_empty() {
             return Ok(ignored);
         }
@@ -184,17 +220,13 @@ impl PreparedWorktree {
 
     /// Keeps the worktree for the next run. Call this once every process that was started there has exited.
     pub fn release(self) {
+        drop(self.temporary);
         self.worktree.release();
     }
 
     /// Returns whether the setup command has to run before the check.
     pub fn needs_setup(&self) -> bool {
         self.filling.needs_setup
-    }
-
-    /// Returns whether it has copies of dependencies that may have been installed for other manifests.
-    pub fn has_unmatched_dependencies(&self) -> bool {
-        !self.filling.imports.unmatched_manifests.is_empty()
     }
 
     pub(crate) fn record_setup(&mut self, duration: Duration) -> Result<()> {

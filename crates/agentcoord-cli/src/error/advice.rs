@@ -44,7 +44,7 @@ fn advise_on_delivery(error: &LandError, again: &str) -> Vec<Next> {
             vec![Next::new("leave that branch there", detach)]
         }
         LandError::TargetKeepsMoving(_) => vec![Next::new("try again", again)],
-        LandError::NoDependenciesForBatch | LandError::QueueStalled(_) => {
+        LandError::QueueStalled(_) => {
             vec![Next::new("show who holds the lock", "agentcoord locks")]
         }
         LandError::Diverged { branch, remote } => {
@@ -53,6 +53,13 @@ fn advise_on_delivery(error: &LandError, again: &str) -> Vec<Next> {
             vec![compare(remote, branch), Next::new(purpose, pull)]
         }
         LandError::RemovedFromRemote { branch, remote, .. } => vec![compare(remote, branch)],
+        LandError::PublishesOtherCommits { branch, remote, .. } => vec![
+            compare(remote, branch),
+            Next::new(
+                "once their author has pushed them, or moved them to another branch",
+                again,
+            ),
+        ],
 
         LandError::PullRequestBlocked { link, .. } | LandError::PullRequestStillOpen { link, .. } => vec![
             Next::new("see what it's waiting for", format!("gh pr view {}", shell_quote(link))),
@@ -97,6 +104,7 @@ fn advise_on_worktree(error: &LandError, again: &str) -> Vec<Next> {
             Next::new("stage those that belong to the resolution", "git add PATH..."),
             Next::new("undo or remove the rest, then continue", again),
         ],
+        LandError::ResolutionRefused(_) => vec![Next::new("fix that, stage your changes, and continue", again)],
         LandError::ConflictWasReset => vec![
             Next::new("start over", format!("git rebase --abort && {again}")),
             Next::new("drop that commit", format!("git rebase --skip && {again}")),

@@ -111,7 +111,9 @@ impl From<CheckError> for CliError {
             CheckError::Git(error) => error.into(),
             CheckError::StateFile(error) => error.into(),
             CheckError::Cancelled => Self::new(Exit::Expired, "INTERRUPTED", message),
-            CheckError::UnpublishedSubmodule { .. } => Self::new(Exit::Refused, "REFUSED", message),
+            CheckError::UnpublishedSubmodule { .. } | CheckError::WrongDependencies { .. } => {
+                Self::new(Exit::Refused, "REFUSED", message)
+            }
             CheckError::NeedsSetup { path, root, .. } => {
                 let with_pip = || format!("python3 -m venv {path} && {path}/bin/pip install -e . pytest");
                 let setup = detect_commands(&root, None)
@@ -147,6 +149,7 @@ impl Attempt<'_> {
     /// Explains an error in the form that a submission stores.
     pub(crate) fn explain_for_queue(self, error: LandError) -> WorkerError {
         let awaits_review = matches!(error, LandError::PullRequestBlocked { needs_review: true, .. });
+        let needs_setup = error.needs_setup();
         let error = self.explain(error);
         let next = error.next.into_iter().map(|next| (next.purpose, next.command));
 
@@ -155,6 +158,7 @@ impl Attempt<'_> {
             message: [&[error.message], &error.notes[..]].concat().join("\n"),
             next: next.collect(),
             awaits_review,
+            needs_setup,
         }
     }
 }
@@ -191,6 +195,7 @@ fn classify(error: LandError) -> CliError {
         }
         LandError::PullRequestPending { .. } => CliError::new(Exit::Nothing, "PENDING", message).retryable(),
 
+        LandError::ResolutionRefused(_) => CliError::with_output(Exit::Refused, "REFUSED", &message),
         LandError::WorkWithoutBranch
         | LandError::SharedCheckout(_)
         | LandError::PullRequestNotMerged { .. }
@@ -198,7 +203,6 @@ fn classify(error: LandError) -> CliError {
         LandError::TargetBusy { .. }
         | LandError::EditsInTheWay { .. }
         | LandError::TargetKeepsMoving(_)
-        | LandError::NoDependenciesForBatch
         | LandError::QueueStalled(_) => refused.retryable(),
         _ => refused,
     }

@@ -293,15 +293,15 @@ fn a_merge_at_the_same_moment_causes_a_warning() {
 }
 
 /// Lands `a` and then `b`, which wait together while an earlier landing is checked.
-fn land_from_one_queue(a_flags: &str, b_flags: &str) -> Project {
+fn land_from_one_queue(a_flags: &str, landing_of_b: &str) -> Project {
     let project = Project::new("for name in first a b; do branch $name; append $name $name; done");
     let script = format!(
         "pause_landing --pr
         cd ../a; enqueue {a_flags}
-        cd ../b; enqueue {b_flags}
+        cd ../b; enqueue --pr
         resume_landing
         cd ../a; land {a_flags}
-        cd ../b; land {b_flags}"
+        cd ../b; {landing_of_b}"
     );
 
     project.sh("first", &script);
@@ -310,7 +310,7 @@ fn land_from_one_queue(a_flags: &str, b_flags: &str) -> Project {
 
 #[test]
 fn two_pull_requests_are_never_checked_together() {
-    let project = land_from_one_queue("--pr", "--pr");
+    let project = land_from_one_queue("--pr", "land --pr");
 
     assert_eq!(project.list_checks(), ["first log", "a first log", "a b first log"]);
     assert_eq!(
@@ -322,7 +322,8 @@ fn two_pull_requests_are_never_checked_together() {
 
 #[test]
 fn a_plain_landing_does_not_take_a_pull_request_along() {
-    let project = land_from_one_queue("", "--pr");
+    // The pull request has to wait until the local landing has been published.
+    let project = land_from_one_queue("", "land --pr && exit 1; git push --quiet origin main; land --pr");
 
     assert_eq!(project.list_checks(), ["first log", "a first log", "a b first log"]);
     assert_eq!(
@@ -330,6 +331,15 @@ fn a_plain_landing_does_not_take_a_pull_request_along() {
         ["first into main: merged", "b into main: merged"]
     );
     project.assert_main_has("a b first log");
+}
+
+#[test]
+fn unpushed_commits_that_the_branch_started_from_are_part_of_its_pull_request() {
+    let project = Project::new(&format!("append plan plan; {TOPIC}"));
+
+    project.sh("topic", "land --pr");
+
+    project.assert_main_has("log ours plan");
 }
 
 #[test]

@@ -102,7 +102,12 @@ impl Checker<'_> {
             recipe,
             batch: std::slice::from_ref(failed),
         };
-        match self.run_in_slot(&subject).await? {
+        let checked = match self.run_in_slot(&subject).await {
+            // Nobody has the target's dependencies any more, so the branch's failure has to stand by itself.
+            Err(error) if error.needs_setup() => return Ok(None),
+            checked => checked?,
+        };
+        match checked {
             Checked::Passed(_) => {
                 context.queue.update(|contents| contents.record_pass(key))?;
                 Ok(None)
@@ -231,10 +236,6 @@ impl Checker<'_> {
             }
             worktree => worktree?,
         };
-        if batch.len() > 1 && worktree.has_unmatched_dependencies() {
-            worktree.release();
-            return Err(LandError::NoDependenciesForBatch);
-        }
 
         let runner = CheckRunner {
             shell: &find_shell(settings.environment()),

@@ -86,6 +86,8 @@ impl Head<'_> {
             ControlFlow::Break(event) => return Ok(ControlFlow::Break(event)),
         };
 
+        own.target
+            .ensure_nothing_else_is_published(git, &state.base, &own.tip)?;
         own.ensure_home_can_follow(checkout, [&state.local, &stack[0].replayed.commit])?;
 
         let checker = Checker {

@@ -86,7 +86,7 @@ pub(crate) fn begin(
     }
     handle_git_result(checkout, &mut record, started.map(drop))?;
 
-    let conflicts = resume(checkout, &mut record)?;
+    let conflicts = resume(checkout, &mut record, None)?;
     Ok((record, conflicts))
 }
 
@@ -120,7 +120,13 @@ fn prepare_rebase(git: &Git, series: &Series, first: &Revision) -> Result<GitCom
 }
 
 /// Continues our rebase or merge for as long as the agent has resolved everything. Returns the conflicts that are left.
-pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<Conflicts>> {
+///
+/// `pre_commit` has to approve what the agent has staged. Later commits only have what git has merged by itself.
+pub(crate) fn resume(
+    checkout: &Checkout,
+    record: &mut Record,
+    mut pre_commit: Option<&dyn Fn() -> Result<()>>,
+) -> Result<Option<Conflicts>> {
     let git = quiet_git(checkout);
 
     // Each round either returns, or gets past one commit.
@@ -144,6 +150,14 @@ pub(crate) fn resume(checkout: &Checkout, record: &mut Record) -> Result<Option<
         }
 
         ensure_staged(checkout, &record.options)?;
+        if let Some(run_hook) = pre_commit.take()
+            && has_staged_changes(&git)?
+        {
+            run_hook()?;
+            // The hook may have changed files, as a formatter does.
+            ensure_staged(checkout, &record.options)?;
+        }
+
         if is_merge {
             let message = format!("Merge the target into {}\n", record.branch);
             git.command(COMMIT).args(["--message", message.as_str()]).run()?;

@@ -374,7 +374,12 @@ impl Submission {
 
     /// Returns whether it failed for a reason that says nothing about the branch, so that its task keeps the attempt.
     pub fn is_blameless(&self) -> bool {
-        self.has_broken_target() || self.review_failure() == Some(ReviewFailure::NoVerdict)
+        self.has_broken_target() || self.needs_setup() || self.review_failure() == Some(ReviewFailure::NoVerdict)
+    }
+
+    /// Returns whether its check couldn't run, because nobody has installed the right dependencies.
+    pub fn needs_setup(&self) -> bool {
+        matches!(&self.state, State::Failed(LandingFailure::Error(error)) if error.needs_setup)
     }
 
     /// Returns how its review ended, if that's why it didn't land.

@@ -214,6 +214,9 @@ pub struct WorkerError {
     /// Whether the landing only has to wait for the review of its pull request.
     #[serde(default)]
     pub awaits_review: bool,
+    /// Whether the check couldn't run, because nobody has installed the right dependencies.
+    #[serde(default)]
+    pub needs_setup: bool,
 }
 
 #[cfg(test)]

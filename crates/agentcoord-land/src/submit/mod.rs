@@ -8,6 +8,7 @@ mod committed;
 mod draft;
 mod intent;
 mod plan;
+mod pre_commit;
 mod pull_requests;
 mod repeat;
 mod request;

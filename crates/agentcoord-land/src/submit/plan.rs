@@ -5,6 +5,7 @@ use agentcoord_git::branch_ref;
 use super::committed::ensure_committed;
 use super::draft::Draft;
 use super::intent::{Candidate, Intent, TaskChoice, list_own_landings};
+use super::pre_commit::run_pre_commit;
 use super::pull_requests::Inquiry;
 use super::repeat::find_repeated;
 use super::request::{Plan, Request};
@@ -38,7 +39,8 @@ impl LandContext<'_> {
 
         // An earlier `land` may have stopped at a conflict. Its options still apply once that's resolved.
         if let Some(mut record) = Record::load(checkout)? {
-            if let Some(conflicts) = conflict::resume(checkout, &mut record)? {
+            let conflicts = conflict::resume(checkout, &mut record, Some(&|| run_pre_commit(self)))?;
+            if let Some(conflicts) = conflicts {
                 return Ok(Plan::Conflict(record.branch, conflicts));
             }
             request.options.inherit(&record.options);

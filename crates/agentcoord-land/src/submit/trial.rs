@@ -66,7 +66,14 @@ impl LandContext<'_> {
         for _ in 0..MAX_ATTEMPTS {
             set_commits(self.checkout, &mut draft.submission, &comparison.series, &bases)?;
 
-            let paths = match run_trial(self.checkout, &draft.submission, &comparison, is_stacked)? {
+            let trial = run_trial(self.checkout, &draft.submission, &comparison, is_stacked)?;
+            // The worker checks this too, but by then a rebase would have made those commits part of the branch.
+            if !matches!(trial, Trial::NothingToLand) {
+                let Submission { target, tip, .. } = &draft.submission;
+                target.ensure_nothing_else_is_published(&self.checkout.git, &comparison.base, tip)?;
+            }
+
+            let paths = match trial {
                 Trial::NothingToLand => return self.conclude_empty(&branch).await,
                 Trial::Ready(tree) => return self.conclude_ready(draft, &tree),
                 Trial::NeedsRebase(paths) => paths,

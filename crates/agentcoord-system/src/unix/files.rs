@@ -67,6 +67,17 @@ pub fn link(original: &Path, link: &Path) -> Result<()> {
     symlink(original, link)
 }
 
+/// Creates a file that shares its blocks with `original` until either is written to. Fails if the file system can't do
+/// that, which may leave an empty file.
+pub fn clone_file(original: &Path, clone: &Path) -> Result<()> {
+    let original = File::open(original)?;
+    #[cfg(target_os = "macos")]
+    let result = rustix::fs::fclonefileat(original, rustix::fs::CWD, clone, rustix::fs::CloneFlags::empty());
+    #[cfg(not(target_os = "macos"))]
+    let result = rustix::fs::ioctl_ficlone(File::create_new(clone)?, original);
+    Ok(result?)
+}
+
 /// Stores a path in a new file, for [`read_pointer`].
 pub fn write_pointer(target: &Path, pointer: &Path) -> Result<()> {
     symlink(target, pointer)

@@ -299,6 +299,11 @@ pub fn copy_link(target: &Path, new: &Path) -> Result<()> {
     junction::create(std::path::absolute(original)?, new)
 }
 
+/// Always fails, because NTFS can't clone files.
+pub fn clone_file(_original: &Path, _clone: &Path) -> Result<()> {
+    Err(ErrorKind::Unsupported.into())
+}
+
 /// Sets when a file was last modified, even if it's read-only.
 pub fn set_modified(path: &Path, time: std::time::SystemTime) -> Result<()> {
     const FILE_WRITE_ATTRIBUTES: u32 = 0x100;

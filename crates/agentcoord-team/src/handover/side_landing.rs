@@ -160,6 +160,7 @@ pub(crate) async fn settle_interrupted_revert(context: LandContext<'_>, run: &st
 pub(crate) fn explain_plainly(error: LandError) -> WorkerError {
     WorkerError {
         awaits_review: false,
+        needs_setup: error.needs_setup(),
         exit: 1,
         message: error.to_string(),
         next: Vec::new(),

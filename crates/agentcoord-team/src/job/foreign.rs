@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use agentcoord_check::{PreparedWorktree, ScratchSettings, is_generated};
+use agentcoord_check::{PreparedWorktree, ScratchSettings, is_disposable};
 use agentcoord_git::{RepoPath, StatusEntry};
 use agentcoord_util::digest::short_digest;
 
@@ -55,15 +55,15 @@ impl Job<'_> {
 
     /// Lists what git ignores in the worktree, apart from what was copied there.
     ///
-    /// A generated directory, such as `node_modules`, is listed as a whole. Any other is listed file by file, because an
-    /// agent may add source files to it.
+    /// A directory such as `node_modules` is listed as a whole. Any other is listed file by file, because an agent may
+    /// add source files to it.
     fn list_ignored_installations(&self, status: &[StatusEntry], prepared: &PreparedWorktree) -> Result<Vec<RepoPath>> {
         let copied = prepared.provided_paths();
         let mut ignored = select_paths(status, StatusEntry::is_ignored);
         ignored.retain(|path| !copied.iter().any(|copy| path.starts_with(copy)));
 
         let (mut installed, others): (Vec<RepoPath>, Vec<RepoPath>) =
-            ignored.into_iter().partition(|path| self.is_generated(path));
+            ignored.into_iter().partition(|path| self.is_disposable(path));
         if !others.is_empty() {
             installed.extend(self.worktree.git.files_outside_index(&others)?);
         }
@@ -98,8 +98,8 @@ impl Job<'_> {
         Ok(())
     }
 
-    pub(super) fn is_generated(&self, path: &RepoPath) -> bool {
-        is_generated(
+    pub(super) fn is_disposable(&self, path: &RepoPath) -> bool {
+        is_disposable(
             &ScratchSettings::from_settings(&self.run.team.settings),
             &self.worktree.root,
             path,

@@ -16,10 +16,6 @@ use crate::error::{Result, TeamError};
 
 /// Inside a run's directory.
 const KEPT_DIR: &str = "kept";
-/// Names that usually stand for build output, but are also good names for a module.
-const AMBIGUOUS_DIRS: [&str; 4] = ["build", "coverage", "out", "target"];
-/// What tools leave behind, besides the caches and build output that checks know about.
-const LITTER: [&str; 5] = [".DS_Store", ".cache", ".hypothesis", ".nyc_output", ".vite"];
 
 /// What a path that git ignores turns out to be.
 enum Ignored {
@@ -27,7 +23,7 @@ enum Ignored {
     Work,
     /// Something that the worktree was given, such as dependencies or a link into the person's checkout.
     Foreign,
-    /// It looks like the output of a tool, so it's only work if the agent's editing tools have written it.
+    /// It holds dependencies, a cache or a large build, so it's only work if the agent's editing tools have written it.
     Output,
     /// A directory whose entries have to be judged one by one.
     Directory,
@@ -37,7 +33,7 @@ impl Job<'_> {
     /// Notes how the files look that the worktree was given, so that an agent's edits to them can be found.
     pub(super) fn stamp_foreign_files(&self) -> Vec<(RepoPath, String)> {
         let foreign = self.record.provided.iter().chain(&self.record.installed);
-        let sources = foreign.filter(|path| !self.is_output(path));
+        let sources = foreign.filter(|path| !self.is_disposable(path));
         sources
             .filter_map(|path| Some((path.clone(), self.stamp(path)?)))
             .collect()
@@ -100,12 +96,12 @@ impl Job<'_> {
         Ok(paths)
     }
 
-    /// Returns whether an untracked file is neither generated, nor still as the setup has left it.
+    /// Returns whether an untracked file is neither disposable, nor still as the setup has left it.
     fn is_untracked_work(&self, path: &RepoPath) -> bool {
-        !self.is_generated(path) && !self.record.loose.contains(&self.digest(path.clone()))
+        !self.is_disposable(path) && !self.record.loose.contains(&self.digest(path.clone()))
     }
 
-    /// Lists the ignored files that the agent has added or edited, apart from the usual output of tools.
+    /// Lists the ignored files that the agent has added or edited, apart from dependencies and caches.
     fn list_ignored_work(&self) -> Result<Vec<RepoPath>> {
         self.find_work_among(self.worktree.git.ignored_paths()?)
     }
@@ -148,7 +144,7 @@ impl Job<'_> {
         if self.record.provided.contains(path) || self.record.installed.contains(path) {
             return Ignored::Foreign;
         }
-        if self.is_output(path) && !is_among_sources(path) {
+        if self.is_disposable(path) {
             return Ignored::Output;
         }
 
@@ -164,14 +160,6 @@ impl Job<'_> {
     fn is_file_in_worktree(&self, path: &RepoPath) -> bool {
         let root = &self.worktree.root;
         path.under(root).is_file() && !path.parents().any(|dir| dir.under(root).is_symlink())
-    }
-
-    fn is_output(&self, path: &RepoPath) -> bool {
-        let file = path.under(&self.worktree.root);
-        self.is_generated(path)
-            || LITTER.contains(&path.file_name().as_str())
-            || file.extension().is_some_and(|extension| extension == "log")
-            || file.join("CACHEDIR.TAG").exists()
     }
 
     /// A branch can't hold ignored files, so they wait beside the worktrees until the job continues.
@@ -265,19 +253,6 @@ impl Job<'_> {
 
     fn aside_dir(&self) -> PathBuf {
         self.run.pool.aside_dir().join(self.mark.as_str())
-    }
-}
-
-/// Recognizes `src/build` and the files right inside it, which a pattern such as `build/` ignores by accident.
-fn is_among_sources(path: &RepoPath) -> bool {
-    let text = path.to_string();
-    let names: Vec<&str> = text.trim_end_matches('/').split('/').collect();
-
-    match names.as_slice() {
-        [.., "__pycache__"] => false,
-        [.., "src", dir] if AMBIGUOUS_DIRS.contains(dir) => true,
-        [.., "src", dir, _] => AMBIGUOUS_DIRS.contains(dir),
-        _ => false,
     }
 }
 

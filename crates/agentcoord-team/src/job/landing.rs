@@ -62,6 +62,11 @@ impl Job<'_> {
                 self.worktree.git.add(&paths)?;
                 self.land_context().plan(request).await
             }
+            // A hook that formats files fails when it has changed some.
+            Err(LandError::ResolutionRefused(_)) => {
+                self.branch(&target).stage_resolution(false)?;
+                self.land_context().plan(request).await
+            }
             plan => plan,
         };
 
@@ -169,14 +174,17 @@ impl Job<'_> {
         if self.excuse_setup_failure(submission).await? {
             return Ok(Next::Work);
         }
-        let remark = self.remark_on_dependencies(submission).await;
+
+        if let State::Failed(LandingFailure::CheckFailed(failure)) = &submission.state {
+            for text in failure.notes.iter().cloned() {
+                run.report(Event::Note { text });
+            }
+        }
 
         match &submission.state {
             State::Landed { commit, .. } => {
                 self.finish_landed(commit, submission.landed_on.as_ref()).await?;
-                // The remark is reported with the task, so it isn't repeated as a note.
-                let notes = submission.notes.iter().filter(|note| remark.as_ref() != Some(note));
-                for text in notes.cloned() {
+                for text in submission.notes.iter().cloned() {
                     run.report(Event::Note { text });
                 }
                 Ok(Next::Finish)
@@ -185,14 +193,16 @@ impl Job<'_> {
             // Submitting it again starts the rebase.
             State::Failed(LandingFailure::Conflict(_) | LandingFailure::Rewritten) => Ok(Next::Work),
             State::Failed(LandingFailure::CheckFailed(failure)) if failure.is_target_broken => {
-                for text in failure.notes.iter().cloned() {
-                    run.report(Event::Note { text });
-                }
                 run.stop(Some(Stop::Outage(outcome)));
                 Ok(Next::Release(Release::Requeue))
             }
             State::Failed(LandingFailure::CheckFailed(failure)) if !submission.is_blameless() => {
                 self.reject_failed_check(submission, failure)
+            }
+            // Only a person can add a setup command, and until then the next task would run into the same.
+            State::Failed(_) if submission.needs_setup() => {
+                run.stop(Some(Stop::Outage(outcome)));
+                Ok(Next::Release(Release::Requeue))
             }
             State::Failed(_) => {
                 // The merge queue only keeps an error's words, so ask the remote whether it's to blame.
@@ -312,9 +322,6 @@ impl Job<'_> {
             "That's from `{}`, on your work merged with what others have landed.",
             failure.command
         );
-        if let Some(text) = self.advise_on_dependencies(submission)? {
-            advice += &format!(" {text}");
-        }
         let ignored = self.list_uncommitted_work()?;
         if !ignored.is_empty() {
             let paths = quote(&summarize_paths(&ignored));

@@ -5,7 +5,6 @@ mod branch;
 mod briefing;
 mod commit;
 mod decisions;
-mod dependencies;
 mod filling;
 mod follow_up;
 mod foreign;
@@ -26,6 +25,7 @@ use agentcoord::CoordinationClient;
 use agentcoord::backend::state_file::{self, DurableFile};
 use agentcoord::core::ids::Id;
 use agentcoord::core::task::{Task, TaskDetail};
+use agentcoord_check::{ScratchSettings, remove_unwanted_links};
 use agentcoord_git::{Checkout, CommitId, TreeId, branch_ref};
 use agentcoord_land::{LandContext, Withdrawal};
 use tokio::sync::SemaphorePermit;
@@ -167,6 +167,7 @@ impl<'a> Job<'a> {
         // Only a git that was killed can have left this, so it's usually not there. If it can't be removed, the next
         // git command reports that.
         drop(std::fs::remove_file(worktree.git_dir.join("index.lock")));
+        remove_unwanted_links(&worktree, &ScratchSettings::from_settings(&run.team.settings))?;
         Ok(Some(Self::new(run, task, mark, record, (number, worktree))))
     }
 

@@ -43,7 +43,7 @@ pub(crate) struct JobRecord {
     pub(super) installed: BTreeSet<RepoPath>,
     /// The files that the setup has added and that git didn't ignore at the time, with a digest of each.
     pub(super) loose: Vec<(RepoPath, String)>,
-    /// The size and time of each file that was copied or added, except dependencies and build output.
+    /// The size and time of each file that was copied or added, except dependencies and caches.
     pub(super) stamps: Vec<(RepoPath, String)>,
     /// What the submodules had once the setup had run.
     pub(super) submodules: BTreeMap<RepoPath, Submodule>,

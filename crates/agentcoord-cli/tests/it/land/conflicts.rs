@@ -243,3 +243,26 @@ fn conflict_over_a_split_directory_is_reported() {
 
     assert_eq!(project.files(), "f x/a x/c y/b");
 }
+
+#[test]
+fn resolution_has_to_pass_the_pre_commit_hook() {
+    for history in [
+        "true",
+        "branch side; (cd ../side; git reset -q --hard HEAD^; change s s); git merge -q --no-edit side",
+    ] {
+        let project = Project::new(&format!(
+            "{CONFLICT}; {history}; change later x; hook commit-msg false
+            hook pre-commit 'echo >> $TOP/hooks; ! git diff --cached | grep ^+.*SECRET'"
+        ));
+        project.land("ann", 12);
+
+        project
+            .expect("ann", 5, "put f SECRET; land")
+            .assert_mentions(&["pre-commit", "+SECRET"]);
+        project.sh("ann", "put f both; land");
+
+        assert_eq!(project.show("f"), "both");
+        assert_eq!(project.sh("repo", "git log --all --oneline -m -G SECRET"), "");
+        assert_eq!(project.count_lines("hooks"), 2);
+    }
+}

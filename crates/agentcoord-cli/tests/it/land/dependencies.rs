@@ -1,5 +1,7 @@
 //! Without `setup`, ignored files come from the agent's checkout, but never lead back to its sources.
 
+use agentcoord_system::files::clone_file;
+
 use super::fixture::{Gate, Project};
 
 /// A Python project in which main renames `lib.old` to `lib.new` after ann has branched off.
@@ -122,6 +124,82 @@ fn check_uses_the_checkout_that_has_installed_the_trees_dependencies() {
 
     project.sh("ann", "rm -r node_modules");
     project.land("cid", 0).assert_mentions(&["may not match yarn.lock"]);
+
+    // Ben's are for another lockfile, which is more than a suspicion.
+    project.land("ben", 5).assert_mentions(&["yarn.lock", "setup = "]);
+}
+
+/// An npm project, in which Ann installed the dependencies long ago.
+const NPM_PROJECT: &str = r#"put .gitignore node_modules; put package-lock.json jwt
+    change package.json '{"dependencies": {"jwt": "1"}}'; branch ann; cd ../ann
+    put node_modules/.package-lock.json jwt; touch -t 202001010000 node_modules/.package-lock.json"#;
+const DROP_PACKAGE: &str = r#"put package-lock.json none; change package.json '{"dependencies": {}}'"#;
+
+#[test]
+fn branch_whose_dependencies_nobody_has_installed_gets_no_verdict() {
+    let project = Project::new(NPM_PROJECT).with_check("echo >> $TOP/checks");
+
+    let refused = project.expect("ann", 5, &format!("{DROP_PACKAGE}; land"));
+    refused.assert_mentions(&["package-lock.json", r#"setup = "npm ci"#]);
+    assert_eq!(project.count_lines("checks"), 0);
+
+    project.sh(
+        "ann",
+        "agentcoord tasks add one --max-attempts 1; agentcoord tasks work --limit 1 -- agentcoord land || true",
+    );
+    assert_eq!(
+        project.person("repo").data(&["tasks", "list"])["items"][0]["attempt"],
+        0
+    );
+
+    // An edit that comes after the installation is fine if it leaves the dependencies alone.
+    project.sh(
+        "ann",
+        r#"put node_modules/.package-lock.json none
+        change package.json '{"dependencies": {}, "scripts": {}}'; land --no-task"#,
+    );
+    assert_eq!(project.show("package-lock.json"), "none");
+}
+
+#[test]
+fn changes_that_need_no_installation_still_land() {
+    let project = Project::new(NPM_PROJECT);
+
+    project.sh(
+        "ann",
+        r#"put package.json '{"dependencies": {"jwt": "1"}, "scripts": {"test": "x"}}'
+        put examples/app/package-lock.json other; change requirements.txt sphinx; land"#,
+    );
+
+    assert_eq!(project.show("requirements.txt"), "sphinx");
+}
+
+#[test]
+fn requirements_are_compared_with_what_is_installed() {
+    let project = Project::new(
+        "put .gitignore .venv; change requirements.txt Old.Name==1.0; branch ann; cd ../ann; put .venv/pyvenv.cfg
+        for name in old_name-1.0 tax-2.10; do put .venv/lib/python3/site-packages/$name.dist-info/METADATA; done
+        find .venv -exec touch -t 202001010000 {} +",
+    );
+
+    project.expect("ann", 5, "change requirements.txt Old.Name==1.0 tax==2.1; land");
+    project.expect("ann", 5, "change requirements.txt tax==2.10; land");
+    project.expect(
+        "ann",
+        0,
+        "change requirements.txt Old.Name==1.0 'tax==2.10 # new'; land",
+    );
+}
+
+#[test]
+fn failure_on_new_dependencies_stands_if_nobody_has_the_old_ones() {
+    let project = Project::new(NPM_PROJECT).with_check("grep jwt node_modules/.package-lock.json");
+
+    project.expect(
+        "ann",
+        8,
+        &format!("{DROP_PACKAGE}; put node_modules/.package-lock.json none; land"),
+    );
 }
 
 #[test]
@@ -237,18 +315,63 @@ const LARGE_DIRECTORIES: &str = "change .gitignore datasets thumbnails fixtures;
     (cd thumbnails; seq 2500 | xargs touch); put fixtures/1 x; change x x";
 
 #[test]
-fn large_ignored_directories_are_linked_and_named() {
-    let project = Project::new(LARGE_DIRECTORIES).with_check(DESCRIBE_IGNORED);
+fn large_ignored_directories_are_cloned_or_else_left_out_and_named() {
+    let project = Project::new(LARGE_DIRECTORIES).with_check("rm datasets/1 thumbnails/1 fixtures/1");
+    let can_clone = clone_file(&project.path("ann/datasets/1"), &project.path("clone")).is_ok();
+
+    if can_clone {
+        project.land("ann", 0);
+    } else {
+        let failed = project.land("ann", 8);
+        failed.assert_mentions(&["from your checkout: datasets, thumbnails. ", "scratch.link"]);
+    }
+
+    project.sh("ann", "ls datasets/1 thumbnails/1 fixtures/1");
+}
+
+#[test]
+fn links_from_an_earlier_check_are_removed_without_being_followed() {
+    let project = Project::new(&format!("{LARGE_DIRECTORIES}; put datasets/target/1 x"));
+    project.sh("ann", r#"settings 'scratch.link = ["datasets"]'; land"#);
+
+    // Cleaning spares whatever has the name of a build cache.
+    let project = project.with_check("rm -f datasets/target/*; ! test datasets/1 -ef $TOP/ann/datasets/1");
+    project.sh("ann", "settings; change y y; land; ls datasets/1 datasets/target/1");
+}
+
+#[test]
+fn links_in_a_copied_directory_do_not_lead_out_of_the_worktree() {
+    let project = Project::new(
+        "change .gitignore media; branch ann; put ../disk/uploads/1 mine; put ../disk/key mine
+        mkdir ../ann/media; ln -s $TOP/disk/uploads $TOP/disk/key ../ann/media",
+    )
+    .with_check("rm -f media/uploads/*; grep mine media/key && echo check > media/key");
 
     project
-        .land("ann", 0)
-        .assert_mentions(&["datasets", "thumbnails", "fixtures"]);
-    assert_eq!(project.sh(".", "cat checked"), "linked linked copied");
+        .expect("ann", 0, "change x x; land")
+        .assert_mentions(&["ann/media/uploads"]);
 
-    // Cleaning the scratch worktree for the next check must not follow the links.
-    project.sh("repo", "branch ben; cd ../ben; change y y; land");
-    assert_eq!(project.sh(".", "cat checked"), "missing missing missing");
-    assert!(project.path("ann/datasets/1").exists());
+    assert_eq!(project.sh(".", "cat disk/key disk/uploads/1"), "mine\nmine");
+}
+
+#[test]
+fn copies_of_secrets_leave_the_scratch_worktree_however_the_command_ends() {
+    let project =
+        Project::new("change .gitignore .env keys; branch ann; cd ../ann; put .env hunter2; put keys/a hunter2");
+
+    for (check, command) in [
+        ("true", "put x x; hook pre-commit 'cat .env'; agentcoord commit -m x x"),
+        ("true", "land"),
+        ("false", "change y y 2> /dev/null; ! land"),
+        ("kill -9 $$", "! agentcoord try --head"),
+    ] {
+        let script = format!(
+            "export AGENTCOORD_CHECK='cat .env keys/a && {check}'; {command}
+            grep -rl hunter2 ~/.local/state/agentcoord/worktrees > ../copies || true"
+        );
+        project.sh("ann", &script);
+        assert_eq!(project.sh(".", "cat copies"), "", "{command}");
+    }
 }
 
 #[test]

@@ -295,3 +295,28 @@ fn push_whose_reply_is_lost_is_finished_by_the_next_land() {
 
     assert_eq!(project.log(), "start, a");
 }
+
+#[test]
+fn pull_request_never_publishes_commits_that_the_branch_lacks() {
+    let project = Project::new("add_origin; branch ann; branch ben; (cd ../ann; change f ann)").with_check(Gate::WAIT);
+    let gate = Gate::new(&project);
+
+    // Cid is already in the queue when main gains a commit, through Ben's local landing.
+    project.sh("ben", "put f ben; save private; agentcoord land --no-wait");
+    gate.wait_for_arrival();
+    project.sh(
+        "repo",
+        "branch cid; cd ../cid; change x x; agentcoord land --pr --no-wait",
+    );
+    gate.open();
+    project.land("ben", 0);
+    project
+        .expect("cid", 5, "land --pr")
+        .assert_mentions(&["would publish", "private"]);
+
+    // Resolving this branch's conflict would make that commit a part of it.
+    project
+        .expect("ann", 5, "land --pr")
+        .assert_mentions(&["would publish", "private"]);
+    assert_eq!(project.sh("server", "git log --all --format=%s"), "start");
+}

@@ -202,7 +202,7 @@ fn ignored_files_that_an_agent_has_written_or_edited_are_kept() {
             "repo",
             &format!("cd {dir}; find . -type f | LC_ALL=C sort | xargs; cat .env | xargs")
         ),
-        "./.env ./CLAUDE.local.md ./lib/new.py ./web/lib/helper.js\ntheirs mine"
+        "./.env ./CLAUDE.local.md ./dist/app.js ./lib/debug.log ./lib/new.py ./web/lib/helper.js\ntheirs mine"
     );
     assert_eq!(summary["tasks"][1]["remarks"], serde_json::json!([]));
     // Neither the person, the next task nor the remote gets any of it.
@@ -213,6 +213,39 @@ fn ignored_files_that_an_agent_has_written_or_edited_are_kept() {
         );
     }
     assert_eq!(project.sh("server", "git log --all --oneline -G mine"), "");
+}
+
+#[test]
+fn new_ignored_files_are_kept_whatever_their_directory_is_called() {
+    let agent = "for dir in scripts/build app/target node_modules/a target out; do mkdir -p $dir; touch $dir/new; done
+        touch One pom.xml; cd out; seq 2001 | xargs touch";
+    let project =
+        project(&["One"], agent).with_variable("AGENTCOORD_SETUP", "mkdir -p scripts/build; touch scripts/build/old");
+
+    run(&project, 0, "change .gitignore build/ target/ out/ node_modules/; team")
+        .assert_mentions(&["app/target/new, scripts/build/new. "]);
+
+    let kept = "cd .git/agentcoord/team/plan/kept/*; find . -type f | LC_ALL=C sort | xargs";
+    assert_eq!(project.sh("repo", kept), "./app/target/new ./scripts/build/new");
+}
+
+#[test]
+fn resolution_that_a_hook_refuses_goes_back_to_its_agent() {
+    let agent = r#"case $turn in
+        1) echo $task > f; until [ -e $TOP/turns-T1 -a -e $TOP/turns-T2 ]; do sleep 0.01; done;;
+        2) echo SECRET > f;;
+        3) grep -q +SECRET $prompt; echo both > f;;
+    esac; say 'DONE: it'"#;
+    let project = project(&["T1", "T2"], agent);
+
+    run(
+        &project,
+        0,
+        "hook pre-commit '! git diff --cached | grep ^+SECRET'; team -j 2",
+    );
+
+    assert_eq!(project.sh("repo", "git show team/plan:f"), "both");
+    assert_eq!(project.sh("repo", "git log team/plan --oneline -G SECRET"), "");
 }
 
 #[test]
@@ -255,7 +288,7 @@ fn ignored_file_stays_uncommitted_if_another_task_stops_ignoring_it() {
             "repo",
             "cd .git/agentcoord/team/plan/kept/*; find . -type f | LC_ALL=C sort | xargs"
         ),
-        "./.env ./build/release, 1.js ./src/build/index.js"
+        "./.env ./build/bundle.js ./build/release, 1.js ./src/build/index.js"
     );
 }
 

@@ -1,6 +1,6 @@
 //! A project's first run: its dependencies, the files that git ignores, and where its worktrees are.
 
-use super::fixture::{landed, project, prompt, run};
+use super::fixture::{landed, project, run};
 use crate::land::fixture::Project;
 
 /// Adds a dependency, and code that needs it.
@@ -23,19 +23,11 @@ fn added_dependency_lands_without_the_environment_that_it_is_installed_in() {
 }
 
 #[test]
-fn without_setup_the_report_and_each_failure_say_that_nothing_was_installed() {
-    let project = project(
-        &["Tax"],
-        &format!("{ADD_DEPENDENCY}; [ $turn = 1 ] && touch bad || rm bad"),
-    );
-    let warning = [
-        "the dependencies weren't installed for the changes to requirements.txt",
-        "`setup",
-        "agentcoord trust",
-    ];
+fn without_setup_a_check_says_that_nothing_was_installed() {
+    let project = project(&["Tax"], ADD_DEPENDENCY);
+    let warning = ["may not match requirements.txt", "`setup", "agentcoord trust"];
 
-    run(&project, 0, "team > /dev/null 2>&1; agentcoord report team/plan").assert_mentions(&warning);
-    assert!(prompt(&project, "Tax").contains("weren't installed for your changes to requirements.txt"));
+    run(&project, 0, "team").assert_mentions(&warning);
 
     let land = "export AGENTCOORD_CHECK='test ! -e app.py || test -e installed'; agentcoord land team/plan";
     run(&project, 8, land).assert_mentions(&warning);
@@ -44,6 +36,35 @@ fn without_setup_the_report_and_each_failure_say_that_nothing_was_installed() {
         0,
         &format!("export AGENTCOORD_SETUP='touch installed'; {land}"),
     );
+}
+
+#[test]
+fn run_stops_for_a_setup_command_instead_of_checking_on_the_wrong_dependencies() {
+    let project = project(&["Tax"], "echo tax > package-lock.json");
+    let files = "put .gitignore node_modules; put package.json {}; change package-lock.json none
+        put node_modules/.package-lock.json; touch -t 202001010000 node_modules/.package-lock.json";
+
+    run(&project, 1, &format!("{files}; team")).assert_mentions(&[r#"setup = "npm ci"#]);
+    assert_eq!(landed(&project), "");
+
+    run(&project, 0, "export AGENTCOORD_SETUP=true; team");
+    assert_eq!(landed(&project), "package-lock.json");
+    assert_eq!(project.count_lines("turns-Tax"), 1);
+}
+
+#[test]
+fn worktree_that_a_killed_run_has_left_loses_its_links() {
+    let agent = "[ $turn = 1 ] && touch bad || { rm bad; mkdir -p data; echo agent > data/db; touch One; }";
+    let check = "if test -e bad && mkdir $TOP/killed; then kill -9 $(cat $TOP/runner); fi; test ! -e bad";
+    let project = project(&["One"], agent).with_check(check);
+    let start = r#"change .gitignore data; put data/db mine; settings 'scratch.link = ["data"]'
+        sh -c 'echo $$ > $TOP/runner; exec agentcoord team PLAN.md --yes -- sh $TOP/agent' || true"#;
+    run(&project, 0, start);
+
+    run(&project, 0, "settings; team");
+
+    assert_eq!(landed(&project), "One");
+    assert_eq!(project.sh("repo", "cat data/db"), "mine");
 }
 
 #[test]
