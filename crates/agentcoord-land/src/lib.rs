@@ -57,6 +57,6 @@ pub use submission::{
     CheckRun, Claim, FailedCheck, Home, LandingFailure, Options, ReviewFailure, Seen, State, Submission, Withdrawal,
     WorkerError,
 };
-pub use submit::{Draft, OpenPullRequest, Plan, Request, TaskChoice, record_claim};
+pub use submit::{Draft, NextClaim, OpenPullRequest, Plan, Request, TaskChoice, record_claim};
 pub use target::{Delivery, Target};
 pub use worker::{LandingWorker, summarize_log, to_landing_result};

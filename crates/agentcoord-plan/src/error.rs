@@ -51,6 +51,14 @@ pub enum PlanError {
     #[error("{file}: `{}` depend on each other; nothing was written", titles.join("` and `"))]
     DependencyCycle { file: String, titles: Vec<String> },
 
+    #[error("{file}: `{title}` has the same ID as the earlier task `{task_title}` ({task_id}); nothing was written")]
+    TakenId {
+        file: String,
+        title: String,
+        task_id: String,
+        task_title: String,
+    },
+
     /// `reasons` only covers the first few of the `count` items.
     #[error("{file}: {count} of its tasks cannot be created; nothing was written")]
     InvalidItems {

@@ -65,8 +65,7 @@ impl Import {
             }
             Content::Tracker(lists) => {
                 tracing::debug!(file, "importing the tasks of another tracker");
-                let items = reader.read_tracker(lists)?;
-                Ok(Self::Plan(reader.build_plan(items, &source.read_all()?)))
+                reader.read_tracker(lists, &source.read_all()?).map(Self::Plan)
             }
             Content::Text(text) => {
                 tracing::debug!(file, "importing Markdown");
@@ -85,8 +84,14 @@ struct PlanReader<'a> {
 }
 
 impl PlanReader<'_> {
-    fn read_tracker(&self, lists: Vec<TaskList>) -> Result<Vec<Item>, PlanError> {
+    fn read_tracker(&self, lists: Vec<TaskList>, text: &[u8]) -> Result<Plan, PlanError> {
         let export = trackers::parse_export(lists, self.phases).map_err(|error| self.invalid_entry(error))?;
+        if export.has_unclear_priorities {
+            return Err(self.invalid_entry(
+                "it's unclear whether low or high numbers come first, so write each priority as P0 (most urgent) to P4, \
+                 or as high, normal or low",
+            ));
+        }
         self.warn(export.warnings);
 
         let mut items = export.items;
@@ -94,7 +99,11 @@ impl PlanReader<'_> {
 
         // Ids leave no room for misunderstanding, so a cycle is a mistake in the file.
         match find_cycles(&items).first() {
-            None => Ok(items),
+            None => {
+                let mut plan = self.build_plan(items, text);
+                plan.may_share_ids = self.path.is_none() && !export.has_unique_ids;
+                Ok(plan)
+            }
             Some(cycle) => {
                 let members = cycle.iter().map(|&index| &items[index]).filter(|item| !item.is_group());
                 Err(PlanError::DependencyCycle {

@@ -1,5 +1,7 @@
 //! An item of a plan, in a form that's independent of the plan's format.
 
+use crate::warning::excerpt;
+
 /// An item of a plan. Each open item gets a task.
 ///
 /// Items refer to each other by their indices in the plan.
@@ -28,6 +30,17 @@ pub(crate) struct Item {
     pub(crate) parts: Vec<usize>,
     /// The phases or steps before it. It waits for these as it does for its parts, unless a dependency says otherwise.
     pub(crate) predecessors: Vec<usize>,
+    /// A group with one of these holds up whatever depends on it, unless an earlier task turns out to have the label.
+    pub(crate) unknown_label: Option<UnknownLabel>,
+}
+
+/// A dependency that looks like the labels of the plan's items, but doesn't identify one.
+#[derive(Clone, Debug)]
+pub struct UnknownLabel {
+    /// The label, as in `T3`.
+    pub text: String,
+    /// Whether the plan's own numbers start after it, so that it probably continues another plan.
+    pub is_earlier: bool,
 }
 
 /// The checkbox in front of an item.
@@ -54,6 +67,8 @@ pub(crate) enum ItemState {
     Started,
     Done,
     Cancelled,
+    /// No longer in the plan, which counts as cancelled. Only its task is left.
+    Deleted,
     /// Postponed. The rest of the plan goes ahead without it.
     Deferred,
     /// Waiting for something outside the plan.
@@ -145,6 +160,7 @@ impl ItemState {
             Self::Started => "in progress",
             Self::Done => "done",
             Self::Cancelled => "cancelled",
+            Self::Deleted => "deleted",
             Self::Deferred => "deferred",
             Self::Blocked => "blocked",
             Self::Undecided => "needs your decision",
@@ -177,6 +193,14 @@ impl Item {
 
     pub(crate) fn is_group(&self) -> bool {
         self.state == ItemState::Group
+    }
+
+    /// Names an item that holds up others, and says why it does.
+    pub(crate) fn describe_obstacle(&self) -> String {
+        match &self.unknown_label {
+            Some(label) => format!("{} (unknown or ambiguous label)", label.text),
+            None => format!("{} ({})", excerpt(&self.title), self.state.name()),
+        }
     }
 
     /// Everything that it waits for, whatever the reason.

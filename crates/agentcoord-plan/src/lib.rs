@@ -47,6 +47,7 @@ pub use self::error::{EncodingError, PlanError};
 pub use self::graph::{Flowchart, GraphProgress, GraphRecords, Node, NodeState, Omitted, TaskGraph};
 pub use self::import::Import;
 pub use self::invalid_entries::{EntryKind, InvalidEntries, InvalidEntry};
+pub use self::item::UnknownLabel;
 pub use self::obstacle::Obstacle;
 pub use self::order::Phases;
 pub use self::report::{Action, PlannedChange, Preview, Report};

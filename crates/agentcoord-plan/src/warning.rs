@@ -86,6 +86,8 @@ pub enum SkipReason {
     UnreadDependency,
     /// The field belongs to our own format, but the file was read as another tool's.
     OwnField,
+    /// The tracker's file has a newer version of the same entry.
+    OlderVersion,
 }
 
 /// How a task differs from its plan. Warnings are reported in this order.
@@ -105,7 +107,7 @@ pub enum Mismatch {
     Suspended,
     /// The task waits for more than its item does, so that others stay within the limit on dependencies.
     Bridged,
-    /// The task is still queued, but its item is gone.
+    /// The item is gone, so its task is cancelled until it comes back.
     Removed,
     /// The item waits for something that its task doesn't. A task's dependencies are fixed when it's created.
     NewDependencies,
@@ -189,6 +191,7 @@ impl SkipReason {
             Self::Cycle => "items that depend on each other",
             Self::UnclearOrder => "dependencies that couldn't be matched to tasks (items are imported without them)",
             Self::PhaseConflict => "the order of the phases where a dependency contradicts it",
+            Self::OlderVersion => "the older versions of entries that appear more than once",
             Self::OtherList => "other lists in the file",
             Self::MissingDependency => "dependencies that don't exist",
             Self::UnreadDependency => "possible dependencies (to make a task wait, list them in `dependencies`)",
@@ -209,7 +212,9 @@ impl Mismatch {
             Self::EditedButStarted => format!("changed in {file}, but an agent has already started or finished them"),
             Self::ClosedButClaimed => format!("not open in {file}, but an agent is working on them"),
             Self::StartedButQueued => format!("in progress in {file}, but any agent can claim their tasks"),
-            Self::CancelledButAwaited => format!("cancelled in {file}, but completed so that later tasks can start"),
+            Self::CancelledButAwaited => {
+                format!("cancelled or deleted in {file}, but completed so that later tasks can start")
+            }
             Self::Suspended => {
                 format!("cancelled for now, because they can't start yet (import {file} again when they can)")
             }
@@ -227,7 +232,7 @@ impl Mismatch {
             Self::ClosedButAbandoned => format!(
                 "closed in {file}, but their tasks failed or were cancelled and still hold up others (run `agentcoord tasks retry` on them, then import again)"
             ),
-            Self::Removed => format!("in the queue, but no longer in {file}"),
+            Self::Removed => format!("cancelled, because they're no longer in {file}"),
             Self::NewDependencies => {
                 format!("already in the queue, so they won't wait for these items as {file} says they should")
             }

@@ -81,7 +81,7 @@ pub(crate) fn is_completed(task: &Task) -> bool {
 
 /// Returns whether a task is unfinished, and is waiting neither for a person nor for any other of `tasks`.
 pub(crate) fn can_make_progress(task: &Task, tasks: &[Task]) -> bool {
-    if task.status.is_final() {
+    if task.status.is_final() || task.facts().is_withheld() {
         return false;
     }
     // A run waits out a pause.

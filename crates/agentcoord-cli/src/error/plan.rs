@@ -28,6 +28,14 @@ impl From<PlanError> for CliError {
             PlanError::TooManyGuessedItems { .. } => {
                 Self::invalid(message).notes(vec!["mark the items that are tasks with `- [ ]`".to_owned()])
             }
+            PlanError::TakenId { title, task_id, .. } => Self::invalid(message)
+                .notes(vec![
+                    "if this is another list, save it to a file, and import that".to_owned(),
+                ])
+                .next(
+                    "if the task has been renamed, first run",
+                    format!("agentcoord tasks edit {task_id} --title {}", shell_quote(&title)),
+                ),
             PlanError::MalformedIssue { .. } => {
                 Self::invalid(message).next("list the issues with all fields", Issues::EXPORT_COMMAND)
             }

@@ -5,7 +5,7 @@
 //! 1. The task that the caller has named.
 //! 2. The task that the branch was started for, which is called its binding.
 //! 3. The task that the branch was submitted for before.
-//! 4. The task that the agent has claimed. If there are several candidates, or the commits were made for an earlier
+//! 4. The task that the agent has claimed. If there are several candidates, or some commits may be for an earlier
 //!    claim, the landing completes no task.
 
 use std::time::UNIX_EPOCH;
@@ -16,7 +16,7 @@ use agentcoord_caller::Caller;
 use agentcoord_git::{CommitId, branch_ref};
 use agentcoord_util::duration::millis;
 
-use super::claim_log::find_earlier_task;
+use super::claim_log::{NextClaim, find_earlier_task};
 use crate::branch::Binding;
 use crate::context::LandContext;
 use crate::error::{LandError, Result};
@@ -270,17 +270,21 @@ impl Candidate<'_> {
         }
     }
 
-    /// Returns whether the branch's work was done before `claim`, for another task that was never submitted.
+    /// Returns whether the branch may have work for a task that came before `claim`. A late fix for that task looks just
+    /// like work on the new one.
     fn is_for_earlier_task(&self, claim: &Task, predecessor: Option<&Predecessor<'_>>) -> Result<bool> {
-        let mut latest = vec![&self.series.tip];
-        // Merging the target into the branch isn't work on a task.
-        let last_change = self.series.commits.iter().rfind(|commit| commit.parents.len() == 1);
-        latest.extend(last_change.map(|commit| &commit.id));
+        let next = NextClaim::find(self.context.invocation.settings(), &claim.key, claim.token);
+        if next.is_some_and(|next| next.branch.as_deref() == Some(self.branch)) {
+            return Ok(true);
+        }
+
+        let mut commits = vec![&self.series.tip];
+        commits.extend(self.series.commits.iter().map(|commit| &commit.id));
         // The commits that follow a failed landing are its fixes, so they're for the same task.
         let failed = predecessor.filter(|one| one.submission.state.is_failed());
-        latest.extend(failed.map(|one| &one.submission.tip));
+        commits.extend(failed.map(|one| &one.submission.tip));
 
-        let earlier = find_earlier_task(self.context.checkout, &claim.key, &latest)?;
+        let earlier = find_earlier_task(self.context.checkout, &claim.key, &commits)?;
         let was_submitted = |key: &str| self.contents.submissions.iter().any(|one| one.is_for(key));
         Ok(earlier.is_some_and(|key| key != claim.key && !was_submitted(&key)))
     }

@@ -15,7 +15,7 @@ mod request;
 mod settings;
 mod trial;
 
-pub use claim_log::record_claim;
+pub use claim_log::{NextClaim, record_claim};
 pub use draft::Draft;
 pub use intent::TaskChoice;
 pub use pull_requests::OpenPullRequest;

@@ -70,7 +70,11 @@ impl<'a> DiffBuilder<'a> {
                     Some(other) => format!("waits for {}", self.name_item(other)),
                     None => state.name().to_owned(),
                 };
-                self.record(Mismatch::Suspended, format!("{name}, {reason}"));
+                if state == ItemState::Deleted {
+                    self.record(Mismatch::Removed, name);
+                } else {
+                    self.record(Mismatch::Suspended, format!("{name}, {reason}"));
+                }
 
                 let reason = Some(format!("{reason} in {} {SUSPENDED_MARK}", excerpt(self.file)));
                 let cancel = CancelTask {
@@ -82,7 +86,7 @@ impl<'a> DiffBuilder<'a> {
             }
             Decision::Resume => vec![Edit::Requeue(RedriveTask::new(key))],
             Decision::Complete => {
-                if state == ItemState::Cancelled {
+                if state != ItemState::Done {
                     self.record(Mismatch::CancelledButAwaited, name);
                 }
 
@@ -190,11 +194,9 @@ impl<'a> DiffBuilder<'a> {
 
     /// Names an item that others wait for, with its state if that's the trouble.
     fn name_item(&self, index: usize) -> String {
-        let title = excerpt(&self.title(index));
-
         match self.items.get(index) {
-            Some(item) if !item.is_open() => format!("{title} ({})", item.state.name()),
-            _ => title,
+            Some(item) if !item.is_open() => item.describe_obstacle(),
+            _ => excerpt(&self.title(index)),
         }
     }
 }

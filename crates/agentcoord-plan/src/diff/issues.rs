@@ -17,7 +17,7 @@ use crate::item::{Item, ItemState};
 use crate::order::{set_aside_cycles, sort_topologically};
 use crate::progress::Progress;
 use crate::reporter::Reporter;
-use crate::warning::{SkipReason, Warning};
+use crate::warning::{Mismatch, SkipReason, Warning};
 
 /// An export of GitHub issues.
 #[derive(Debug)]
@@ -28,15 +28,22 @@ pub struct Issues {
 
 /// An issue number can't refer to two repositories in one workspace.
 #[derive(Debug, thiserror::Error)]
-#[error(
-    "url: this issue is in {given}, but task {task_id} is #{number} in {recorded}; if the repository has moved, \
-     import without url"
-)]
-struct RepositoryConflict {
-    number: u32,
-    task_id: String,
-    given: String,
-    recorded: String,
+enum RepositoryConflict {
+    #[error(
+        "url: this issue is in {given}, but task {task_id} is #{number} in {recorded}; if the repository has moved, \
+         import without url"
+    )]
+    Other {
+        number: u32,
+        task_id: String,
+        given: String,
+        recorded: String,
+    },
+
+    #[error(
+        "title: task {0} has this number but another title; to show that it's the same repository, import with url"
+    )]
+    Unknown(String),
 }
 
 impl Issues {
@@ -59,7 +66,7 @@ impl Issues {
 
         let mut issues: Vec<_> = issues.into_values().collect();
         for (parsed, task) in issues.iter_mut().zip(&tasks) {
-            if let Some(Err(conflict)) = task.as_ref().map(|task| inherit_repository(&mut parsed.issue, task)) {
+            if let Some(Err(conflict)) = task.as_ref().map(|task| inherit_repository(parsed, task)) {
                 invalid.add(parsed.issue.number as usize, conflict);
             }
         }
@@ -70,12 +77,25 @@ impl Issues {
             });
         }
 
-        let items = build_items(&issues, &numbers, &tasks, reporter);
+        let mut items = build_items(&issues, &numbers, &tasks, reporter);
+        let ids = Vec::from_iter(issues.iter().map(|parsed| parsed.task.id.clone()));
+        let mut finished = Vec::new();
+        for (index, pruned) in store.pruned_imports(&ids).await?.into_iter().enumerate() {
+            let is_done = pruned.is_some_and(|task| task.title == issues[index].task.title);
+            if is_done && tasks[index].is_none() && items[index].is_open() {
+                items[index].state = ItemState::Done;
+                finished.push(format!("#{}", numbers[index]));
+            }
+        }
+
         let order = sort_topologically(&items);
         let records: Vec<_> = tasks.iter().map(Option::as_ref).collect();
         let schedule = schedule(&items, &order, load_slots(store, &records).await?);
 
         let mut builder = DiffBuilder::new(&self.file, &items, &schedule);
+        for name in finished {
+            builder.record(Mismatch::OpenButFinished, name);
+        }
         for index in order {
             let (Some(parsed), Some(task)) = (issues.get(index), &tasks[index]) else {
                 continue;
@@ -150,8 +170,17 @@ fn build_items(
     items
 }
 
-/// Gives the issue the repository that an earlier import recorded, unless it names a different one.
-fn inherit_repository(issue: &mut Issue, task: &Keyed<TaskRecord>) -> Result<(), RepositoryConflict> {
+/// Gives the issue the repository that an earlier import recorded, unless it may be from a different one.
+fn inherit_repository(parsed: &mut ParsedIssue, task: &Keyed<TaskRecord>) -> Result<(), RepositoryConflict> {
+    let issue = &mut parsed.issue;
+    let is_unchanged = task
+        .issue
+        .as_ref()
+        .is_some_and(|earlier| earlier.digest == issue.digest);
+    if issue.repository.is_none() && !is_unchanged && parsed.task.title != task.title {
+        return Err(RepositoryConflict::Unknown(task.key.clone()));
+    }
+
     let Some(recorded) = task.issue.as_ref().and_then(|issue| issue.repository.as_ref()) else {
         return Ok(());
     };
@@ -161,7 +190,7 @@ fn inherit_repository(issue: &mut Issue, task: &Keyed<TaskRecord>) -> Result<(),
         return Ok(());
     }
 
-    Err(RepositoryConflict {
+    Err(RepositoryConflict::Other {
         number: issue.number,
         task_id: task.key.clone(),
         given: given.clone(),

@@ -3,6 +3,7 @@
 //! Both are lists of items. Their tasks are read from the [`queue`], the [`schedule`] decides what happens to each, and
 //! the [`builder`] turns that into [`changes`].
 
+mod absent;
 mod builder;
 mod changes;
 mod graph;

@@ -6,19 +6,20 @@
 use agentcoord::backend::Store;
 use agentcoord::core::task::NewTask;
 
+use super::absent::add_absent_items;
 use super::builder::DiffBuilder;
 use super::changes::{Diff, Edit};
 use super::queue::{Slot, load_slots};
 use super::schedule::{Decision, Schedule, schedule};
 use crate::error::PlanError;
 use crate::formats::backlog;
-use crate::item::{Item, ItemState, Wording};
-use crate::matching::{ImportedTask, Matches, find_imported_tasks};
+use crate::item::{Item, ItemState, UnknownLabel, Wording};
+use crate::matching::{ImportedTask, find_imported_tasks};
 use crate::order::sort_topologically;
 use crate::progress::Progress;
 use crate::reporter::Reporter;
 use crate::touches::find_touched_paths;
-use crate::warning::{Mismatch, SkipReason, Warning};
+use crate::warning::{Mismatch, SkipReason, Warning, excerpt};
 
 /// Starts the last line of a task's description, which says where its item is.
 pub(crate) const ORIGIN_PREFIX: &str = "From ";
@@ -32,6 +33,8 @@ pub struct Plan {
     file: String,
     /// None of them wait for each other in a cycle.
     items: Vec<Item>,
+    /// Whether an unrelated list may have been imported with the same key and the same ids.
+    pub(crate) may_share_ids: bool,
 }
 
 impl Plan {
@@ -41,7 +44,12 @@ impl Plan {
             item.touches = find_touched_paths(item);
         }
         append_origins(&mut items, path);
-        Self { key, file, items }
+        Self {
+            key,
+            file,
+            items,
+            may_share_ids: false,
+        }
     }
 
     pub(crate) fn key(&self) -> &str {
@@ -69,13 +77,15 @@ impl Plan {
     }
 
     /// Returns, for each item, the open items that it waits for, or else one without a task that holds it up.
-    pub(crate) fn find_order(&self) -> Vec<Result<Vec<usize>, usize>> {
-        let count = self.items.len();
-        let schedule = schedule(
-            &self.items,
-            &sort_topologically(&self.items),
-            vec![Slot::default(); count],
-        );
+    /// `is_done` says whether an unknown label stands for finished work.
+    pub(crate) fn find_order(&self, is_done: &dyn Fn(&UnknownLabel) -> bool) -> Vec<Result<Vec<usize>, usize>> {
+        let mut items = self.items.clone();
+        for item in &mut items {
+            item.unknown_label.take_if(|label| is_done(label));
+        }
+
+        let count = items.len();
+        let schedule = schedule(&items, &sort_topologically(&items), vec![Slot::default(); count]);
         let slots = &schedule.graph.slots;
 
         let mut order = Vec::with_capacity(count);
@@ -90,7 +100,11 @@ impl Plan {
 
     /// Works out which tasks have to be created, updated or closed, and warns about differences that will remain.
     pub async fn diff(mut self, store: &Store, reporter: &dyn Reporter) -> Result<Diff, PlanError> {
-        let (Matches { by_item, orphans }, mut ids) = find_imported_tasks(store, &self.key, &self.items).await?;
+        let (matches, mut ids) = find_imported_tasks(store, &self.key, &self.items).await?;
+        let by_item = add_absent_items(store, &mut self.items, matches).await?;
+        if self.may_share_ids {
+            self.ensure_same_titles(&by_item)?;
+        }
         let doubtful = reopen_doubtful_items(&mut self.items, &by_item);
         let items = &self.items;
 
@@ -108,6 +122,9 @@ impl Plan {
             let item = &items[index];
 
             let mut edits = Vec::from_iter(sync_content(item, task, &mut builder));
+            if item.state == ItemState::Deleted && schedule.decisions[index] == Decision::Complete {
+                edits.extend(task.build_edit(&describe_deletion(item)).map(Edit::Update));
+            }
             edits.extend(builder.follow_decision(index, &task.record));
 
             // An open item is reported even if its task stays as it is.
@@ -123,13 +140,33 @@ impl Plan {
             task
         });
 
-        for task in orphans.iter().filter(|task| task.progress() == Progress::Queued) {
-            builder.record(Mismatch::Removed, task.to_string());
-        }
-
         report_items_without_tasks(items, &by_item, &schedule, &mut builder, reporter);
 
         builder.finish(store, reporter).await
+    }
+
+    /// Fails if an item has the id of a task with another title, which may come from another list.
+    fn ensure_same_titles(&self, tasks: &[Option<ImportedTask>]) -> Result<(), PlanError> {
+        for (item, task) in self.items.iter().zip(tasks) {
+            if let Some(task) = task.as_ref().filter(|task| !task.is_pruned && !task.has_title_of(item)) {
+                return Err(PlanError::TakenId {
+                    file: self.file.clone(),
+                    title: item.title.clone(),
+                    task_id: task.record.key.clone(),
+                    task_title: task.record.title.clone(),
+                });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Describes a task that's only completed to release others. With its own text, it would pass for its item's work if
+/// that came back.
+fn describe_deletion(item: &Item) -> Item {
+    Item {
+        description: Some("This was deleted from its plan before it was done.".to_owned()),
+        ..Item::titled(&format!("Deleted: {}", excerpt(&item.title)))
     }
 }
 

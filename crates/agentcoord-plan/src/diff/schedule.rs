@@ -86,7 +86,7 @@ pub(super) fn schedule(items: &[Item], order: &[usize], slots: Vec<Slot>) -> Sch
 
 /// Returns, for each slot, whether a task waits for it. Tasks whose items are done or cancelled don't count.
 fn find_awaited(items: &[Item], slots: &[Slot]) -> Vec<bool> {
-    let is_closed = |item: &Item| matches!(item.state, ItemState::Done | ItemState::Cancelled);
+    let is_closed = |item: &Item| matches!(item.state, ItemState::Done | ItemState::Cancelled | ItemState::Deleted);
     let mut is_awaited = vec![false; slots.len()];
 
     for (index, slot) in slots.iter().enumerate() {
@@ -125,10 +125,13 @@ impl Scheduler<'_> {
             let decision = match item.state {
                 ItemState::Done if is_queued || is_awaited => Decision::Complete,
                 // Its parent or the next phase can go ahead without it, but only a completed task releases them.
-                ItemState::Cancelled if is_awaited && !needed.contains(&index) => Decision::Complete,
+                ItemState::Cancelled | ItemState::Deleted if is_awaited && !needed.contains(&index) => {
+                    Decision::Complete
+                }
                 ItemState::Cancelled | ItemState::Deferred | ItemState::Blocked | ItemState::Undecided if is_queued => {
                     Decision::Suspend(None)
                 }
+                ItemState::Deleted if is_queued => Decision::Suspend(None),
                 _ => Decision::Keep,
             };
 
@@ -169,6 +172,9 @@ impl Scheduler<'_> {
 
     fn add_group(&mut self, index: usize) {
         let mut wait = self.wait_for_prerequisites(index);
+        if self.items[index].unknown_label.is_some() {
+            wait.obstacle = Some(index);
+        }
         self.schedule.graph.drop_redundant(&mut wait.slots);
         self.group_waits[index] = wait;
     }

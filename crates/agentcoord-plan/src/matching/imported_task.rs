@@ -30,6 +30,8 @@ pub(crate) struct ImportedTask {
     pub(crate) record: Keyed<TaskRecord>,
     /// Its item, as the last import saw it.
     pub(super) fingerprint: Fingerprint,
+    /// Whether it's gone from the queue, which only remembers that it was completed.
+    pub(crate) is_pruned: bool,
 }
 
 impl From<Keyed<TaskRecord>> for ImportedTask {
@@ -37,6 +39,7 @@ impl From<Keyed<TaskRecord>> for ImportedTask {
         Self {
             fingerprint: record.facts().fingerprint(),
             record,
+            is_pruned: false,
         }
     }
 }
@@ -54,6 +57,11 @@ impl ImportedTask {
     /// Whether the item has the same title and description as when an import last created or updated this task.
     pub(crate) fn has_text_of(&self, item: &Item) -> bool {
         self.fingerprint.text_hash == hash_text(item)
+    }
+
+    /// Whether the item has this task's title, or had it until a person renamed the task.
+    pub(crate) fn has_title_of(&self, item: &Item) -> bool {
+        self.record.title == item.title || self.has_text_of(item)
     }
 
     /// Builds the request that passes on what has changed in the item since the last import, if anything has. Whatever

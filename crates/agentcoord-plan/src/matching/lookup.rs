@@ -3,6 +3,7 @@
 use agentcoord::backend::Store;
 use agentcoord::core::boxed;
 use agentcoord::core::ids::{Id, IdPrefix};
+use futures_util::future::try_join;
 
 use super::identity::{IdAllocator, derive_numbered_task_id, derive_task_id, hash_context};
 use super::imported_task::ImportedTask;
@@ -58,7 +59,7 @@ async fn match_retitled_tasks(store: &Store, items: &[Item], matches: &mut Match
     for orphan in (0..matches.orphans.len()).rev().take(MAX_RETITLED_TASKS) {
         let task = &matches.orphans[orphan];
         let is_neighbour = |context: &String| *context == task.fingerprint.context_hash;
-        if !unmatched.iter().any(|(_, context)| is_neighbour(context)) {
+        if task.is_pruned || !unmatched.iter().any(|(_, context)| is_neighbour(context)) {
             continue;
         }
 
@@ -92,12 +93,14 @@ async fn load_tasks_by_item_id(
 
     let mut records = Vec::with_capacity(task_ids.len());
     for batch in task_ids.chunks(LOOKUP_BATCH_TASKS) {
-        records.extend(store.tasks_of(batch).await?);
+        records.extend(load_tasks(store, batch).await?);
     }
 
+    // A tracker that has started again from 1 has new work under the ids of tasks that are long gone.
+    let is_for = |task: &ImportedTask, item: &Item| !task.is_pruned || !item.is_open() || task.has_title_of(item);
     let mut records = records.into_iter();
     let tasks = items.iter().map(|item| match item.id {
-        Some(_) => records.next().flatten().map(ImportedTask::from),
+        Some(_) => records.next().flatten().filter(|task| is_for(task, item)),
         None => None,
     });
     Ok(tasks.collect())
@@ -110,17 +113,29 @@ async fn load_numbered_tasks(store: &Store, plan_key: &str, item_count: usize) -
         let task_ids: Vec<Id> = (first..first + LOOKUP_BATCH_TASKS)
             .map(|number| derive_numbered_task_id(plan_key, number))
             .collect();
-        let records = store.tasks_of(&task_ids).await?;
+        let records = load_tasks(store, &task_ids).await?;
 
         match records.iter().rposition(Option::is_some) {
             Some(last) => numbered.next_number = first + last + 1,
-            // Finished tasks are eventually deleted, so an empty batch within the plan's length may just be a gap.
+            // Some tasks leave no trace when they're deleted, so an empty batch within the plan's length may just be a gap.
             None if first < item_count => {}
             None => break,
         }
-        numbered
-            .tasks
-            .extend(records.into_iter().flatten().map(ImportedTask::from));
+        numbered.tasks.extend(records.into_iter().flatten());
     }
     Ok(numbered)
+}
+
+/// Looks up tasks by their ids, including the completed ones that have been pruned.
+async fn load_tasks(store: &Store, ids: &[Id]) -> agentcoord::Result<Vec<Option<ImportedTask>>> {
+    let (stored, pruned) = try_join(store.tasks_of(ids), store.pruned_imports(ids)).await?;
+
+    let tasks = stored.into_iter().zip(pruned).map(|(stored, pruned)| {
+        let is_pruned = stored.is_none();
+        Some(ImportedTask {
+            is_pruned,
+            ..stored.or(pruned)?.into()
+        })
+    });
+    Ok(tasks.collect())
 }

@@ -25,7 +25,8 @@ pub(super) fn match_by_text(
     matched_by_id: Vec<Option<ImportedTask>>,
     candidates: Vec<ImportedTask>,
 ) -> Matches {
-    let queued_count = candidates.iter().filter(|task| task.is_waiting()).count();
+    let is_queued = |task: &&ImportedTask| task.progress() == Progress::Queued;
+    let queued_count = candidates.iter().filter(is_queued).count();
     let mut matcher = TaskMatcher {
         items,
         matched: matched_by_id,
@@ -46,12 +47,7 @@ pub(super) fn match_by_text(
 
     // If most of the queued tasks have lost their items, the file now holds a different plan, and items that merely
     // resemble the old ones are new.
-    let matched_count = matches
-        .by_item
-        .iter()
-        .flatten()
-        .filter(|task| task.is_waiting())
-        .count();
+    let matched_count = matches.by_item.iter().flatten().filter(is_queued).count();
     if matched_count * 2 < queued_count {
         tracing::debug!(
             matched_count,
@@ -133,7 +129,9 @@ impl TaskMatcher<'_> {
 
     /// Matches each item with the most similar title in the same context.
     fn match_edited_titles(&mut self) {
-        let mut by_context = self.group_candidates(|task| Some(task.fingerprint.context_hash.clone()));
+        // Pruned tasks pile up, so one of them would eventually resemble any title.
+        let mut by_context =
+            self.group_candidates(|task| (!task.is_pruned).then(|| task.fingerprint.context_hash.clone()));
 
         for index in self.unmatched_indices() {
             let item = &self.items[index];
@@ -220,6 +218,7 @@ mod tests {
                 },
             },
             fingerprint: fingerprint_item(item),
+            is_pruned: false,
         }
     }
 

@@ -10,7 +10,7 @@ use std::path::Path;
 use agentcoord_util::digest::short_digest;
 
 use super::part::{Part, PartKey, Passage};
-use crate::diff::describe_excerpt;
+use crate::diff::{Plan, describe_excerpt};
 use crate::error::PlanError;
 use crate::formats::markdown::{Line, read_lines, tick_lines, untick_lines};
 use crate::import::Import;
@@ -26,7 +26,8 @@ pub struct PlanFile {
     pub(super) path: String,
     pub(super) text: Vec<String>,
     pub(super) lines: Vec<Line>,
-    /// What the importer makes of it. That's nothing if it can't read the file.
+    /// What the importer makes of it, if it can read the file.
+    pub(super) plan: Option<Plan>,
     pub(super) items: Vec<Part>,
     item_by_key: HashMap<PartKey, usize>,
     /// The words of all lines, joined together. For the lines `- [ ] Add a` and `reader`, that's `Addareader`.
@@ -58,6 +59,7 @@ impl PlanFile {
             digest: short_digest([&words]),
             path: path.to_owned(),
             text: text.lines().map(str::to_owned).collect(),
+            plan: None,
             items: Vec::new(),
             item_by_key: HashMap::new(),
             lines,
@@ -67,7 +69,8 @@ impl PlanFile {
         };
         let source = Source::from_reader(path, &file.bytes[..])?;
         if let Ok(Import::Plan(plan)) = Import::read(source, Some(path), phases, &()) {
-            file.items = file.list_items(&plan);
+            file.plan = Some(plan);
+            file.items = file.list_items(&|_| false);
             file.item_by_key = file.items.iter().map(|item| item.key.clone()).zip(0..).collect();
         }
         Ok(file)
@@ -95,6 +98,32 @@ impl PlanFile {
         let find = |passage: &Passage| self.search(&passage.digest, passage.bytes).nth(passage.twins);
         let ranges: Option<Vec<_>> = known.passages.iter().map(find).collect();
         Some(self.fill_in(known.clone(), &ranges?))
+    }
+
+    /// Returns whether this version deletes, rewords or sets aside a part of an `old` one. Moving it doesn't count, and
+    /// neither does adding lines to it.
+    #[must_use]
+    pub fn withdraws(&self, part: &Part, old: &Self) -> bool {
+        let Some(part) = old.find(part) else { return false };
+
+        // A plan can repeat a title or a line, so both are counted.
+        let count_set_aside = |file: &Self, title: &str| {
+            let is_set_aside = |item: &&Part| item.left_out.as_ref().is_some_and(|one| !one.is_required);
+            file.items
+                .iter()
+                .filter(is_set_aside)
+                .filter(|item| item.title == title)
+                .count()
+        };
+        let mut own_items = old.items.iter().filter(|item| part.covers(item));
+        if own_items.any(|item| count_set_aside(self, &item.title) > count_set_aside(old, &item.title)) {
+            return true;
+        }
+
+        let count = |file: &Self, words: &str| file.lines.iter().filter(|line| line.words == words).count();
+        let is_lost = |words: &str| !words.is_empty() && count(self, words) < count(old, words);
+        let has_lost_text = part.lines.is_empty() || part.lines.iter().any(|&index| is_lost(old.words_of(index)));
+        has_lost_text && self.find(&part).is_none()
     }
 
     /// Ticks the open checkboxes of the parts that are here. Returns the new content, unless that would be the same.

@@ -9,18 +9,26 @@ use super::part::{LeftOut, Part, PartKey, TrackedPart};
 use crate::diff::{Plan, desired_task};
 use crate::error::PlanError;
 use crate::invalid_entries::MAX_LISTED_PROBLEMS;
-use crate::item::{Item, ItemState};
+use crate::item::{Item, ItemState, UnknownLabel};
 use crate::validation::seal_and_validate;
 
 impl PlanFile {
     /// Returns the tasks among `kept` that an agent has chosen, and the importer's items for the rest of the plan.
-    pub fn split_literally(&self, mut kept: Vec<Part>) -> Result<Vec<Part>, PlanError> {
+    /// `is_done` says whether a label that the plan lacks stands for finished work.
+    pub fn split_literally(
+        &self,
+        mut kept: Vec<Part>,
+        is_done: &dyn Fn(&UnknownLabel) -> bool,
+    ) -> Result<Vec<Part>, PlanError> {
         kept.retain(|part| part.is_from_agent() && part.left_out.is_none());
         let find_owner = |item: &Part| kept.iter().find(|part| part.covers(item));
 
         let mut parts = kept.clone();
-        for item in self.items.iter().filter(|item| find_owner(item).is_none()) {
-            let mut item = item.clone();
+        for mut item in self
+            .list_items(is_done)
+            .into_iter()
+            .filter(|item| find_owner(item).is_none())
+        {
             // If it waits for an item that a kept task covers, it has to wait for that task instead.
             for key in &mut item.after {
                 if let Some(owner) = self.find_item(key).and_then(find_owner) {
@@ -56,7 +64,9 @@ impl PlanFile {
 
     /// Keeps an import of this same file from queuing the items that a run has queued. Returns how many those are.
     pub fn leave_alone(&self, plan: &mut Plan, tracked: &[TrackedPart]) -> usize {
-        let queued = tracked.iter().filter(|one| one.is_in_queue);
+        let queued = tracked
+            .iter()
+            .filter(|one| one.is_in_queue || (one.is_done && one.obstacle.is_none()));
         let found: Vec<(Part, bool)> = queued
             .filter_map(|one| Some((self.find(&one.part)?, one.is_done)))
             .collect();
@@ -74,12 +84,13 @@ impl PlanFile {
     }
 
     /// Makes a part of each of the importer's items, apart from groups.
-    pub(super) fn list_items(&self, plan: &Plan) -> Vec<Part> {
+    pub(super) fn list_items(&self, is_done: &dyn Fn(&UnknownLabel) -> bool) -> Vec<Part> {
+        let Some(plan) = &self.plan else { return Vec::new() };
         let items = plan.items();
         let keys = self.derive_keys(items);
 
         let mut parts = Vec::new();
-        for (index, order) in plan.find_order().into_iter().enumerate() {
+        for (index, order) in plan.find_order(is_done).into_iter().enumerate() {
             let item = &items[index];
             if item.is_group() {
                 continue;
@@ -138,7 +149,7 @@ impl PlanFile {
             .checkbox
             .is_some_and(|checkbox| self.lines[checkbox.line - 1].is_open);
         let (reason, is_required) = match item.state {
-            ItemState::Cancelled | ItemState::Deferred => (item.state.name(), false),
+            ItemState::Cancelled | ItemState::Deleted | ItemState::Deferred => (item.state.name(), false),
             ItemState::Blocked => (item.state.name(), has_open_box),
             ItemState::Undecided => ("replace it in the plan with your decision", true),
             ItemState::Unknown if has_open_box => ("it's part of a cycle of dependencies", true),
@@ -158,7 +169,7 @@ impl PlanFile {
 /// Says why an item is left out when it waits for `obstacle`, which has no task.
 fn explain_obstacle(obstacle: &Item) -> LeftOut {
     LeftOut {
-        reason: format!("it waits for {} ({})", obstacle.title, obstacle.state.name()),
+        reason: format!("it waits for {}", obstacle.describe_obstacle()),
         is_required: true,
         is_deferred: false,
     }

@@ -1,5 +1,7 @@
 //! Tests whole imports, from the text of a plan to the tasks in a queue.
 
+mod absences;
+mod ambiguity;
 mod fuzz;
 mod graph;
 mod queue;

@@ -16,12 +16,12 @@ async fn the_queue_follows_an_edited_plan() {
     assert_eq!(workspace.import(plan).await, [4, 0, 0, 0]);
 
     let edited = "- [x] Add a reader\n- [ ] Fix the login\n- [ ] Write the docs\n- [ ] Release version 2 today\n";
-    assert_eq!(workspace.import(edited).await, [1, 1, 1, 1]);
+    assert_eq!(workspace.import(edited).await, [1, 1, 2, 1]);
     assert!(
         workspace
             .notes
             .take()
-            .starts_with("in the queue, but no longer in plan: Drop the cache (")
+            .starts_with("cancelled, because they're no longer in plan: Drop the cache (")
     );
 }
 
@@ -179,7 +179,7 @@ async fn a_cancelled_item_does_not_hold_up_the_next_phase() {
 
     workspace.import(&plan.replace("[ ] a", "[ ] ~~a~~")).await;
     assert_eq!(workspace.claimable().await, ["b"]);
-    assert!(workspace.notes.take().contains("cancelled in plan, but completed"));
+    assert!(workspace.notes.take().contains("in plan, but completed"));
 }
 
 fn large_phase() -> String {
@@ -260,19 +260,6 @@ async fn tags_and_priority_follow_their_item_and_other_edits_stay() {
     assert_eq!(workspace.import(&plan("high", "web")).await, [0, 1, 0, 0]);
     let task = workspace.task("mine").await;
     assert_eq!((task.priority, task.record.tags), (2, vec!["web".to_owned()]));
-}
-
-#[tokio::test]
-async fn an_open_item_whose_task_was_pruned_gets_a_new_one() {
-    for text in ["- [ ] a", r#"[{"number": 7, "title": "a"}]"#] {
-        let workspace = Workspace::new().await;
-
-        for _ in 0..3 {
-            assert_eq!(workspace.import(text).await, [1, 0, 0, 0], "{text}");
-            workspace.complete("a").await;
-            workspace.prune().await;
-        }
-    }
 }
 
 #[tokio::test]

@@ -122,6 +122,52 @@ async fn statements_are_followed_or_reported() {
 }
 
 #[tokio::test]
+async fn an_unknown_label_in_the_plans_own_style_holds_its_item() {
+    let cases = [
+        (
+            "- [ ] T1 a (depends on T3)\n- [ ] T2 b",
+            "T2 b",
+            "waits for T3 (unknown",
+        ),
+        (
+            "- [ ] T1 a\n- [ ] T2 b (after T1, T9)\n  - [ ] c\n- [ ] T3 d (after T2)",
+            "T1 a",
+            "c waits for T9",
+        ),
+        ("- [ ] 1.1 a\n- [ ] 1.2 b\n  Depends on 1.7", "1.1 a", "waits for 1.7"),
+        ("1. [ ] a\n2. [ ] b\n   Depends on task 7", "a", "b waits for T7"),
+        (
+            "- [ ] T1 a\n- [ ] T2 b\n\n| Task | Depends on |\n|---|---|\n| T2 | T7 |",
+            "T1 a",
+            "T2 b waits",
+        ),
+        // These aren't mistakes.
+        (
+            "- [ ] T1 a\n- [ ] T3 b\n- [ ] T4 c\n  Depends on T1-T3",
+            "T1 a; T3 b; T4 c < T1 a, T3 b",
+            UNCLEAR,
+        ),
+        (
+            "- [ ] T1 a (depends on the design)",
+            "T1 a (depends on the design)",
+            UNCLEAR,
+        ),
+        ("- [ ] T1 a (depends on #12)", "T1 a (depends on #12)", UNCLEAR),
+        ("- [ ] T1 a (requires S3)", "T1 a (requires S3)", ""),
+        ("- [ ] T1 a\n  Blocks: T9", "T1 a", UNCLEAR),
+        ("- [ ] IPv4 a\n- [ ] b (after IPv6)", "IPv4 a; b (after IPv6)", ""),
+        ("1. [ ] a\n2. [ ] b\n   Depends on 3 reviews", "a; b", UNCLEAR),
+        ("## Phase 2\nDepends on: Phase 1\n- [ ] T1 a", "T1 a", UNCLEAR),
+        (
+            "### Story 2.1: a\n### Story 2.2: b\nDepends on: Story 1.3",
+            "a; b",
+            UNCLEAR,
+        ),
+    ];
+    check(Phases::InOrder, &cases).await;
+}
+
+#[tokio::test]
 async fn phases_waves_and_steps_follow_one_another() {
     let cases = [
         (
@@ -237,7 +283,7 @@ async fn only_open_items_get_tasks_and_nothing_overtakes_the_others() {
     let cases = [
         ("[ ] a\n[x] b", "a", ""),
         ("- [ ] a\n\u{1b}[1;32m- [ ] b\u{1b}[0m", "a; b", ""),
-        (r#"[{"id": 1, "title": "a", "priority": 1.0}]"#, "a", ""),
+        (r#"[{"id": 1, "title": "a", "priority": 0.0}]"#, "a", ""),
         (
             "- [ ] a (deferred)\n- [ ] b — Cancelled\n- [ ] c",
             "c",
@@ -336,7 +382,7 @@ async fn trackers_keep_their_order_and_their_states() {
         ),
         (
             r#"[{"id": 1, "title": "c", "priority": 9}, {"id": 2, "title": "b", "priority": 5.0},
-                {"id": 3, "title": "a", "priority": 4}]"#,
+                {"id": 3, "title": "a", "priority": 0}]"#,
             "a; b; c",
             "",
         ),

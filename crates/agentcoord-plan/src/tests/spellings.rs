@@ -72,8 +72,8 @@ async fn every_spelling_of_a_table_is_refused() {
 
 #[tokio::test]
 async fn a_priority_means_the_same_with_or_without_quotes() {
-    let beads = r#"{"id": "bd-1", "title": "Ship", "status": "open", "priority": N}"#;
-    let ralph = r#"{"userStories": [{"id": "US-1", "title": "Ship", "priority": N}]}"#;
+    let beads = r#"{"id": "bd-1", "title": "Ship", "status": "open", "issue_type": "task", "priority": N}"#;
+    let ralph = r#"{"userStories": [{"id": "US-1", "title": "Ship", "passes": false, "priority": N}]}"#;
     let backlog = "---\nid: task-1\ntitle: Ship\nstatus: To Do\npriority: N\ndependencies: []\n---\n";
     let own = r#"{"title": "Ship", "priority": N}"#;
     let cases = [

@@ -19,6 +19,7 @@ use crate::import::Import;
 use crate::item::Item;
 use crate::order::Phases;
 use crate::report::Report;
+use crate::source::Source;
 use crate::stream::TaskIds;
 
 pub(super) struct Workspace {
@@ -94,6 +95,13 @@ impl Workspace {
     pub(super) async fn import(&self, text: &str) -> [usize; 4] {
         let report = self.try_import(text).await.expect("an import");
         [report.created, report.updated, report.closed, report.duplicates]
+    }
+
+    /// Imports `text` from another file, or from stdin if there's no `path`.
+    pub(super) async fn import_from(&self, path: Option<&str>, text: &str) -> Result<Report, PlanError> {
+        let source = Source::from_reader("stdin", text.as_bytes())?;
+        let import = Import::read(source, path, self.phases, &self.notes)?;
+        self.diff(import).await?.apply(&self.connection, &person()).await
     }
 
     /// Imports open items without reading anything into their titles, as earlier releases did.

@@ -193,7 +193,12 @@ impl Ticks {
         }
 
         // These tasks no longer match any item.
-        for task in matches.orphans.iter().filter(is_completed) {
+        for task in matches
+            .orphans
+            .iter()
+            .filter(is_completed)
+            .filter(|task| !task.is_pruned)
+        {
             // People move the items that they tick to a section such as "Done".
             let title = task.record.title.as_str();
             if ticked_titles.contains(title) && !unticked_titles.contains(title) {

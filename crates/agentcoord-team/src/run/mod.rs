@@ -207,11 +207,8 @@ impl Run {
     }
 
     pub(crate) fn is_over_budget(&self) -> bool {
-        let spent = self.team.cost.lock().dollars;
-        match (spent, self.team.options.limits.cost) {
-            (Some(spent), Some(budget)) => spent >= budget,
-            _ => false,
-        }
+        let spent = self.team.cost.lock().dollars.unwrap_or_default();
+        self.team.options.limits.cost.is_some_and(|budget| spent >= budget)
     }
 
     pub(crate) async fn open_seat_session(&self, name: &str) -> Result<CoordinationClient> {

@@ -14,7 +14,7 @@ use crate::event::Stop;
 use crate::job::{Job, Next, State, Turn};
 use crate::marks::Mark;
 use crate::run::crew::Crew;
-use crate::run::questions::{list_questions, until_answered};
+use crate::run::questions::{MAX_WAIT, list_questions, until_answered};
 use crate::run::waits::until_others_are_done;
 use crate::run::{RETRY_DELAY, Release, Run, pause_after};
 use crate::runner::workload::Workload;
@@ -166,6 +166,15 @@ impl<'scope, 'run> Seat<'scope, 'run> {
         let is_submitted = record.progress.state == State::Ready && record.is_for(detail);
         if !is_submitted && run.complete_if_landed(&task.into(), &mark, &target).await? {
             return Ok(Readiness::NotReady(Release::Requeue));
+        }
+
+        if run.is_withdrawn(&mark) {
+            let note = "its item has left the plan".to_owned();
+            return Ok(Readiness::NotReady(Release::Snooze(
+                MAX_WAIT,
+                note,
+                TaskReason::Withheld,
+            )));
         }
 
         let questions = list_questions(run, &mark).await?;

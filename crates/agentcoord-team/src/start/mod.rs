@@ -161,7 +161,11 @@ impl LockedTeam {
         }
     }
 
-    fn into_run(self, baseline: Baseline, presence: Option<(FileLock, CoordinationClient)>) -> StartedRun {
+    fn into_run(mut self, baseline: Baseline, presence: Option<(FileLock, CoordinationClient)>) -> StartedRun {
+        // This start only gets what the earlier ones have left.
+        if let (Some(budget), Some(spent)) = (&mut self.team.options.limits.cost, &baseline.record.cost) {
+            *budget -= spent.dollars.unwrap_or_default();
+        }
         StartedRun {
             team: self.team,
             baseline,

@@ -7,6 +7,7 @@ use agentcoord::backend::state_file::{self, DurableFile};
 use agentcoord_land::LandContext;
 use agentcoord_plan::{
     AgentSplit, EarlierRun, EarlierTask, LeftOut, MAX_SPLIT_BYTES, Part, PartKey, PlanFile, Ruling, Standing,
+    TaskLabel, UnknownLabel,
 };
 use agentcoord_util::digest::short_digest;
 use agentcoord_util::duration::{millis, now_millis};
@@ -112,8 +113,9 @@ impl Team {
     pub(super) fn divide(&self, file: &PlanFile, survey: &Survey) -> Result<Division> {
         let old = &survey.record;
         let kept = self.list_kept(file, old);
+        let is_done = |label: &UnknownLabel| has_finished(old, label, !kept.is_empty());
         if !self.splits_with_agent() {
-            let mut parts = file.split_literally(kept.clone()).map_err(TeamError::Plan)?;
+            let mut parts = file.split_literally(kept.clone(), &is_done).map_err(TeamError::Plan)?;
             // The importer only sees checkboxes. If an agent split the plan before, new prose may be work too.
             if kept.iter().any(Part::is_from_agent) && file.has_new_text(&[&parts[..], &kept].concat(), &old.rest) {
                 parts.push(leave_out_new_text());
@@ -137,7 +139,7 @@ impl Team {
 
         // This is only a preview, so the importer's errors don't matter: the agent may make sense of what it can't.
         Ok(Division {
-            parts: file.split_literally(kept.clone()).unwrap_or(kept),
+            parts: file.split_literally(kept.clone(), &is_done).unwrap_or(kept),
             rulings: BTreeMap::new(),
             is_provisional: true,
         })
@@ -304,4 +306,19 @@ fn leave_out_new_text() -> Part {
         is_deferred: false,
     });
     part
+}
+
+/// Returns whether a label that's missing from the plan belongs to a finished task. Each plan counts from `T1` again, so
+/// another plan's tasks only count if this one continues its numbers.
+fn has_finished(record: &RunRecord, unknown: &UnknownLabel, is_same_plan: bool) -> bool {
+    let Some(label) = TaskLabel::parse(&unknown.text) else {
+        return false;
+    };
+    let is_meant = |entry: &Entry| entry.is_done() && label.starts(&entry.part.title);
+
+    if unknown.is_earlier {
+        record.list_all().any(is_meant)
+    } else {
+        is_same_plan && record.list_items().any(is_meant)
+    }
 }

@@ -191,7 +191,9 @@ impl RunState {
         Some(match self.stopped.as_ref()? {
             Stop::Interrupted => "The run was interrupted.".to_owned(),
             Stop::Deadline => "The run has reached its deadline.".to_owned(),
-            Stop::CostCap => "The run has reached its cost cap.".to_owned(),
+            Stop::CostCap => {
+                "The run has reached its cost cap, so it needs a higher --max-cost to continue.".to_owned()
+            }
             Stop::NoAgents => "None of the agents can work.".to_owned(),
             Stop::Outage(why) => format!("The run can't continue: {}", redact::secrets(why)),
         })

@@ -20,7 +20,7 @@ use agentcoord::core::agent::Agent;
 use agentcoord::monitoring::location::AgentLocation;
 use agentcoord_caller::variables::{TASK_ID, TEAM};
 use agentcoord_caller::{IfUnknown, is_agent};
-use agentcoord_land::LandContext;
+use agentcoord_land::{LandContext, NextClaim};
 use agentcoord_system::quote::shell_quote;
 use tokio::time::Instant;
 
@@ -87,8 +87,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
     if view.had_nothing_to_land() && (args.next || args.task.is_some()) {
         context.note(
-            "no task was completed or claimed. If yours needs no more changes, run `agentcoord tasks done`. For another \
-             one, run `agentcoord tasks claim`",
+            "no task was completed or claimed. If yours needs no more changes, run `agentcoord tasks done ID`. For \
+             another one, run `agentcoord tasks claim`",
         );
     }
     if args.next && view.has_landed_or_is_queued() {
@@ -177,7 +177,10 @@ async fn move_to_next_task(context: &Context, queue: LandContext<'_>) -> Result<
 
     let mut claims = list_own_claims(context, &caller.session).await?.into_iter();
     let outcome = match claims.find(|task| !submissions.iter().any(|one| one.is_for(&task.key))) {
-        Some(held) => ClaimOutcome::describe(context, find_task(context, &held.key).await?).await?,
+        Some(held) => {
+            NextClaim::record(context.settings(), &held);
+            ClaimOutcome::describe(context, find_task(context, &held.key).await?).await?
+        }
         None => claim_next_task(context, &caller).await?,
     };
 

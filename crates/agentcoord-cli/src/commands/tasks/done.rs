@@ -2,22 +2,25 @@
 
 use agentcoord::core::task::{CompleteTask, SettleTask};
 use agentcoord_caller::{CallerError, IfUnknown};
+use agentcoord_land::NextClaim;
 use serde::Serialize;
 
 use super::view::OneTask;
 use super::view::claim::{MaybeTask, print_done_and_next};
 use crate::context::{Context, input};
 use crate::error::CliError;
+use crate::exit::Exit;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask, FindClaimError};
 use crate::operations::tasks::lookup::change_task;
 use crate::operations::tasks::next::claim_next_task;
+use crate::output::text::task_label;
 use crate::output::{Page, Render, Taken};
 
 /// Arguments for `tasks done`.
 #[derive(Debug, clap::Args)]
 #[group(skip)]
 pub(crate) struct Args {
-    /// Task ID, unique prefix or label [default: the only task that you've claimed]
+    /// Task ID, unique prefix or label [default: the only task that you've claimed, unless it came from --next]
     id: Option<String>,
     /// The claim's fencing token [default: your current claim's token]
     #[arg(long, value_name = "N", requires = "id")]
@@ -65,7 +68,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     let id = match args.id {
         Some(id) => id,
-        None => ClaimedTask::find_only(context).await?.key,
+        None => infer_task(context).await?,
     };
     let claim = ClaimSelector { id, token: args.token };
 
@@ -93,4 +96,22 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         None
     };
     Ok(View { done, next })
+}
+
+/// Returns the caller's only task, unless the command may be meant for the one before it. Nothing undoes a completion.
+async fn infer_task(context: &Context) -> Result<String, CliError> {
+    let ClaimedTask { key, title, token, .. } = ClaimedTask::find_only(context).await?;
+    if NextClaim::find(context.settings(), &key, Some(token)).is_none() {
+        return Ok(key);
+    }
+
+    let message = format!(
+        "--next has moved you on to task {}, so name the task that's done",
+        task_label(&key, &title)
+    );
+    let error = CliError::new(Exit::Invalid, "AMBIGUOUS", message);
+    Err(error.next(
+        "if you've finished this new task too",
+        format!("agentcoord tasks done {key}"),
+    ))
 }

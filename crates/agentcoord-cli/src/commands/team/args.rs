@@ -70,8 +70,7 @@ pub(crate) struct Args {
     /// Stop the run after this long
     #[arg(long, value_name = "DURATION", value_parser = duration::parse_positive)]
     deadline: Option<Duration>,
-    /// Stop starting agents once they've reported spending this many dollars. The total resets each time you run the
-    /// command
+    /// Stop starting agents once they've reported spending this many dollars on the run, including its earlier starts
     #[arg(long, value_name = "DOLLARS", value_parser = parse_cost)]
     max_cost: Option<f64>,
     /// Stop an agent that has worked on a task for this long in one go

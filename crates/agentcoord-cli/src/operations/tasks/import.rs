@@ -20,7 +20,10 @@ pub(crate) fn read_import(context: &Context, file: &str, ignores_phases: bool) -
     }
 
     let source = Source::open(&context.settings().cwd, file)?;
-    Import::read(source, Some(&context.plan_path(file)), phases, &reporter)
+    // The name of a pipe, such as `/dev/fd/63`, doesn't identify a plan.
+    let is_file = context.settings().cwd.join(file).is_file();
+    let path = is_file.then(|| context.plan_path(file));
+    Import::read(source, path.as_deref(), phases, &reporter)
 }
 
 pub(crate) struct ImportReporter<'a>(pub(crate) &'a Context);

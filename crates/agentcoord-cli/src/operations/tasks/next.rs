@@ -7,7 +7,7 @@ use agentcoord::core::task::{ClaimTask, TaskDetail};
 use agentcoord::task::TaskOutcome;
 use agentcoord_caller::Caller;
 use agentcoord_hooks::{TaskActivity, track_tasks};
-use agentcoord_land::record_claim;
+use agentcoord_land::{NextClaim, record_claim};
 use agentcoord_util::duration;
 
 use super::overlap::{Overlap, find_overlaps};
@@ -163,5 +163,9 @@ fn note_queued_tasks(context: &Context, caller: &Caller) {
 /// Claims any task without waiting, for an agent that has just finished one.
 pub(crate) async fn claim_next_task(context: &Context, caller: &Caller) -> Result<ClaimOutcome, CliError> {
     let any_task = ClaimTask::new(Vec::<String>::new());
-    Ok(claim_task(context, caller, any_task, Wait::default()).await??)
+    let outcome = claim_task(context, caller, any_task, Wait::default()).await??;
+    if let ClaimOutcome::Claimed { task, .. } = &outcome {
+        NextClaim::record(context.settings(), &task.task);
+    }
+    Ok(outcome)
 }

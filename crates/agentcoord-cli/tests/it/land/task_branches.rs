@@ -362,6 +362,10 @@ fn commits_for_an_earlier_task_do_not_complete_the_next_one() {
         "change one x; agentcoord tasks done --next; git merge -q --no-edit main",
         "change one x; agentcoord tasks done --next; git commit -q --amend -m Reworded",
         "change bad x; agentcoord tasks done --next; ! land; git rm -q bad; change one x",
+        // A late fix looks just like work on the second task.
+        "change one x; agentcoord tasks done --next; change fix x",
+        "change one x; land --next; change fix x",
+        "change one x; agentcoord tasks done; agentcoord tasks claim; change fix x; git rebase -q main",
         "put one x; agentcoord tasks done; save one; agentcoord tasks claim",
         "change one x; agentcoord tasks release $ONE; agentcoord tasks claim $TWO",
         "change one x; agentcoord tasks claim $TWO; agentcoord tasks done $ONE",
@@ -380,9 +384,9 @@ fn commits_for_an_earlier_task_do_not_complete_the_next_one() {
 fn an_earlier_task_does_not_keep_a_landing_from_completing_the_next_one() {
     for script in [
         // The first task needs no changes.
-        "agentcoord tasks done --next; change two x",
-        // One landing has the commits of both.
-        "change one x; agentcoord tasks done --next; change two x",
+        "agentcoord tasks done; agentcoord tasks claim; change two x",
+        "change one x; land; agentcoord tasks claim; change two x",
+        "change one x; land --next; git switch -qc two; change two x",
         "agentcoord tasks claim $TWO; change both x; agentcoord tasks done $ONE",
         // The second task is claimed after its work is done, or claimed again.
         "change one x; land; change two x; agentcoord tasks claim",
@@ -392,6 +396,20 @@ fn an_earlier_task_does_not_keep_a_landing_from_completing_the_next_one() {
 
         project.sh("ann", &format!("agentcoord tasks claim $ONE; {script}; land"));
         assert_eq!(statuses(&project), "completed completed pending", "{script}");
+    }
+}
+
+#[test]
+fn bare_done_after_landing_with_next_completes_nothing() {
+    for claim in ["claim --branch", "claim $ONE --branch; agentcoord tasks claim"] {
+        let project = with_tasks("true");
+        project.sh("ann", &format!("agentcoord tasks {claim}; change one x; land --next"));
+
+        project.expect("ann", 2, "agentcoord tasks done");
+        assert_eq!(statuses(&project), "completed claimed pending");
+
+        project.sh("ann", "change two x; land");
+        assert_eq!(statuses(&project), "completed completed pending");
     }
 }
 

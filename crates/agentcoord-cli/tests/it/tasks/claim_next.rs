@@ -19,6 +19,27 @@ fn claim_task(agent: &Terminal) -> String {
 }
 
 #[test]
+fn repeating_done_does_not_complete_the_next_task() {
+    let (_repository, terminal) = repository_with_tasks(&["One", "Two", "Three"]);
+    let ann = terminal.agent("ann");
+    claim_task(&ann);
+    let second = ann.data(&["tasks", "done", "--next"])["next"]["task"]["id"].take();
+    let second = second.as_str().unwrap();
+
+    let repeated = ann.run(&["tasks", "done", "--next"]);
+    assert_eq!(repeated.exit, 2);
+    assert!(
+        repeated.stderr.contains(&format!("tasks done {second}")),
+        "{}",
+        repeated.stderr
+    );
+    ann.data(&["tasks", "done", second]);
+
+    claim_task(&ann);
+    assert_eq!(ann.data(&["tasks", "done"])["task"]["title"], "Three");
+}
+
+#[test]
 fn done_with_next_returns_the_next_task() {
     let (_repository, terminal) = repository_with_tasks(&["One", "Two"]);
     let ann = terminal.agent("ann");

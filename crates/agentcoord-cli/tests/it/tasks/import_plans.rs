@@ -127,9 +127,7 @@ fn check_queue_follows_plan(repository: &Repository, terminal: &Terminal) {
     write_file(repository, "PLAN.md", PLAN.replace("- [ ] Invoices\n  As PDF.\n", ""));
     let output = terminal.run(&["tasks", "import", "PLAN.md"]);
     assert!(
-        output
-            .stderr
-            .contains("in the queue, but no longer in PLAN.md: Add invoices"),
+        output.stderr.contains("no longer in PLAN.md: Add invoices"),
         "{}",
         output.stderr
     );
@@ -363,6 +361,10 @@ fn cursor_plan_is_read_from_its_front_matter() {
     assert_eq!(import_from_stdin(&terminal, plan.as_bytes()).stdout, "1 task created\n");
 
     let changed = plan.replace("Form: with", "Form with");
+    let refusal = import_from_stdin(&terminal, changed.as_bytes());
+    assert_eq!(refusal.exit, 2);
+    let (_, advice) = refusal.stderr.split_once("agentcoord tasks edit ").unwrap();
+    terminal.data(&["tasks", "edit", &advice[..8], "--title", "Form with \"name\""]);
     assert_eq!(
         import_from_stdin(&terminal, changed.as_bytes()).stdout,
         "0 tasks created, 1 updated\n"
@@ -506,11 +508,9 @@ fn new_plan_in_the_same_file_does_not_reuse_the_old_tasks() {
     );
 
     let output = terminal.run(&["tasks", "import", "PLAN.md"]);
-    assert_eq!(output.stdout, "3 tasks created\n");
+    assert_eq!(output.stdout, "3 tasks created, 4 closed\n");
     assert!(
-        output
-            .stderr
-            .contains("in the queue, but no longer in PLAN.md: Add a form"),
+        output.stderr.contains("no longer in PLAN.md: Add a form"),
         "{}",
         output.stderr
     );

@@ -344,7 +344,59 @@ fn deleted_item_is_announced_in_time_to_drop_it() {
 
     assert_has(
         &output_of(project, 6, "team"),
-        &["PLAN.md has changed", "it will still be done"],
+        &["PLAN.md has changed", "so it won't start"],
     );
     assert_eq!(landed(project), "T1");
+}
+
+#[test]
+fn deleted_item_does_not_run_until_it_is_back() {
+    let agent =
+        r"[ $task != T1 ] || printf '# Moved\n- [ ] T3 (depends on T1)\n- [ ] T1\n' > $TOP/repo/PLAN.md; touch $task";
+    let project = &project(&["T1", "T2 (depends on T1)", "T3 (depends on T1)"], agent);
+
+    run(project, 6, "team");
+    assert_eq!(landed(project), "T1 T3");
+
+    run(project, 0, "git checkout -q PLAN.md; team");
+    assert_eq!(landed(project), "T1 T2 T3");
+}
+
+#[test]
+fn item_that_comes_back_during_the_run_is_done() {
+    let agent = r"case $task in
+        T1) sed -i.old /T2/d $TOP/repo/PLAN.md;;
+        T3) until person tasks show T2 | grep -q 'left the plan'; do sleep 0.05; done
+            mv $TOP/repo/PLAN.md.old $TOP/repo/PLAN.md
+            while person tasks show T2 | grep -q 'left the plan'; do sleep 0.05; done;;
+        esac; touch $task";
+    let project = &project(&["T1", "T2 (depends on T1)", "T3 (depends on T1)"], agent);
+
+    run(project, 0, "team -j 2");
+    assert_eq!(landed(project), "T1 T2 T3");
+}
+
+#[test]
+fn item_waits_for_an_unknown_label_but_not_for_a_finished_one() {
+    let project = &project(&["T1"], "touch $task");
+    run(project, 0, "team; agentcoord land team/plan");
+
+    let plan = "change PLAN.md '- [ ] T2 (depends on T1)' '- [ ] T3 (depends on T9)'";
+    assert_has(&output_of(project, 6, &format!("{plan}; team")), &["it waits for T9"]);
+    assert!(project.path("turns-T2").exists() && !project.path("turns-T3").exists());
+}
+
+#[test]
+fn budget_covers_every_start_of_a_run() {
+    let agent = r#"touch $task; echo '{"type":"result","result":"DONE: Work","total_cost_usd":1}'"#;
+    let project = &project(&["A", "B"], agent);
+
+    for _ in 0..2 {
+        run(project, 6, "crew claude -j 1 --max-cost 1").assert_mentions(&["higher --max-cost"]);
+        assert_eq!(landed(project), "A");
+    }
+    run(project, 0, "crew claude -j 1 --max-cost 2; agentcoord land team/plan");
+
+    run(project, 0, "change PLAN.md '- [ ] C'; crew claude --max-cost 1");
+    assert!(project.path("turns-C").exists());
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use super::names::Names;
 use super::outline::{NodeKind, Outline};
 use crate::formats::prose::{Line, Reference, Relation, Statement, find_statements, parse_references};
-use crate::item::{Item, Wording};
+use crate::item::{Item, UnknownLabel, Wording};
 use crate::order::add_group;
 use crate::warning::excerpt;
 
@@ -71,7 +71,9 @@ struct Place<'a> {
 #[derive(Default)]
 struct Targets {
     nodes: Vec<usize>,
-    /// Whether some of the references don't match anything in the plan.
+    /// The references that should have matched one of the plan's labels.
+    unknown: Vec<UnknownLabel>,
+    /// Whether any other references don't match anything in the plan.
     is_incomplete: bool,
 }
 
@@ -105,7 +107,8 @@ impl<'a> Linker<'a> {
             }
 
             let targets = self.find_targets(&statement, place.node);
-            if targets.is_incomplete && self.says_subject_is_blocked(&statement, place) {
+            let is_incomplete = targets.is_incomplete || !targets.unknown.is_empty();
+            if is_incomplete && self.says_subject_is_blocked(&statement, place) {
                 let wording = if place.is_title {
                     Wording::Title
                 } else {
@@ -225,6 +228,7 @@ impl<'a> Linker<'a> {
             // An unknown `T9` is worth reporting, but an unknown `v2` was probably never meant as a reference.
             let found = self.resolve(&reference, from);
             targets.is_incomplete |= found.is_incomplete && reference.labels.iter().any(|label| label.is_explicit());
+            targets.unknown.extend(found.unknown);
             targets.nodes.extend(found.nodes);
         }
         targets
@@ -268,6 +272,7 @@ impl<'a> Linker<'a> {
                 found.is_incomplete = found.nodes.len() != 1;
             }
             targets.is_incomplete |= found.is_incomplete;
+            targets.unknown.extend(found.unknown);
             targets.nodes.extend(found.nodes);
         }
         targets
@@ -276,17 +281,37 @@ impl<'a> Linker<'a> {
     fn resolve(&self, reference: &Reference<'_>, from: usize) -> Targets {
         let labels = reference.labels.iter();
         let mut nodes: Vec<_> = labels.filter_map(|label| self.names.find_label(label, from)).collect();
-        if nodes.is_empty() {
-            nodes.extend(self.names.find_title(reference.text, from));
+        let mut unknown = Vec::new();
+        if nodes.is_empty()
+            && let Some(node) = self.names.find_title(reference.text, from)
+        {
+            nodes.push(node);
+        } else {
+            // A range may have gaps, so only its ends have to exist.
+            let mut labels = reference.labels.iter();
+            let ends = [labels.next(), labels.next_back()].into_iter().flatten();
+            let missing = ends.filter(|label| self.names.find_label(label, from).is_none());
+            unknown.extend(missing.filter_map(|label| self.names.check_style(label, reference.has_other_words)));
         }
 
         Targets {
-            is_incomplete: nodes.len() < reference.labels.len().max(1),
+            is_incomplete: nodes.len() + unknown.len() < reference.labels.len().max(1),
             nodes,
+            unknown,
         }
     }
 
-    fn link(&mut self, subjects: &[usize], relation: Relation, targets: Targets, place: Place<'a>) {
+    fn link(&mut self, subjects: &[usize], relation: Relation, mut targets: Targets, place: Place<'a>) {
+        for label in targets.unknown {
+            if relation == Relation::Before || subjects.is_empty() {
+                targets.is_incomplete = true;
+            } else {
+                let group = add_group(self.items, Vec::new());
+                self.items[group].unknown_label = Some(label);
+                targets.nodes.push(group);
+            }
+        }
+
         // A statement is reported if it has targets but no subject, or if unfinished work lacks one of its targets.
         let is_lost = if subjects.is_empty() {
             !targets.nodes.is_empty()

@@ -5,6 +5,7 @@ use std::iter;
 
 use super::outline::Outline;
 use crate::formats::prose::{Label, find_labels, parse_title_label};
+use crate::item::UnknownLabel;
 
 /// Kinds of label that people use interchangeably, as in `depends on task 2` for an item that's numbered `2.`.
 const INTERCHANGEABLE_KINDS: [&str; 4] = ["", Label::TASK, "step", Label::ISSUE];
@@ -38,6 +39,8 @@ pub(super) struct Names<'a> {
     outline: &'a Outline,
     /// For each name, what it means within each section that contains it.
     nodes: BTreeMap<Name, BTreeMap<usize, Meaning>>,
+    /// The last components of the tasks' labels, by what comes before them. `T2.1` and `T2.4` give 1 and 4 for `T2`.
+    series: BTreeMap<Label, BTreeSet<u32>>,
 }
 
 impl<'a> Names<'a> {
@@ -58,7 +61,37 @@ impl<'a> Names<'a> {
                 }
             }
         }
-        Self { outline, nodes }
+
+        let mut series: BTreeMap<Label, BTreeSet<u32>> = BTreeMap::new();
+        for task in &outline.nodes[..outline.task_count] {
+            for mut label in task.label.iter().chain(&task.list_number).cloned() {
+                let last = label.number.pop();
+                series.entry(label).or_default().extend(last);
+            }
+        }
+        Self { outline, nodes, series }
+    }
+
+    /// Describes a label that wasn't found, if it's in the style of the plan's tasks. `has_other_words` says whether
+    /// it's only the start of a phrase, as in `3 reviews`.
+    pub(super) fn check_style(&self, label: &Label, has_other_words: bool) -> Option<UnknownLabel> {
+        let mut stem = label.clone();
+        let last = stem.number.pop()?;
+        let numbers = match self.series.get(&stem) {
+            // `task 7` can mean an item of a numbered list.
+            None if label.kind == Label::TASK => self.series.get(&stem.with_kind("")),
+            numbers => numbers,
+        }?;
+
+        // One title that starts with `IPv4` doesn't make `IPv6` a label.
+        if !label.is_explicit() && (has_other_words || numbers.len() == 1) {
+            return None;
+        }
+        let number = Vec::from_iter(label.number.iter().map(u32::to_string)).join(".");
+        Some(UnknownLabel {
+            text: label.kind.to_uppercase() + &number,
+            is_earlier: last < *numbers.first()?,
+        })
     }
 
     /// Finds what `label` means in the text of the node `from`.

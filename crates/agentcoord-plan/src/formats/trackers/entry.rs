@@ -72,6 +72,8 @@ pub(super) struct Entry {
     /// The index of the entry that lists it among its subtasks.
     pub(super) nested_in: Option<usize>,
     pub(super) phase: Option<Label>,
+    /// Its priority, if that's a bare number.
+    pub(super) rank: Option<u64>,
     /// The name of each field that may refer to other entries but wasn't read, with one of its values.
     pub(super) unread: Vec<(String, String)>,
 }
@@ -190,6 +192,7 @@ fn parse_entry(value: &Value, id_prefix: &str, parent: Option<Parent<'_>>) -> Re
         status,
         nested_in: parent.map(|parent| parent.index),
         phase: read_phase(object, title),
+        rank: find_rank(object),
         unread: list_unread_values(object),
     })
 }

@@ -4,17 +4,22 @@ mod entry;
 mod fields;
 mod links;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord::core::task::NewTask;
+use agentcoord_util::timestamp;
 use serde_json::Value;
 
 pub(super) use self::entry::find_title;
 use self::entry::{Entry, EntryError, add_entry_and_subtasks, find_low_rank};
+use self::fields::{find_fields, scalar_to_string};
 use crate::item::{Item, ItemState};
 use crate::order::Phases;
 use crate::validation::seal_and_validate;
 use crate::warning::{SkipReason, Warning, excerpt};
+
+/// Fields that show that a tracker has written a file, rather than someone who was following our own format.
+const EXPORT_FIELDS: &[&str] = &["updatedat", "createdat", "issuetype", "passes"];
 
 /// One of the lists of tasks in a file.
 #[derive(Debug)]
@@ -38,16 +43,27 @@ impl TaskList {
 pub(crate) struct TrackerExport {
     pub(crate) items: Vec<Item>,
     pub(crate) warnings: Vec<Warning>,
+    /// Whether it has numeric priorities, and nothing shows which way they run.
+    pub(crate) has_unclear_priorities: bool,
+    /// Whether its ids name their project, as those of Beads do.
+    pub(crate) has_unique_ids: bool,
 }
 
 /// Turns a file's lists into items, and resolves the references between them.
 pub(crate) fn parse_export(lists: Vec<TaskList>, phases: Phases) -> Result<TrackerExport, EntryError> {
     let has_several_lists = lists.len() > 1;
     let names: Vec<_> = lists.iter().map(|list| list.name.clone()).collect();
-    let is_from_ralph = lists.iter().flat_map(|list| &list.entries).any(is_ralph_story);
+    let values = || lists.iter().flat_map(|list| &list.entries);
+    let is_from_ralph = values().any(is_ralph_story);
+    let has_unique_ids = values().all(|value| value["issue_type"].is_string() && value["id"].is_string());
+    let is_export = values()
+        .filter_map(Value::as_object)
+        .any(|object| find_fields(object, EXPORT_FIELDS).next().is_some());
 
     let mut entries = Vec::new();
+    let mut repeated = Vec::new();
     for mut list in lists {
+        repeated.extend(drop_older_versions(&mut list.entries));
         // Low ranks all get the same priority, and such tasks are claimed in the order in which they're created.
         list.entries.sort_by_key(|value| find_low_rank(value.as_object()?));
 
@@ -73,7 +89,10 @@ pub(crate) fn parse_export(lists: Vec<TaskList>, phases: Phases) -> Result<Track
     let (items, missing_dependencies) = links::link_entries(&mut entries, phases);
     let loses_order = is_from_ralph && phases == Phases::InOrder && can_run_at_once(&items);
 
+    let lowest_rank = entries.iter().filter_map(|entry| entry.rank).min();
+
     let warnings = [
+        Warning::skipped(SkipReason::OlderVersion, repeated),
         loses_order.then_some(Warning::PrioritiesIgnored),
         has_several_lists.then_some(Warning::SeveralLists { names }),
         Warning::skipped(SkipReason::OtherStatus, unknown_statuses),
@@ -83,7 +102,37 @@ pub(crate) fn parse_export(lists: Vec<TaskList>, phases: Phases) -> Result<Track
     Ok(TrackerExport {
         items,
         warnings: warnings.into_iter().flatten().collect(),
+        has_unclear_priorities: !is_export && lowest_rank.is_some_and(|rank| rank > 0),
+        has_unique_ids,
     })
+}
+
+/// Keeps the newest version of each entry, since a git merge can leave several. Returns the ids that were repeated.
+fn drop_older_versions(values: &mut Vec<Value>) -> BTreeSet<String> {
+    // Two branches can also give one id to different entries, which weren't created at the same time.
+    let read_version = |value: &Value| {
+        let identity = (scalar_to_string(&value["id"])?, value["created_at"].to_string());
+        Some((identity, timestamp::parse(value["updated_at"].as_str()?).ok()?))
+    };
+
+    let mut newest = BTreeMap::new();
+    for (identity, time) in values.iter().filter_map(read_version) {
+        let latest = newest.entry(identity).or_insert(time);
+        *latest = time.max(*latest);
+    }
+
+    let mut repeated = BTreeSet::new();
+    values.retain(|value| {
+        let Some((identity, time)) = read_version(value) else {
+            return true;
+        };
+        if newest.get(&identity) == Some(&time) {
+            return newest.remove(&identity).is_some();
+        }
+        repeated.insert(identity.0);
+        false
+    });
+    repeated
 }
 
 /// Ralph does one story at a time, so its plans use `priority` to say what builds on what.

@@ -139,7 +139,12 @@ impl Person {
             &format!("the exit code should be in {exits:?}"),
         );
 
-        let ran = self.check_what_ran(&output, &wanted, is_stopped);
+        // An item that leaves the plan doesn't start, and neither do the later phases.
+        let list_items = |plan: &Plan| &plan.list_work(false) | &plan.list_work(true);
+        let has_lost_items = edited
+            .as_ref()
+            .is_some_and(|new| !list_items(new).is_superset(&list_items(&self.plan)));
+        let ran = self.check_what_ran(&output, &wanted, is_stopped || has_lost_items);
         self.is_undisturbed = !ran.is_empty() && !is_stopped && edited.is_none();
         if let Some(edited) = edited.filter(|_| !self.project.path("edit").exists()) {
             self.plan = edited;
