@@ -4,6 +4,7 @@ import re
 import textwrap
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from types import SimpleNamespace
 
 from agentcoord import Fatal
 from journeys import Service, finish
@@ -23,7 +24,8 @@ def load(rule, version, **variables):
 def ask(coord, rule, version, failures=0):
     """Runs an example that asks a model, and returns the task and how often the model was called."""
     model = Service(model=failures)
-    handler = load(rule, version, ask_model=lambda _: model("model"), pages=["one", "two"])
+    pages = [SimpleNamespace(id=17, text="one"), SimpleNamespace(id=4, text="two")]
+    handler = load(rule, version, ask_model=lambda _: model("model"), pages=pages)
     return finish(coord, handler), len(model.calls)
 
 

@@ -103,7 +103,7 @@ def test_a_fatal_error_may_escape_after_an_undo(coord):
 
 
 @pytest.mark.parametrize("is_cancelled", [True, False])
-def test_a_wait_that_is_raced_against_steps_gets_a_warning(coord, is_cancelled):
+def test_a_wait_that_is_raced_against_steps_fails_the_task(coord, is_cancelled):
     async def handle(task):
         async def take_turns():
             for number in range(2):
@@ -115,8 +115,7 @@ def test_a_wait_that_is_raced_against_steps_gets_a_warning(coord, is_cancelled):
             racing[1].cancel()
 
     task = run(coord, handle)
-    [warning] = task.warnings
-    assert task.status == "completed" and "dropped `stop`" in warning and "timeout of zero" in warning
+    assert task.status == "failed" and "dropped `stop`" in task.error and "timeout of zero" in task.error
 
 
 def test_a_wait_that_an_error_drops_gets_no_warning(coord):

@@ -91,7 +91,7 @@ impl CallError {
 
         let error = match error {
             WorkflowError::Backend(error) => error,
-            WorkflowError::Suspended => return exception(py, "Suspended", &error.to_string(), &[]),
+            WorkflowError::RunEnded => return exception(py, "Suspended", &error.to_string(), &[]),
             // Python runs a step's function and raises a denial itself, so this is a misuse.
             _ => return exception(py, "Fatal", &error.to_string(), &[]),
         };

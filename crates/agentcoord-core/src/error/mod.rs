@@ -20,6 +20,12 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 /// Any source error, boxed.
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
+/// The source of [`Error::NoResult`], with the task's ID. Wrappers such as `anyhow::Error` hide the type of the error
+/// that they contain, but not the types of its sources.
+#[derive(Debug, thiserror::Error)]
+#[error("task `{0}` has no result")]
+pub struct IncompleteTask(pub String);
+
 /// What an error implies about the operation, which determines whether and how to retry it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disposition {
@@ -123,6 +129,8 @@ pub enum Error {
         id: String,
         /// What happened to it instead.
         reason: String,
+        #[doc(hidden)]
+        source: IncompleteTask,
     },
     /// A rule forbids the operation.
     #[error("{reason}")]

@@ -5,6 +5,7 @@ use std::error::Error;
 use std::fmt::{self, Display};
 use std::time::Duration;
 
+use agentcoord_core::error::IncompleteTask;
 use agentcoord_core::redact::Credentials;
 use agentcoord_core::workflow::Wait;
 use agentcoord_core::{Result, json, limits};
@@ -194,6 +195,9 @@ impl Failure {
             if let Some(FailureCause(failure)) = cause.downcast_ref() {
                 policy = failure.policy.clone();
                 causes.clone_from(&failure.source.causes);
+            }
+            if let Some(IncompleteTask(id)) = cause.downcast_ref() {
+                causes.push(id.clone());
             }
             source = cause.source();
         }

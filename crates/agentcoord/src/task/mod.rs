@@ -62,7 +62,7 @@ pub use crate::backend::connection::streams::StreamReader;
 use crate::lock::{FileLock, LockBuilder};
 use crate::paths::path_like::PathLike;
 use crate::session::CoordinationClient;
-use crate::workflow::run::{HandlerDrop, RefusedCalls, Run, WorkerMode};
+use crate::workflow::run::{Run, WorkerMode};
 
 #[doc(inline)]
 #[rustfmt::skip]
@@ -96,8 +96,8 @@ pub struct Task {
     pub(crate) worker_mode: OnceLock<WorkerMode>,
     /// Set by the first step or wait.
     pub(crate) run: OnceLock<Arc<Run>>,
-    pub(crate) refused_calls: RefusedCalls,
-    pub(crate) handler_drop: HandlerDrop,
+    /// Set by a Rust call that ends the run. It has a receiver for as long as a worker is polling the handler.
+    pub(crate) must_drop_handler: tokio::sync::watch::Sender<bool>,
 }
 
 impl fmt::Debug for Task {
@@ -142,8 +142,7 @@ impl Task {
             claimed_in: tokio::task::try_id(),
             worker_mode: OnceLock::new(),
             run: OnceLock::new(),
-            refused_calls: RefusedCalls::default(),
-            handler_drop: HandlerDrop::default(),
+            must_drop_handler: tokio::sync::watch::Sender::new(false),
         })
     }
 

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use agentcoord_core::error::IncompleteTask;
 use agentcoord_core::formats::lost_result::is_placeholder;
 use agentcoord_core::task::{TaskDetail, TaskStatus};
 use agentcoord_core::workflow::lost_result;
@@ -130,6 +131,7 @@ impl TaskOutcome {
             other => Err(Error::NoResult {
                 id: self.id.clone(),
                 reason: other.to_string(),
+                source: IncompleteTask(self.id.clone()),
             }),
         }
     }

@@ -67,14 +67,10 @@ impl Handler {
             let _is_running = is_running;
             handler_task.enter_worker(mode);
             let handling = AssertUnwindSafe(async { start(Arc::clone(&handler_task), claim_lost).await });
-            let returned = tokio::select! {
-                biased;
-                ended = handler_task.handler_drop.run(handling.catch_unwind()) => match ended {
-                    Some(returned) => returned.unwrap_or_else(|panic| Err(Failure::from_panic(&*panic))),
-                    // The run has recorded why it ended, and that takes precedence.
-                    None => Err(Failure::put_back("the handler was dropped")),
-                },
-                halt = handler_task.wait_for_ignored_halt() => Err(halt),
+            let returned = match handler_task.run_handler(handling.catch_unwind()).await {
+                Some(returned) => returned.unwrap_or_else(|panic| Err(Failure::from_panic(&*panic))),
+                // Either the claim is over, or the run has recorded why it ended, and that takes precedence.
+                None => Err(Failure::retry("the handler was dropped")),
             };
             handler_task.end_handler(returned).await
         };

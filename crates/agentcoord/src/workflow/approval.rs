@@ -340,8 +340,8 @@ impl<'a> IntoFuture for TaskApprovalBuilder<'a> {
             payload,
         } = self;
 
-        Box::pin(async move {
-            let call = task.open_in_rust(Method::Approval, &request.action_type).await?;
+        Box::pin(task.resolve(async move {
+            let call = task.open_in_rust(Method::Approval, &request.action_type)?;
             request.payload = payload.transpose().map_err(|error| call.fail_task(error))?;
 
             let outcome = call.watch(task.run_approval(&call, request, &[])).await?;
@@ -350,6 +350,6 @@ impl<'a> IntoFuture for TaskApprovalBuilder<'a> {
             }
             let source = FailureCause(Failure::fatal(&outcome).with_cause_ids(vec![outcome.id.clone()]));
             Err(WorkflowError::Denied { outcome, source })
-        })
+        }))
     }
 }

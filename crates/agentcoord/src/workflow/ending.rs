@@ -26,14 +26,10 @@ impl Task {
     pub(super) async fn hand_over_if_stopping(&self, call: &Call) -> Result<(), WorkflowError> {
         let worker = self.worker_mode.get();
         let is_stopping = worker.is_some_and(|worker| worker.is_stopping.load(Ordering::Relaxed));
-        if !is_stopping || !call.wait_for_handover().await? {
-            return Ok(());
+        if is_stopping && call.wait_for_handover().await? {
+            return Err(stale_claim_error(self.id()).into());
         }
-
-        if call.is_in_rust() {
-            self.handler_drop.request().await;
-        }
-        Err(stale_claim_error(self.id()).into())
+        Ok(())
     }
 
     /// Returns whether a stopping worker has ended this run.
@@ -107,23 +103,9 @@ impl Task {
         }
     }
 
-    /// Waits until the handler has ignored the end of its run for too long, and returns why the run has ended.
-    pub(crate) async fn wait_for_ignored_halt(&self) -> Failure {
-        loop {
-            self.refused_calls.overdue().await;
-            if let Some(halt) = self.halt() {
-                self.run().replay().warn(
-                    "its handler was dropped, because it kept making calls after its run had ended; return \
-                     `WorkflowError::Suspended` and `Fatal` instead of ignoring them",
-                );
-                return halt;
-            }
-        }
-    }
-
-    /// Halts a run that has left the course of the earlier ones, so that it can't complete its task.
+    /// Halts a run that has dropped a wait or left the course of the earlier ones, so that it can't complete its task.
     pub(crate) async fn check_completion(&self) {
-        if self.is_new || self.is_completed() {
+        if (self.is_new && self.run.get().is_none()) || self.is_completed() {
             return;
         }
 

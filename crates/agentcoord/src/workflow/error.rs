@@ -12,13 +12,12 @@ use crate::task::failure::{Failure, FailureCause};
 ///
 /// Return it from your handler with `?`. The worker does the right thing for each variant, even if the error has been
 /// wrapped in another, such as an `anyhow::Error`. To print an error with its cause, use `{:#}`.
+///
+/// If a call has to wait, can't work or has lost its claim, a worker drops the handler instead of returning an error. A
+/// call in a detached Tokio task gets its error after that.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum WorkflowError {
-    /// The task has to wait, so the handler should return. It will run again when the wait is over.
-    ///
-    /// Every later call fails in the same way. If the handler is still making them after five seconds, it's dropped.
-    Suspended,
     /// The request was rejected, expired or was cancelled. Unless you handle this, the task fails without a retry.
     #[non_exhaustive]
     Denied {
@@ -42,20 +41,17 @@ pub enum WorkflowError {
         /// The function's error.
         source: FailureCause,
     },
-    /// The call can't work, for example because its name was used twice. The task fails without a retry, whatever the
-    /// handler returns, but keeps its saved steps.
+    /// The call can't work, for example because its name was used twice. The task fails without a retry, but keeps its
+    /// saved steps.
     Fatal(String),
     /// The claim has been lost, which is [`Error::Stale`], or the backend has failed.
     Backend(Error),
+    /// The run has ended without failing. This is for Python, which can't drop a handler.
+    #[doc(hidden)]
+    RunEnded,
 }
 
 impl WorkflowError {
-    /// Returns whether the task only has to wait. Nothing has gone wrong, so return this error without reporting it.
-    #[must_use]
-    pub fn is_suspended(&self) -> bool {
-        matches!(self, Self::Suspended)
-    }
-
     /// Returns whether this error fails the task without a retry. That includes a step's [`Failure::fatal`], a denial
     /// and a `receive` that has timed out.
     #[must_use]
@@ -68,7 +64,7 @@ impl fmt::Display for WorkflowError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             _ if Failure::is_cause_wanted(f) => Failure::with_causes(self).fmt(f),
-            Self::Suspended => f.write_str("the task is waiting, so its handler has to return"),
+            Self::RunEnded => f.write_str("the task is waiting, so its handler has to return"),
             Self::Denied { .. } => f.write_str("the task wasn't approved"),
             Self::NoMessage { .. } => f.write_str("the wait timed out"),
             Self::Failed { step, .. } => write!(f, "step `{step}` failed"),
@@ -83,7 +79,7 @@ impl std::error::Error for WorkflowError {
         match self {
             Self::Denied { source, .. } | Self::NoMessage { source } | Self::Failed { source, .. } => Some(source),
             Self::Backend(error) => error.source(),
-            Self::Suspended | Self::Fatal(_) => None,
+            Self::RunEnded | Self::Fatal(_) => None,
         }
     }
 }

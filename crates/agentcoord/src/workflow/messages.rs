@@ -126,10 +126,7 @@ impl Task {
 
         let client = self.patient_client();
         let saved = self.prepare_wait(call).await?;
-        if saved
-            .as_ref()
-            .is_some_and(|saved| saved.value.is_some() && saved.retried_at.is_none())
-        {
+        if self.run().replay().is_wait_over(call.name()) {
             return Ok(None);
         }
 
@@ -215,7 +212,7 @@ impl<T> ReceiveBuilder<'_, T> {
     }
 }
 
-impl<'a, T: DeserializeOwned> IntoFuture for ReceiveBuilder<'a, T> {
+impl<'a, T: DeserializeOwned + 'a> IntoFuture for ReceiveBuilder<'a, T> {
     type Output = Result<T, WorkflowError>;
     type IntoFuture = BoxFuture<'a, Self::Output>;
 
@@ -223,8 +220,8 @@ impl<'a, T: DeserializeOwned> IntoFuture for ReceiveBuilder<'a, T> {
         let Self {
             task, name, timeout, ..
         } = self;
-        Box::pin(async move {
-            let call = task.open_in_rust(Method::Receive, &name).await?;
+        Box::pin(task.resolve(async move {
+            let call = task.open_in_rust(Method::Receive, &name)?;
             let Some((json, _)) = call.watch(task.run_receive(&call, timeout)).await? else {
                 let failure = Failure::fatal(format!("no message arrived in time for `{name}`"));
                 let source = FailureCause(failure.with_cause_ids(vec![call.id().to_owned()]));
@@ -236,6 +233,6 @@ impl<'a, T: DeserializeOwned> IntoFuture for ReceiveBuilder<'a, T> {
 
             let allowed = || format!("JSON that decodes as `{}`", std::any::type_name::<T>());
             Ok(message.map_err(|problem| Error::invalid("message", problem, allowed()))?)
-        })
+        }))
     }
 }

@@ -13,8 +13,8 @@
 //! | wait for a message | [`Task::receive`] |
 //! | wait for some time | [`Task::sleep`] |
 //!
-//! Propagate each call's [`WorkflowError`] with `?`, because that's how a wait ends the run. To test a handler, see
-//! [`WorkflowTest`](crate::testing::WorkflowTest).
+//! In a worker, a call that ends the run never returns: the worker drops the handler once its running steps are saved.
+//! To test a handler, see [`WorkflowTest`](crate::testing::WorkflowTest).
 
 // Each method opens a `Call` in the task's current `run`, asks `replay` what an earlier run has saved under the same
 // name, and only does what's left. The halves that take a `Call` are shared with Python.
@@ -22,6 +22,7 @@ mod approval;
 mod emit;
 mod ending;
 mod error;
+mod handler_drop;
 mod messages;
 mod progress;
 mod redo;

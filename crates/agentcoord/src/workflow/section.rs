@@ -48,19 +48,26 @@ impl Task {
         T: Serialize + DeserializeOwned,
         E: From<WorkflowError>,
     {
-        let call = self.open_in_rust(Method::Section, name.as_ref()).await?;
-        let saved = call.run_cancellable(pin!(self.replay_in_rust(&call))).await?;
-        if let Some(saved) = saved {
-            let json = saved.unwrap_or_else(|panic| resume_unwind(panic));
-            return Ok(call.decode_result(&json)?);
-        }
+        let name = name.as_ref();
+        let section = pin!(async {
+            let call = self.open_in_rust(Method::Section, name)?;
+            let saved = call.run_cancellable(pin!(self.replay_in_rust(&call))).await?;
+            if let Some(saved) = saved {
+                let json = saved.unwrap_or_else(|panic| resume_unwind(panic));
+                return call.decode_result::<T>(&json).map(Ok::<T, E>);
+            }
 
-        // If this part is dropped, the calls inside record that.
-        let running = ENCLOSING_SECTION.scope((self.token(), call.name().to_owned()), async { function().await });
-        let encoded = json::encode("result", &running.await?);
+            // If this part is dropped, the calls inside record that.
+            let running = ENCLOSING_SECTION.scope((self.token(), name.to_owned()), async { function().await });
+            let encoded = match running.await {
+                Ok(value) => json::encode("result", &value),
+                Err(error) => return Ok(Err(error)),
+            };
 
-        let json = call.prepare_result(encoded, allows_null::<T>)?;
-        call.run_cancellable(self.save_step(&call, json.clone())).await?;
-        Ok(call.decode_result(&json)?)
+            let json = call.prepare_result(encoded, allows_null::<T>)?;
+            call.run_cancellable(self.save_step(&call, json.clone())).await?;
+            call.decode_result(&json).map(Ok)
+        });
+        self.resolve(section).await?
     }
 }

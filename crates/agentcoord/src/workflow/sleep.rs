@@ -16,24 +16,28 @@ use crate::workflow::run::Call;
 impl Task {
     /// Waits until `duration` has passed since the task first made this call.
     ///
-    /// In a worker, a wait ends the handler and frees its slot, without using an attempt. The handler runs again when
-    /// the wait is over, and this call then returns at once. With a task that you've claimed yourself, it simply blocks.
+    /// A worker drops the handler here, which frees its slot without using an attempt. The handler runs again when the
+    /// wait is over, and this call then returns at once. With a task that you've claimed yourself, it simply blocks.
     ///
     /// A Tokio timeout around a wait can't fire in a worker, because its timer ends with the handler. That goes for a
     /// timer in `select!` too. The other waits have their own timeouts, and for a sleep, pass the shorter duration.
     ///
     /// A wait can't win a race against steps either, because it lets them finish first. If you drop it while it's doing
-    /// that, the task gets a warning.
+    /// that, and carry on, the task fails.
     ///
     /// # Errors
-    /// - `Suspended` if the handler has to return.
+    /// These end the run, so a worker drops the handler instead of returning them:
     /// - `Fatal` if this run has already used the name, or if the wait is inside a step, beside another wait, or under
     ///   one of the task's locks. A wait first lets the running steps finish, so it also fails, after a minute, if you've
     ///   stopped polling one of them, such as the pinned loser of a race, or a `buffered` step in the body of a loop.
     /// - `Backend` if the claim has been lost.
     pub async fn sleep(&self, name: impl AsRef<str>, duration: Duration) -> Result<(), WorkflowError> {
-        let call = self.open_in_rust(Method::Sleep, name.as_ref()).await?;
-        call.watch(self.run_sleep(&call, duration)).await
+        let name = name.as_ref();
+        self.resolve(async {
+            let call = self.open_in_rust(Method::Sleep, name)?;
+            call.watch(self.run_sleep(&call, duration)).await
+        })
+        .await
     }
 
     /// Carries out [`Task::sleep`].

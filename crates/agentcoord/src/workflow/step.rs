@@ -77,7 +77,9 @@ impl Task {
     /// ```
     ///
     /// # Errors
-    /// - `Failed` if `function` fails. You can then try the step again under the same name.
+    /// `Failed` if `function` fails. You can then try the step again under the same name.
+    ///
+    /// The other errors end the run, so a worker drops the handler instead of returning them:
     /// - `Fatal` if this run has already used the name, if the saved result isn't a `T`, or if the task has more than
     ///   2,000 steps.
     /// - `Fatal` if the result isn't JSON or exceeds 8 MiB. The step still counts as done, so an ordinary retry fails
@@ -94,31 +96,35 @@ impl Task {
         T: Serialize + DeserializeOwned,
         E: IntoFailure,
     {
-        let call = self.open_in_rust(Method::Step, name.as_ref()).await?;
-        let run = pin!(async {
-            if let Some(saved) = self.replay_in_rust(&call).await? {
-                return Ok(saved);
-            }
+        let name = name.as_ref();
+        let step = pin!(async {
+            let call = self.open_in_rust(Method::Step, name)?;
+            let run = pin!(async {
+                if let Some(saved) = self.replay_in_rust(&call).await? {
+                    return Ok(saved);
+                }
 
-            // If this ended in its first poll, `select!` would never open another step that an earlier run has let win.
-            tokio::task::yield_now().await;
+                // If this ended in its first poll, `select!` would never open a rival that an earlier run has let win.
+                tokio::task::yield_now().await;
 
-            let span = info_span!("step", name = call.name(), task = self.id());
-            let running = async { function().await }.instrument(span);
-            let running = ENCLOSING_STEP.scope((self.token(), call.name().to_owned()), running);
-            // The error needn't be `Send`, so it can't be kept across an await.
-            let encode = running.map(|result| match result {
-                Ok(value) => Ok(json::encode("result", &value)),
-                Err(error) => Err(error.into_failure()),
+                let span = info_span!("step", name = call.name(), task = self.id());
+                let running = async { function().await }.instrument(span);
+                let running = ENCLOSING_STEP.scope((self.token(), call.name().to_owned()), running);
+                // The error needn't be `Send`, so it can't be kept across an await.
+                let encode = running.map(|result| match result {
+                    Ok(value) => Ok(json::encode("result", &value)),
+                    Err(error) => Err(error.into_failure()),
+                });
+                let returned = AssertUnwindSafe(encode).catch_unwind().await;
+                self.finish_in_rust(&call, returned, allows_null::<T>).await
             });
-            let returned = AssertUnwindSafe(encode).catch_unwind().await;
-            self.finish_in_rust(&call, returned, allows_null::<T>).await
-        });
 
-        match call.run_cancellable(run).await? {
-            Ok(json) => call.decode_result(&json),
-            Err(panic) => resume_unwind(panic),
-        }
+            match call.run_cancellable(run).await? {
+                Ok(json) => call.decode_result(&json),
+                Err(panic) => resume_unwind(panic),
+            }
+        });
+        self.resolve(step).await
     }
 
     /// Returns the saved result or panic of this try of a step, if there is one.
@@ -128,7 +134,7 @@ impl Task {
                 None => return Ok(None),
                 Some(SavedOutcome::Result(json)) => return Ok(Some(Ok(json))),
                 Some(SavedOutcome::Panic(message)) => return Ok(Some(Err(Box::new(message)))),
-                Some(SavedOutcome::Error(failure)) => return Err(step_error(call, failure)),
+                Some(SavedOutcome::Error(failure)) => return Err(self.step_error(call, failure)),
                 Some(SavedOutcome::Exception(_)) => call.discard_failure("it's a Python exception")?,
             }
         }
@@ -151,7 +157,7 @@ impl Task {
             Ok(Err(failure)) => {
                 call.wait_for_turn().await;
                 call.record_fault(Fault::from(&failure), failure.causes());
-                Err(step_error(call, failure))
+                Err(self.step_error(call, failure))
             }
             Err(panic) => {
                 call.wait_for_turn().await;
@@ -227,7 +233,7 @@ impl Task {
                     tokio::select! {
                         biased;
                         () = self.run().wait_until(|replay| replay.stage == Stage::Draining) => {
-                            return Err(WorkflowError::Suspended);
+                            return Err(WorkflowError::RunEnded);
                         }
                         () = overdue => {}
                     }
@@ -303,27 +309,28 @@ impl Task {
         key.try_with(read).ok().flatten()
     }
 
-    pub(super) async fn open_in_rust(&self, method: Method, name: &str) -> Result<Call, WorkflowError> {
+    pub(super) fn open_in_rust(&self, method: Method, name: &str) -> Result<Call, WorkflowError> {
+        self.open_call(method, name, self.find_caller())
+    }
+
+    pub(super) fn find_caller(&self) -> Caller {
         let is_detached = !self.is_in_handlers_task();
-        let caller = Caller {
+        Caller {
             enclosing: self.enclosing_step(),
             section: self.read_enclosing(&ENCLOSING_SECTION),
             is_detached,
             poller: if is_detached { Poller::Spawned } else { Poller::Handler },
             fingerprint: None,
-        };
-
-        let opened = self.open_call(method, name, caller);
-        if opened.is_err() {
-            self.refused_calls.record().await;
         }
-        opened
     }
-}
 
-fn step_error(call: &Call, failure: Failure) -> WorkflowError {
-    WorkflowError::Failed {
-        step: call.name().to_owned(),
-        source: FailureCause(failure.with_cause_ids(vec![call.id().to_owned()])),
+    fn step_error(&self, call: &Call, failure: Failure) -> WorkflowError {
+        // If the step has asked a failed subtask for its result, both are causes.
+        let mut causes = self.run().replay().list_failed_subtasks(&failure);
+        causes.push(call.id().to_owned());
+        WorkflowError::Failed {
+            step: call.name().to_owned(),
+            source: FailureCause(failure.with_cause_ids(causes)),
+        }
     }
 }

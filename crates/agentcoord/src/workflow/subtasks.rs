@@ -336,11 +336,11 @@ impl<'a> IntoFuture for SubtasksBuilder<'a> {
     type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move {
-            let call = self.task.open_in_rust(Method::Subtasks, &self.name).await?;
-            call.watch(self.task.run_subtasks(&call, self.tasks, self.timeout))
-                .await
-        })
+        let task = self.task;
+        Box::pin(task.resolve(async move {
+            let call = task.open_in_rust(Method::Subtasks, &self.name)?;
+            call.watch(task.run_subtasks(&call, self.tasks, self.timeout)).await
+        }))
     }
 }
 

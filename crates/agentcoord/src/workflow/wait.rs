@@ -30,10 +30,7 @@ impl Task {
     /// steps finish, and checks that the task holds no lock.
     pub(super) async fn prepare_wait(&self, call: &Call) -> Result<Option<Arc<SavedStep>>, WorkflowError> {
         let saved = self.find_saved(call).await?;
-        if saved
-            .as_ref()
-            .is_some_and(|saved| saved.value.is_some() && saved.retried_at.is_none())
-        {
+        if self.run().replay().is_wait_over(call.name()) {
             return Ok(saved);
         }
 

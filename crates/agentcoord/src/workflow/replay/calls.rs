@@ -54,9 +54,6 @@ impl Replay {
         if let Some(fingerprint) = caller.fingerprint.take() {
             self.course.fingerprints.insert(name.to_owned(), fingerprint);
         }
-        if method.is_wait() {
-            self.record_blocked_wait(name);
-        }
 
         let tries = self.names.tries.entry(name.to_owned()).or_default();
         *tries += 1;
@@ -70,12 +67,14 @@ impl Replay {
             was_concurrent: false,
             has_started: false,
             is_held_for_handover: false,
+            is_stranded: false,
             delivery: Delivery::NotReady,
             has_result: false,
             members: BTreeSet::new(),
             handled_failures: Vec::new(),
         };
         self.open.calls.insert(name.to_owned(), call);
+        self.record_blocked_wait(name);
         Ok(Opened {
             id,
             after_cancelled: self.open.last_cancelled.take(),
@@ -160,6 +159,12 @@ impl Replay {
         Ok((None, saved))
     }
 
+    /// Returns whether an earlier run has been past a wait, and no retry has reopened it.
+    pub(in crate::workflow) fn is_wait_over(&self, name: &str) -> bool {
+        let saved = self.history.earlier.get(name);
+        saved.is_some_and(|saved| saved.value.is_some() && saved.retried_at.is_none())
+    }
+
     /// Lets a call do something that no earlier run has finished.
     pub(in crate::workflow) fn start(&mut self, name: &str) -> Result<(), WorkflowError> {
         self.count_call(name)?;
@@ -168,6 +173,9 @@ impl Replay {
         let method = call.method;
         // A step that was opened in time counts as running.
         self.require_running(method == Method::Step || call.scope().is_some())?;
+        if let Some(refusal) = self.find_lost_race(|wait| !self.open.calls.contains_key(wait)) {
+            return Err(self.halt_with(refusal));
+        }
         if method == Method::Section {
             self.seal_section(name);
         }
@@ -183,16 +191,6 @@ impl Replay {
         self.advance(Stage::Acting);
         self.keep_gates_closed();
         self.waits.blocked.remove(name);
-        let dropped = self
-            .waits
-            .blocked
-            .iter()
-            .find(|wait| !self.open.calls.contains_key(*wait));
-        if let Some(wait) = dropped.cloned()
-            && !self.is_over()
-        {
-            self.warn_about_dropped_wait(&wait);
-        }
 
         let call = self.open.get_mut(name);
         call.has_started = true;
@@ -247,6 +245,9 @@ impl Replay {
             // If the handler drops a wait now, as `try_join!` does, it's because of this failure and not a race.
             if call.delivery == Delivery::Due {
                 self.waits.blocked.clear();
+                self.waits
+                    .excused
+                    .extend(self.open.waits().map(|(wait, _)| wait.clone()));
             }
         } else if call.method == Method::Step {
             self.history.record_reaction(name, &call);

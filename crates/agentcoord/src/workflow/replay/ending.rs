@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use agentcoord_core::Error;
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::workflow::FailureSite;
 
@@ -14,10 +13,6 @@ impl Replay {
     /// Updates the call log for a run that has completed its task.
     pub(in crate::workflow) fn end_with_success(&mut self) {
         self.history.set_advice(None);
-        // This includes an open one, since Python may still be cancelling the loser of a race.
-        if let Some(wait) = self.waits.blocked.pop_first() {
-            self.warn_about_dropped_wait(&wait);
-        }
 
         let unfinished = self.history.earlier.values().filter(|step| step.value.is_none());
         let skipped = unfinished
@@ -67,19 +62,13 @@ impl Replay {
 
     /// Returns the waits whose denial or failed subtasks have caused a failure.
     fn find_escaped_waits(&self, failure: &Failure) -> BTreeSet<String> {
-        // `?` can't look inside the error of `TaskOutcome::result`, but its text has the subtask's unique ID. That
-        // also works if a step has read the result.
-        let text = failure.reason().replace('`', "");
-        let is_named = |id: &str| failure.is_retry() && text.contains(&format!("task {id} "));
-
-        let escaped = self.waits.unsuccessful.iter();
-        let escaped = escaped.filter(|(id, _)| failure.causes().contains(id) || is_named(id));
-        escaped.map(|(_, wait)| wait.clone()).collect()
+        let waits = failure.causes().iter().filter_map(|id| self.waits.unsuccessful.get(id));
+        waits.cloned().collect()
     }
 
     /// Decides which steps the next try repeats, after an error or a snooze.
     fn end_try(&mut self, failure: Failure) -> Failure {
-        let has_failed_subtask = self.is_from_subtask(&failure);
+        let has_failed_subtask = !self.list_failed_subtasks(&failure).is_empty();
         let steps = self.history.escaped_steps(failure.causes());
         let waits = self.find_escaped_waits(&failure);
         self.history.set_ended_by(steps.iter().chain(&waits).cloned().collect());
@@ -123,19 +112,13 @@ impl Replay {
         failure
     }
 
-    /// Returns whether a failure is the error from asking one of this task's own subtasks for a result that it lacks.
-    fn is_from_subtask(&self, failure: &Failure) -> bool {
-        let unsuccessful = self.waits.unsuccessful.iter();
-        let mut incomplete = unsuccessful.filter(|(_, wait)| self.history.is_subtasks(wait));
-
-        incomplete.any(|(id, _)| {
-            // `?` keeps only the text of a Rust error.
-            let no_result = Error::NoResult {
-                id: id.clone(),
-                reason: String::new(),
-            };
-            failure.causes().contains(id) || failure.reason().contains(&no_result.to_string())
-        })
+    /// Returns the IDs of the task's own subtasks whose missing results have caused a failure.
+    pub(in crate::workflow) fn list_failed_subtasks(&self, failure: &Failure) -> Vec<String> {
+        let is_subtask = |id: &&String| {
+            let wait = self.waits.unsuccessful.get(*id);
+            wait.is_some_and(|wait| self.history.is_subtasks(wait))
+        };
+        failure.causes().iter().filter(is_subtask).cloned().collect()
     }
 
     /// Looks for a step that has reacted to the escaped error, and so may have undone what a retry will skip. Returns the

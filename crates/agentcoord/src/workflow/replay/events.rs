@@ -6,6 +6,7 @@ use agentcoord_core::approval::ApprovalStatus;
 use super::log::{FailedTry, Fault};
 use super::open_calls::Delivery;
 use super::{Replay, Stage, WorkflowError};
+use crate::task::failure::Failure;
 
 /// Something that has happened to an open call.
 pub(in crate::workflow) enum Event<'a> {
@@ -139,20 +140,26 @@ impl Replay {
         self.fail_task(step, reason)
     }
 
-    /// Records that a wait can't go ahead yet, if any steps are running.
+    /// Records that a wait can't go ahead yet, if it's next and any steps are running.
     pub(in crate::workflow) fn record_blocked_wait(&mut self, name: &str) {
-        if self.open.has_steps() {
+        // An approval that's behind another one may be dropped because of that one's denial.
+        let is_next = self.open.waits().next().is_some_and(|(first, _)| first == name);
+        if is_next && self.open.has_steps() && !self.waits.excused.contains(name) {
             self.waits.blocked.insert(name.to_owned());
         }
     }
 
-    /// Call this once the handler has carried on without the wait, because any error that ends it drops waits too.
-    pub(super) fn warn_about_dropped_wait(&mut self, wait: &str) {
-        self.warn(&format!(
-            "the handler dropped `{wait}` while it was waiting for steps to finish. A wait can't win a race against \
-             steps. To limit a step's time, put a timeout inside it. To stop on request, cancel the task, or call \
-             `receive` with a timeout of zero between the steps"
-        ));
+    /// Refuses a wait that steps have kept from beginning. Call this once the handler has carried on without it, because
+    /// any error that ends the handler drops waits too.
+    pub(super) fn find_lost_race(&self, is_dropped: impl Fn(&str) -> bool) -> Option<Failure> {
+        let mut blocked = self.waits.blocked.iter();
+        let wait = blocked.find(|wait| is_dropped(wait) && !self.is_wait_over(wait) && !self.is_over())?;
+        let reason = format!(
+            "the handler dropped `{wait}` before it could begin. A wait lets the running steps finish first, so it can't \
+             win a race against them. To limit a step's time, put an ordinary timeout inside its function. To stop on \
+             request, cancel the task, or call `receive` with a timeout of zero between the steps"
+        );
+        Some(self.refusal(wait, reason))
     }
 
     /// Keeps a deploy that changes a message's type from changing whether the handler has acted on the message.

@@ -24,8 +24,7 @@ impl Replay {
         }
         self.require_running(false)?;
 
-        let others = self.open.calls.iter();
-        let running = Vec::from_iter(others.filter(|(_, other)| other.has_started && !other.method.is_wait()));
+        let running = Vec::from_iter(self.open.running_steps());
         // A step's function may have started this thread or task, and be waiting for it.
         let may_be_nested = call.caller.is_detached && running.iter().any(|(_, step)| !step.caller.is_detached);
 

@@ -146,7 +146,7 @@ impl Replay {
     pub(super) fn require_running(&self, allow_while_draining: bool) -> Result<(), WorkflowError> {
         match &self.halt {
             Some(halt) => Err(self.context.to_error(halt)),
-            None if self.stage == Stage::Draining && !allow_while_draining => Err(WorkflowError::Suspended),
+            None if self.stage == Stage::Draining && !allow_while_draining => Err(WorkflowError::RunEnded),
             None => Ok(()),
         }
     }
@@ -176,8 +176,8 @@ impl Replay {
 impl Context {
     fn to_error(&self, halt: &Failure) -> WorkflowError {
         match halt.policy() {
-            RetryPolicy::Wait(_) | RetryPolicy::Snooze(_) => WorkflowError::Suspended,
-            RetryPolicy::PutBack if self.is_in_worker => WorkflowError::Suspended,
+            RetryPolicy::Wait(_) | RetryPolicy::Snooze(_) => WorkflowError::RunEnded,
+            RetryPolicy::PutBack if self.is_in_worker => WorkflowError::RunEnded,
             _ => WorkflowError::Fatal(halt.reason().to_owned()),
         }
     }

@@ -122,6 +122,24 @@ impl OpenCalls {
         self.calls.values().any(OpenCall::is_step)
     }
 
+    /// Lists the steps that have begun to act.
+    pub(in crate::workflow) fn running_steps(&self) -> impl Iterator<Item = (&String, &OpenCall)> {
+        self.calls.iter().filter(|(_, call)| call.has_started && call.is_step())
+    }
+
+    /// Marks the steps that are waiting for a call that will never return.
+    pub(in crate::workflow) fn strand_steps_around(&mut self, caller: &Caller) {
+        let mut enclosing = caller.enclosing.clone();
+        for (name, call) in self.calls.iter_mut().rev() {
+            // A spawned task doesn't know which of the handler's own steps has started it.
+            call.is_stranded |= caller.is_detached && !call.caller.is_detached;
+            if enclosing.as_ref() == Some(name) {
+                call.is_stranded = true;
+                enclosing.clone_from(&call.caller.enclosing);
+            }
+        }
+    }
+
     pub(super) fn waits(&self) -> impl Iterator<Item = (&String, &OpenCall)> {
         self.calls.iter().filter(|(_, call)| call.method.is_wait())
     }
@@ -147,6 +165,7 @@ pub(in crate::workflow) struct OpenCall {
     /// Whether it has begun to act, which a replayed call never does.
     pub(in crate::workflow) has_started: bool,
     pub(super) is_held_for_handover: bool,
+    pub(in crate::workflow) is_stranded: bool,
     pub(super) delivery: Delivery,
     /// Until a step has a result, it may be tried again in the same run.
     pub(super) has_result: bool,

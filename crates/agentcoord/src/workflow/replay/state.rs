@@ -50,6 +50,8 @@ pub(super) struct Waits {
     pub(super) open_receive: Option<String>,
     /// Those that are behind running steps, or that were when the handler dropped them.
     pub(super) blocked: BTreeSet<String>,
+    /// Those that were open when a step failed, which is a reason to drop them.
+    pub(super) excused: HashSet<String>,
 }
 
 /// How this run's Python steps compare with the saved ones.

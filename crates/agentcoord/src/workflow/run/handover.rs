@@ -1,13 +1,13 @@
-//! Holds a new call in a stopping worker while other steps are running.
+//! Lets the running steps finish before a worker hands its task over, or drops its handler.
 
 use std::time::Duration;
 
 use agentcoord_core::boxed;
 use tokio::time::{Instant, timeout};
 
-use super::Call;
+use super::{Call, Run};
 use crate::workflow::error::WorkflowError;
-use crate::workflow::replay::Handover;
+use crate::workflow::replay::{Handover, Replay};
 
 /// How often a held call looks at the running steps.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -16,6 +16,22 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_UNPOLLED_TIME: Duration = Duration::from_secs(1);
 /// They can also be waiting for it in ways that we can't see, and a grace period needn't have an end.
 const MAX_HOLD_TIME: Duration = Duration::from_secs(60);
+
+impl Run {
+    /// Waits until the running steps have been saved, apart from those that can't finish.
+    #[boxed]
+    pub(in crate::workflow) async fn let_steps_finish(&self) {
+        let have_finished = |replay: &Replay| {
+            let mut running = replay.open.running_steps();
+            running.all(|(name, step)| step.is_stranded || self.is_left_unpolled(name))
+        };
+        while timeout(CHECK_INTERVAL, self.wait_until(have_finished)).await.is_err() {}
+    }
+
+    fn is_left_unpolled(&self, step: &str) -> bool {
+        self.watches.unpolled_for(step) >= Some(MAX_UNPOLLED_TIME)
+    }
+}
 
 impl Call {
     /// Returns whether the task is handed over at this call. That's only once no other step is running.
@@ -34,14 +50,9 @@ impl Call {
             };
 
             if timeout(CHECK_INTERVAL, changed).await.is_err() {
-                let unpolled = running.iter().filter_map(|step| self.run.watches.unpolled_for(step));
-                is_stuck = unpolled.max() >= Some(MAX_UNPOLLED_TIME) || held_at.elapsed() >= MAX_HOLD_TIME;
+                let is_unpolled = running.iter().any(|step| self.run.is_left_unpolled(step));
+                is_stuck = is_unpolled || held_at.elapsed() >= MAX_HOLD_TIME;
             }
         }
-    }
-
-    /// Returns whether a Rust handler has made the call.
-    pub(in crate::workflow) fn is_in_rust(&self) -> bool {
-        self.run.watches.is_watching(self.name())
     }
 }

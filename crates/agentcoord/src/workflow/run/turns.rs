@@ -32,7 +32,7 @@ impl Call {
                 replay.require_running(false)?;
                 // The other branches are being stopped, so they may never get there.
                 if replay.is_over() {
-                    return Err(WorkflowError::Suspended);
+                    return Err(WorkflowError::RunEnded);
                 }
                 if replay.clock != last_clock {
                     (last_clock, ticks) = (replay.clock, 0);
@@ -55,7 +55,8 @@ impl Call {
         if turn != Turn::Now {
             self.wait_for_earlier_outcomes().await;
         }
-        if self.is_in_rust() {
+        // Only Rust calls are watched.
+        if self.run.watches.is_watching(self.name()) {
             self.run.gate.enter().await;
         }
     }

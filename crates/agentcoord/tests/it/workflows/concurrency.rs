@@ -8,13 +8,28 @@ use agentcoord::{Failure, NewTask, Task};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
-use futures_util::future::select_all;
 use futures_util::stream::{self, FuturesUnordered};
 use futures_util::{FutureExt, StreamExt};
 use tokio::sync::Notify;
 
 use super::{ask_model, run_once};
 use crate::test_env::TestEnv;
+
+/// Pauses Tokio's clock until it's dropped.
+struct PausedTime;
+
+impl PausedTime {
+    fn begin() -> Self {
+        tokio::time::pause();
+        Self
+    }
+}
+
+impl Drop for PausedTime {
+    fn drop(&mut self) {
+        tokio::time::resume();
+    }
+}
 
 #[tokio::test]
 async fn a_wait_behind_an_unpolled_step_fails_and_names_it() {
@@ -36,10 +51,8 @@ async fn a_wait_behind_an_unpolled_step_fails_and_names_it() {
         };
 
         is_answered.notify_one();
-        tokio::time::pause();
-        let waited = task.sleep("pause", Duration::from_secs(1)).await;
-        tokio::time::resume();
-        Ok(waited?)
+        let _paused = PausedTime::begin();
+        Ok(task.sleep("pause", Duration::from_secs(1)).await?)
     })
     .await;
 
@@ -64,32 +77,6 @@ async fn a_wait_outlasts_a_slow_step_that_is_being_polled() {
         ask_model().await
     });
     tokio::try_join!(slow, task.sleep("pause", Duration::ZERO)).unwrap();
-}
-
-#[tokio::test]
-async fn a_wait_that_is_raced_against_a_step_gets_a_warning() {
-    let env = TestEnv::sqlite();
-    let agent = env.session("worker").await.unwrap();
-
-    // The wait either begins first, or finds the step already running.
-    for is_wait_first in [true, false] {
-        let id = agent.create_task("job").await.unwrap().key;
-        let task = run_once(&agent, &id, move |task: Arc<Task>| async move {
-            let slow = async || {
-                tokio::time::sleep(Duration::from_millis(500)).await;
-                ask_model().await
-            };
-            let step = task.step("slow", slow).map(|result| result.map(drop)).boxed();
-            let wait = task.sleep("deadline", Duration::from_secs(60)).boxed();
-            let racing = if is_wait_first { [wait, step] } else { [step, wait] };
-            Ok(select_all(racing).await.0?)
-        })
-        .await;
-
-        assert_eq!(task.status, TaskStatus::Completed);
-        let log = agent.store().await.unwrap().call_log(&task.id).await.unwrap();
-        assert!(log.warnings[0].starts_with("the handler dropped `deadline`"));
-    }
 }
 
 #[tokio::test]

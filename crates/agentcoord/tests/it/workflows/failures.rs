@@ -178,12 +178,8 @@ async fn an_error_says_what_kind_it_is_and_prints_its_cause() {
     let silence = task.receive::<()>("reply").timeout(Duration::ZERO).await.unwrap_err();
     let misuse = task.step("reply", ask_model).await.unwrap_err();
 
-    let errors = [&WorkflowError::Suspended, &passing, &fatal, &silence, &misuse];
-    assert_eq!(
-        errors.map(WorkflowError::is_suspended),
-        [true, false, false, false, false]
-    );
-    assert_eq!(errors.map(WorkflowError::is_fatal), [false, false, true, true, true]);
+    let errors = [&passing, &fatal, &silence, &misuse];
+    assert_eq!(errors.map(WorkflowError::is_fatal), [false, true, true, true]);
     assert_eq!(format!("{fatal}"), "step `ship` failed");
     assert_eq!(format!("{fatal:#}"), "step `ship` failed: sold out");
 

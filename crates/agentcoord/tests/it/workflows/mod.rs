@@ -3,11 +3,13 @@
 mod approvals;
 mod batches;
 mod concurrency;
+mod endings;
 mod failures;
 mod first_runs;
 mod handover;
 mod messages;
 mod oracle;
+mod races;
 mod sections;
 mod steps;
 pub(crate) mod streams;

@@ -227,11 +227,6 @@ async fn loop_that_ignores_the_end_of_its_run_is_dropped(env: &TestEnv) {
     let failed = find_task(&agent, ids[1].id()).await;
     assert!(failed.error.as_ref().unwrap().contains("used twice"), "{failed:?}");
 
-    for task in [&waiting, &failed] {
-        let warnings = agent.store().await.unwrap().call_log(&task.id).await.unwrap().warnings;
-        assert!(warnings.concat().contains("kept making calls"), "{warnings:?}");
-    }
-
     agent.send_to_task(&ids[0], "bye").await.unwrap();
     assert_eq!(
         run_once(&agent, ids[0].id(), skip_errors).await.status,

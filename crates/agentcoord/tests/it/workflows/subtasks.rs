@@ -18,6 +18,7 @@ on_both_backends!(
     retry_repeats_only_the_failed_subtasks,
     subtasks_failure_fails_its_parent_at_once,
     other_errors_after_a_failed_subtask_are_retried,
+    error_that_only_quotes_a_failed_subtask_is_retried,
     outcomes_stay_as_they_were_at_the_timeout,
     interrupted_fan_out_is_finished_and_can_be_cancelled,
     reordered_subtasks_get_their_own_outcomes,
@@ -69,24 +70,38 @@ async fn retry_repeats_only_the_failed_subtasks(env: &TestEnv) {
 }
 
 async fn subtasks_failure_fails_its_parent_at_once(env: &TestEnv) {
+    #[derive(Debug, thiserror::Error)]
+    enum AppError {
+        #[error(transparent)]
+        Coordination(agentcoord::Error),
+    }
+
     async fn handle(task: Arc<Task>) -> anyhow::Result<()> {
         let outcomes = task.subtasks("parts", [NewTask::titled("part").tag("part")]).await?;
         if task.title() == "in a step" {
             return Ok(task.step("read", async || outcomes[0].result()).await?);
         }
-        outcomes[0].result().context("the upload is unusable")
+        let result = outcomes[0].result();
+        match task.title() {
+            "plain" => Ok(result?),
+            "transparent" => Ok(result.map_err(AppError::Coordination)?),
+            _ => result.context("the upload is unusable"),
+        }
     }
 
     let agent = env.session("worker").await.unwrap();
     let create = async |title| agent.create_task(NewTask::titled(title).tag("job")).await.unwrap().key;
     let run = async |count| agent.worker("job").limit(count).run(cloning(handle)).await.unwrap();
-    let parents = [create("plain").await, create("in a step").await];
-    run(2).await;
+    let mut parents = Vec::new();
+    for title in ["plain", "transparent", "with context", "in a step"] {
+        parents.push(create(title).await);
+    }
+    run(4).await;
 
     while let Some(part) = agent.claim_task("part").await.unwrap() {
         part.fail(Failure::fatal("corrupt")).await.unwrap();
     }
-    run(2).await;
+    run(4).await;
     for id in &parents {
         let task = agent.task(id).await.unwrap().task;
         assert_eq!((task.status, task.attempt), (TaskStatus::Failed, 1), "{:?}", task.error);
@@ -119,6 +134,33 @@ async fn other_errors_after_a_failed_subtask_are_retried(env: &TestEnv) {
         let task = agent.task(job.id()).await.unwrap().task;
         assert_eq!((task.status, task.attempt), (TaskStatus::Dead, 2));
     }
+}
+
+async fn error_that_only_quotes_a_failed_subtask_is_retried(env: &TestEnv) {
+    async fn handle(task: Arc<Task>) -> anyhow::Result<()> {
+        if task.title() == "part" {
+            return Err(Failure::fatal("no such model").into());
+        }
+        let outcomes = task.subtasks("parts", ["part"]).await?;
+        let why = outcomes[0].result::<()>().unwrap_err();
+
+        let is_down = task.attempt() == 1;
+        let spare = task.step("spare", async || if is_down { Err("busy") } else { Ok(()) });
+        spare.await.with_context(|| format!("tried a spare, since {why}"))
+    }
+
+    let agent = env.session("worker").await.unwrap();
+    let job = NewTask::titled("job").backoff(Duration::from_millis(1));
+    let id = agent.create_task(job).await.unwrap().key;
+    agent.worker([]).until_empty().run(cloning(handle)).await.unwrap();
+
+    let task = agent.task(&id).await.unwrap().task;
+    assert_eq!(
+        (task.status, task.attempt),
+        (TaskStatus::Completed, 2),
+        "{:?}",
+        task.error
+    );
 }
 
 async fn outcomes_stay_as_they_were_at_the_timeout(env: &TestEnv) {

@@ -83,7 +83,7 @@ impl Player {
             for word in run.split_whitespace() {
                 match self.play_word(word) {
                     Ok(()) => {}
-                    Err(WorkflowError::Suspended) => self.transcript.push("suspended".to_owned()),
+                    Err(WorkflowError::RunEnded) => self.transcript.push("suspended".to_owned()),
                     Err(error) => self.transcript.push(format!("fatal({error})")),
                 }
             }

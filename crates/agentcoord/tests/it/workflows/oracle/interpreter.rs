@@ -37,10 +37,8 @@ pub(super) async fn handle(task: Arc<Task>, journal: Journal) -> Result<u64, Fai
     };
 
     let returned = AssertUnwindSafe(lane.run(&program.body)).catch_unwind().await;
-    match &returned {
-        Ok(Ok(_)) => {}
-        Ok(Err(failure)) if failure.reason() == WorkflowError::Suspended.to_string() => {}
-        _ => journal.record(&Event::GaveUp),
+    if !matches!(returned, Ok(Ok(_))) {
+        journal.record(&Event::GaveUp);
     }
     returned.unwrap_or_else(|panic| resume_unwind(panic))
 }

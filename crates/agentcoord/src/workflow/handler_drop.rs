@@ -1,0 +1,57 @@
+//! Drops a Rust handler at the call that ends its run, so that it can't mistake that for the call's outcome.
+
+use std::time::Duration;
+
+use agentcoord_core::{Error, boxed, limits};
+use tokio::time::timeout;
+
+use super::WorkflowError;
+use crate::task::Task;
+
+impl Task {
+    /// Polls a worker's handler until it returns. If a call ends the run, this lets the running steps save their
+    /// results, and then drops the handler and returns `None`.
+    pub(crate) async fn run_handler<F: Future>(&self, handler: F) -> Option<F::Output> {
+        let mut must_drop = self.must_drop_handler.subscribe();
+        let ended = async {
+            drop(must_drop.wait_for(|must_drop| *must_drop).await);
+            // A step that takes longer will run again.
+            drop(timeout(Duration::from_millis(limits::STEP_GRACE), self.run().let_steps_finish()).await);
+        };
+
+        tokio::select! {
+            biased;
+            () = ended => None,
+            returned = handler => Some(returned),
+        }
+    }
+
+    /// Returns the outcome of a Rust call, which `call` opens and closes. Once the run has ended, an error is held back
+    /// for as long as a worker has the handler, so only a detached Tokio task lives to see it.
+    pub(super) async fn resolve<T>(
+        &self,
+        call: impl Future<Output = Result<T, WorkflowError>>,
+    ) -> Result<T, WorkflowError> {
+        let error = match call.await {
+            Ok(value) => return Ok(value),
+            Err(error) => error,
+        };
+
+        let is_stale = matches!(error, WorkflowError::Backend(Error::Stale { .. }));
+        if is_stale || self.run().replay().require_running(false).is_err() {
+            self.wait_for_drop().await;
+        }
+        Err(error)
+    }
+
+    #[boxed]
+    async fn wait_for_drop(&self) {
+        let caller = self.find_caller();
+        self.run().replay().open.strand_steps_around(&caller);
+        self.must_drop_handler.send_replace(true);
+        self.must_drop_handler.closed().await;
+
+        // If the handler's `JoinSet` has just aborted this task, that takes effect here.
+        tokio::task::yield_now().await;
+    }
+}
