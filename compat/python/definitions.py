@@ -32,9 +32,9 @@ async def greet_once() -> str:
 
 
 def make_mistakes(outcome: TaskOutcome) -> None:
-    count.new(7)  # type: ignore[arg-type]
-    count.new()  # type: ignore[call-arg]
-    count.new("fish", max_attempts="two")  # type: ignore[arg-type]
+    count.new(7)  # type: ignore[call-overload]
+    count.new()  # type: ignore[call-overload]
+    count.new("fish", max_attempts="two")  # type: ignore[call-overload]
     greet.new("Ada")  # type: ignore[call-overload]
     count.result(outcome).upper()  # type: ignore[attr-defined]
     print(greet.result(outcome) + 1)  # type: ignore[operator]

@@ -57,6 +57,20 @@ def decode_as(cls: object, name: str, text: str | None) -> Any:
     return read_with_shape(cls, name, decode(text), find_shape(text or ""))
 
 
+def split_members(text: str) -> dict[str, str]:
+    """Returns the text of each member of a JSON object, with its part of the shape."""
+    members = {name: _encode_plain(value) for name, value in decode(text).items()}
+    if not text.endswith((" ", "\t")):
+        return members
+
+    from ._typed.restoring import list_item_shapes
+    from ._typed.trailer import encode_trailer, find_shape
+
+    for name, shape in zip(members, list_item_shapes(find_shape(text) or {}, len(members)), strict=True):
+        members[name] += encode_trailer(shape) if shape else ""
+    return members
+
+
 def encode(
     name: str, value: object, *, label: str | None = None, has_shape: bool = True, is_typed: bool = False
 ) -> str | None:

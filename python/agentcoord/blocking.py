@@ -16,7 +16,7 @@ from . import _json, _native
 from ._sync.chunks import TaskStream
 from ._sync.events import EventStream
 from ._sync.limiter import Limiter, Reservation
-from ._sync.routing import Definitions, build_routes, surround
+from ._sync.routing import Definitions, Routes, build_routes, surround
 from ._sync.semaphore import Permit, Semaphore
 from ._sync.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
 from ._sync.workflow import WorkflowMethods
@@ -25,6 +25,8 @@ from ._bridge import parse
 from ._bridge.calls import call_site
 from ._bridge.current_task import adopted
 from ._bridge.parse import Duration, Path, Paths, Priority, Timeout, Words
+from ._calling.builder import TaskBuilder, TaskHandle
+from ._calling.sessions import lend_session, test_sessions
 from ._definition import Definition, define
 from ._locks.held import Held
 from ._native import Ending, Message
@@ -75,7 +77,9 @@ __all__ = [
     "Semaphore",
     "Snooze",
     "Task",
+    "TaskBuilder",
     "TaskFailed",
+    "TaskHandle",
     "TaskOutcome",
     "TaskQueue",
     "TaskStream",
@@ -553,7 +557,8 @@ class CoordinationClient:
         coord.work(draft, "draft", concurrency=4, until_empty=True)
         ```
 
-        Instead of a handler and tags, you can pass a list of definitions. The worker then runs their tasks and cleanups.
+        Instead of a handler and tags, you can pass a list of definitions. The worker then runs their tasks and cleanups,
+        and starts their schedules.
 
         `concurrency` is how many handlers can run at once (1 to 1,000). The handler's return value is the task's
         result. If the handler raises `Fatal`, the task fails without a retry. If it raises `Snooze`, the task is
@@ -601,14 +606,28 @@ class CoordinationClient:
                 "grace": parse.timeout("grace", grace),
                 "lease": parse.optional(parse.seconds, "lease", lease),
             }
+            self._start_schedules(routes)
 
         try:
             start = functools.partial(_native.Worker, self._session, options)
             with report_worker(), _sigterm.protect(start, has_until=until is not None) as worker:
-                return Pool(worker, handle, functools.partial(Task, self), until).run()
+                return Pool(worker, handle, functools.partial(self._prepare_run, routes), until).run()
         finally:
             if _sigterm.is_terminating():
                 wait_forever()
+
+    def _start_schedules(self, routes: Routes) -> None:
+        for each in routes.definitions:
+            # A test mustn't depend on the time of day.
+            if each._schedule is not None and self._session not in test_sessions:
+                self.schedule(each.name, each._schedule, each.new(), zone=each._zone, skip_if_unfinished=True)
+
+    def _prepare_run(self, routes: Routes, task: _native.Task) -> Task:
+        if task.arguments is not None and not routes.definitions:
+            message = "the task has further arguments, which only a definition's handler can take"
+            raise InvalidInput(message, field="arguments", given="some", allowed="none")
+        lend_session(task, self._session)
+        return Task(self, task)
 
     def claim_task(
         self, tags: Words = (), *, wait: Timeout = 0, lease: Duration | None = None
@@ -850,6 +869,8 @@ class Task(WorkflowMethods):
         self.title: str = task.title
         self.description: str | None = task.description
         self.payload: Any = _json.decode(task.payload)
+        self.arguments: dict[str, Any] = _json.decode(task.arguments) or {}
+        """The arguments that its definition takes after the payload."""
         self.tags: list[str] = task.tags
         self.group: str | None = task.group
         """The group that the task was created in, or `None`."""

@@ -87,7 +87,7 @@ def test_a_payload_from_an_untyped_producer_fails_without_a_retry(coord):
     assert "the payload of lint doesn't fit" in task.error
 
 
-def take_two(task, one, other):
+def take_two(task, one, other, /):
     pass
 
 
@@ -112,7 +112,7 @@ def unresolved(task, push: "Missing"):  # noqa: F821
         (lambda coord: define(cleanup_attempts=0)(asynchronous), InvalidInput, "from 1 to 1000"),
         (lambda coord: define(cleanup_attempts=9)(asynchronous), TypeError, "has no cleanup"),
         (lambda coord: coord.create_task(lint.new(Push("a1"), group_limit=2)), InvalidInput, "a group to be set"),
-        (lambda coord: define()(take_two), TypeError, "in a dataclass"),
+        (lambda coord: define()(take_two), TypeError, "must accept keywords"),
         (lambda coord: define(cleanup=asynchronous)(lint.function), TypeError, "(task, payload, ended)"),
         (lambda coord: coord.create_task(lint.new(Push("a1")), key="a1"), TypeError, "give the options to"),
         (lambda coord: coord.work(define()(unresolved)), TypeError, "top level of the module"),

@@ -19,6 +19,7 @@ INTRODUCTION = """\
 Everything here can be imported from `agentcoord`, apart from `agentcoord.testing.WorkflowTest`. For asyncio, use
 `agentcoord.testing.AsyncWorkflowTest` and the classes in `agentcoord.aio`, and await every
 method except `locks`, `semaphore`, `limiter`, `watch_task`, `stream`, `payload_as` and a stream's `close`.
+Definitions and handles are the same in both, and have `aenqueue` and `aresult` for asyncio.
 `FileLock` is another name for
 `Lock`. The [guide](../guides/python.md) has examples.
 
@@ -41,7 +42,7 @@ This page is generated from the package by `python/tests/test_reference.py`.
 SECTIONS = {
     "Sessions, locks and tasks": ["blocking.py", "_new_task.py", "_sync/semaphore.py"],
     "Streams": ["_sync/chunks.py", "_sync/events.py"],
-    "Definitions": ["_definition.py"],
+    "Definitions": ["_definition.py", "_calling/builder.py"],
     "Rate limits": ["_sync/limiter.py"],
     "Views": ["_sync/views.py"],
     "Records": ["records.py", "_votes.py", "_native.pyi"],
@@ -75,7 +76,8 @@ def signature(name, function):
     text = f"{name}({', '.join(parameters)}){returns}"
     if len(text) > 80:
         text = "\n".join([f"{name}(", *(f"    {one}," for one in parameters), f"){returns}"])
-    return f"```python\n{text}\n```"
+    prefix = "async " if isinstance(function, ast.AsyncFunctionDef) else ""
+    return f"```python\n{prefix}{text}\n```"
 
 
 def parameter(argument, default=None):
@@ -108,7 +110,7 @@ def members(body):
     declares_attributes = bool(found)
     methods = []
 
-    for function in (node for node in body if isinstance(node, ast.FunctionDef)):
+    for function in (node for node in body if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)):
         decorators = list(map(ast.unparse, function.decorator_list))
         if function.name == "__init__" and not declares_attributes:
             found += attributes(function.body)

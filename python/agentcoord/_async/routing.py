@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from .._awaiting import run
 from .._bridge import parse
+from .._calling.modules import both_define
 from .._definition import Definition
 from .._worker.asyncio_pool import Around, Handler, check_arguments, enter
 from ..errors import Fatal, InvalidInput
@@ -25,13 +26,14 @@ class Routes:
     handler: Handler[Task]
     tags: list[str]
     timeouts: list[tuple[str, float]]
+    definitions: list[Definition[Any, Any]]
 
 
 def build_routes(handler: Handler[Task] | Definitions, tags: list[str]) -> Routes:
     """Accepts a plain handler with its tags, or definitions, which have their own."""
     if callable(handler) or not isinstance(handler, Definition | Iterable):
         # The worker checks this handler itself.
-        return Routes(handler, tags, [])
+        return Routes(handler, tags, [], [])
     if tags:
         raise TypeError(f"definitions supply their own tags, so leave out {tags}")
 
@@ -45,7 +47,8 @@ def build_routes(handler: Handler[Task] | Definitions, tags: list[str]) -> Route
         return await _call(by_tag[matching[0]], task, matching[0])
 
     timeouts = {tag: each._timeout if tag == each.name else each._cleanup_timeout for tag, each in by_tag.items()}
-    return Routes(route, list(by_tag), [(tag, timeout) for tag, timeout in timeouts.items() if timeout])
+    limited = [(tag, timeout) for tag, timeout in timeouts.items() if timeout]
+    return Routes(route, list(by_tag), limited, list(dict.fromkeys(by_tag.values())))
 
 
 def surround(handler: Handler[Task], around: Around[Task] | None) -> Handler[Task]:
@@ -83,7 +86,7 @@ def _index_by_tag(definitions: Iterable[object]) -> dict[str, Definition[Any, An
     for definition in definitions:
         if not isinstance(definition, Definition):
             raise TypeError(f"each handler must be a definition, not {definition!r}; decorate it with @define()")
-        definition._check_payload_type()
+        definition._parameters.check_types()
 
         for tag, function in [(definition.name, definition.function), (definition._cleanup_tag, definition._cleanup)]:
             if function is None:
@@ -100,16 +103,26 @@ def _index_by_tag(definitions: Iterable[object]) -> dict[str, Definition[Any, An
 
 
 async def _call(definition: Definition[Any, Any], task: Task, tag: str) -> object:
+    name, own, other = definition.name, definition._module, task._task.module
+    if other is not None and other != own and both_define(name, own, other):
+        raise Fatal(
+            f"it was created for {name} in {other}, but this worker runs another {name}, from {own or 'its script'}; "
+            "rename one of them, as in @define(name=...)"
+        )
+
+    # This only fails the attempt. During a deploy, the next one may reach a worker with other code.
+    definition._parameters.check_names(task._task.payload, task._task.arguments)
     try:
-        arguments = definition._read_payload(task._task.payload)
+        payload = definition._parameters.read_payload(task._task.payload)
+        arguments = definition._parameters.read_arguments(task._task.arguments)
     except InvalidInput as error:
         raise Fatal(f"{error}; make the type accept it and retry the task, or create a new one") from None
 
-    if tag == definition.name or definition._cleanup is None:
-        return await definition.function(task, *arguments)
+    if tag == definition.name or definition._call_cleanup is None:
+        return await definition.function(task, *payload, **arguments)
 
     ended = await run(task._task.ended_task())
     if ended is None:
         raise Fatal("it has a cleanup's tag, but no task's ending has created it")
-    await definition._cleanup(task, *arguments, ended)
+    await definition._call_cleanup([task, *payload], arguments, ended)
     return None

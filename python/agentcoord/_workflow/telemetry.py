@@ -1,4 +1,4 @@
-"""Reports a task's runs and steps to the program's log and to OpenTelemetry.
+"""Reports a task's runs and steps to the program's log, OpenTelemetry and Sentry.
 
 A task carries the context of the span that created it, so one trace covers a request, its task's runs and their
 subtasks. A message carries its sender's context, which the run that receives it links to. The spans follow
@@ -9,6 +9,7 @@ Spans usually leave the machine, so they don't include titles, payloads, results
 
 from __future__ import annotations
 
+import contextvars
 import functools
 import json
 import logging
@@ -24,6 +25,7 @@ from .._bridge.calls import escape_controls, logger
 from ..errors import Snooze, Suspended, TaskLost, Unavailable
 from .failures.causes import is_cancellation
 from .failures.severity import is_interruption, unwrap
+from .sentry import isolate_run, report_failure
 
 if TYPE_CHECKING:
     from opentelemetry.context import Context
@@ -48,6 +50,9 @@ class _Run:
     # The handler's own outcome and exception. They're left out if it had lost its task by then, as after a timeout.
     outcome: str | None = None
     error_type: str | None = None
+    # These are only kept for Sentry.
+    sentry_context: contextvars.Context | None = None
+    error: BaseException | None = None
 
 
 class RunReports:
@@ -72,8 +77,9 @@ class RunReports:
                     # The task waits even if its handler has caught `Suspended`.
                     run.outcome = "waiting" if task.is_suspended else _classify(error)
                     run.error_type = _name_error(error) if error is not None else None
+                    run.error = error if run.sentry_context is not None and run.outcome == "failed" else None
 
-        with _make_current(span):
+        with _make_current(span), isolate_run(task) as run.sentry_context:
             logger.info("task %s started: %r (attempt %d)", task.id, task.title, task.attempt)
             try:
                 yield
@@ -89,6 +95,7 @@ class RunReports:
                 _end_run(run, outcome, reason)
             elif outcome == "failed":
                 logger.error("task %s failed before its handler could start: %s", task_id, reason)
+                report_failure(None, reason)
 
     def close(self) -> None:
         """Reports the rest, including any run whose ending the worker couldn't record."""
@@ -109,6 +116,11 @@ def _end_run(run: _Run, outcome: str, reason: str | None) -> None:
     text = f"{outcome} ({escape_controls(reason)})" if reason and run.outcome != "failed" else outcome
     with _make_current(run.span):
         logger.log(level, "task %s ended its run after %.2fs: %s", run.task_id, ended - run.started, text)
+
+    if outcome == "failed" and run.sentry_context is not None:
+        run.sentry_context.run(report_failure, run.error, reason)
+    # The exception's traceback refers to the run. That cycle would keep the handler's locals alive.
+    run.error = None
 
     if run.span is not None:
         # `_OTHER` is OpenTelemetry's name for an error without a type, such as a call to `Task.fail`.

@@ -10,6 +10,7 @@ from .._async.routing import Definitions, build_routes
 from .._awaiting import run
 from .._bridge import parse
 from .._bridge.parse import Duration, Words
+from .._calling.sessions import test_sessions
 from .._new_task import NewTask
 from .._worker.asyncio_pool import Around, Handler
 from ..aio import CoordinationClient, Task, TempWorkspace
@@ -22,6 +23,8 @@ class WorkflowTest:
     Methods such as `start` and `approve` return once all the tasks are waiting or finished. The tasks run in a real
     worker, which retries a failed attempt at once. Instead of a handler, you can pass definitions,
     whose cleanups then run too. `around` is the same as for `work`.
+
+    While it's open, `enqueue` creates its tasks in this workspace. Schedules don't run.
     """
 
     coord: CoordinationClient
@@ -41,9 +44,11 @@ class WorkflowTest:
         self._workspace = TempWorkspace()
         self.coord = await self._workspace.session("test", capabilities=self._capabilities)
         self._driver = _native.TestDriver(self.coord._session, self._tags)
+        test_sessions.append(self.coord._session)
         return self
 
     async def __aexit__(self, *_: object) -> None:
+        test_sessions.remove(self.coord._session)
         with self._workspace:
             await self.coord.close()
 
@@ -59,7 +64,7 @@ class WorkflowTest:
         await self.run()
 
     async def run(self) -> None:
-        """Runs whatever is ready. You only need this after changing something through `coord`."""
+        """Runs whatever is ready. You only need this after `enqueue`, or a change through `coord`."""
         if not hasattr(self, "task_id") and len(tasks := await self.coord.tasks.list(limit=2)) == 1:
             self.task_id = tasks[0].id
 

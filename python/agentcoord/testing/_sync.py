@@ -11,6 +11,7 @@ from .._sync.routing import Definitions, build_routes
 from .._waiting import run
 from .._bridge import parse
 from .._bridge.parse import Duration, Words
+from .._calling.sessions import test_sessions
 from .._new_task import NewTask
 from .._worker.thread_pool import Around, Handler
 from ..blocking import CoordinationClient, Task, TempWorkspace
@@ -23,6 +24,8 @@ class WorkflowTest:
     Methods such as `start` and `approve` return once all the tasks are waiting or finished. The tasks run in a real
     worker, which retries a failed attempt at once. Instead of a handler, you can pass definitions,
     whose cleanups then run too. `around` is the same as for `work`.
+
+    While it's open, `enqueue` creates its tasks in this workspace. Schedules don't run.
     """
 
     coord: CoordinationClient
@@ -42,9 +45,11 @@ class WorkflowTest:
         self._workspace = TempWorkspace()
         self.coord = self._workspace.session("test", capabilities=self._capabilities)
         self._driver = _native.TestDriver(self.coord._session, self._tags)
+        test_sessions.append(self.coord._session)
         return self
 
     def __exit__(self, *_: object) -> None:
+        test_sessions.remove(self.coord._session)
         with self._workspace:
             self.coord.close()
 
@@ -60,7 +65,7 @@ class WorkflowTest:
         self.run()
 
     def run(self) -> None:
-        """Runs whatever is ready. You only need this after changing something through `coord`."""
+        """Runs whatever is ready. You only need this after `enqueue`, or a change through `coord`."""
         if not hasattr(self, "task_id") and len(tasks := self.coord.tasks.list(limit=2)) == 1:
             self.task_id = tasks[0].id
 

@@ -285,6 +285,32 @@ async fn a_task_that_does_not_fit_its_definition_fails_without_a_retry() {
 }
 
 #[tokio::test]
+async fn a_handler_never_runs_a_task_without_its_arguments() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Arguments {
+        strict: bool,
+    }
+
+    let coord = TempWorkspace::new().unwrap().session("linter").await.unwrap();
+    let new = NewTask::titled("Lint").tag("lint").backoff(Duration::ZERO);
+    let new = new.payload("a1").unwrap().arguments(Arguments { strict: true });
+    coord.create_task(new.unwrap()).await.unwrap();
+
+    let worker = coord.worker([]).limit(1);
+    worker.run_routes(routes(&Arc::default())).await.unwrap();
+
+    let worker = coord.worker("lint").until_empty();
+    let summary = worker.run(async |task| {
+        assert_eq!(task.attempt(), 2);
+        assert!(task.payload::<String>().is_err());
+        let (commit, arguments): (String, Arguments) = task.payload_and_arguments()?;
+        assert_eq!((commit.as_str(), arguments), ("a1", Arguments { strict: true }));
+        Ok(())
+    });
+    assert_eq!(summary.await.unwrap().completed, 1);
+}
+
+#[tokio::test]
 async fn incomplete_or_ambiguous_routes_are_refused() {
     let coord = TempWorkspace::new().unwrap().session("worker").await.unwrap();
     let app = Arc::<App>::default();

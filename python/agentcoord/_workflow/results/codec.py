@@ -12,6 +12,7 @@ import inspect
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from types import MethodType
 from typing import Any
 
 from ... import _json, _native
@@ -88,6 +89,15 @@ class ResultCodec:
 
     def decode(self, text: str) -> Any:
         """The first run also calls this once it has saved the result, so that it gets the same value as a replay."""
+        result = self._decode(text)
+        # A task's handle is saved as its ID, so whatever enqueued the task has to supply the rest.
+        if type(self.function) is MethodType and self.function.__name__ in ("enqueue", "aenqueue"):
+            owner: Any = self.function.__self__
+            if hasattr(type(owner), "_make_task_handle"):
+                return owner._make_task_handle(result)
+        return result
+
+    def _decode(self, text: str) -> Any:
         if self.returned is not _UNREAD:
             return self.returned
 

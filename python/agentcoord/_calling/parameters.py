@@ -1,0 +1,171 @@
+"""Maps a handler's parameters to what its tasks store. The first is the bare payload, and the others go by name."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from inspect import Parameter, Signature
+from typing import Any
+
+from .. import _json
+from .._typed.annotations import evaluate_annotation, read_signature
+from .._typed.plain import has_plain_type, is_plain_type
+from ..errors import InvalidInput
+
+
+class Parameters:
+    """The parameters that follow a handler's task."""
+
+    def __init__(self, name: str, function: Callable[..., Any]) -> None:
+        self._name = name
+        self._function = function
+        self._types: dict[str, object] = {}
+
+        filled_in = _list_filled_in(function)
+        declared = [each for each in read_signature(function).parameters.values() if each.name not in filled_in]
+        positional = [each for each in declared if each.kind not in (each.KEYWORD_ONLY, each.VAR_KEYWORD)]
+        if not positional or any(
+            each.kind is each.POSITIONAL_ONLY and each.default is each.empty for each in positional[2:]
+        ):
+            raise TypeError(f"{name} must take a task, and any parameters after its payload must accept keywords")
+
+        self.first = positional[1] if len(positional) > 1 else None
+        further = [each for each in declared if each not in positional[:2]]
+        self.named = {
+            each.name: each for each in further if each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY)
+        }
+        self._rest = next((each for each in further if each.kind is each.VAR_KEYWORD), None)
+
+        # `*args` only stands for the payload.
+        if self.first is not None and self.first.kind is Parameter.VAR_POSITIONAL:
+            self.first = self.first.replace(kind=Parameter.POSITIONAL_ONLY)
+        self.signature = Signature([each for each in (self.first, *self.named.values(), self._rest) if each])
+        self.default = self.first.default if self.first else Parameter.empty
+        """The payload's default."""
+
+    def bind(self, args: tuple[object, ...], kwargs: dict[str, object]) -> dict[str, Any]:
+        """Checks a call, and returns the fields of its `NewTask`. These don't depend on how an argument was passed."""
+        try:
+            arguments = self.signature.bind(*args, **kwargs).arguments
+        except TypeError as error:
+            raise TypeError(f"{self._name}: {error}") from None
+
+        payload, stores_none = None, False
+        if self.first is not None and self.first.name in arguments:
+            payload = arguments.pop(self.first.name)
+            stores_none = payload is None and self.default is not None and self.default is not Parameter.empty
+            self.read_payload(_json.encode("payload", payload) or ("null" if stores_none else None))
+        if self._rest is not None:
+            arguments.update(arguments.pop(self._rest.name, {}))
+
+        self.read_arguments(_json.encode("arguments", arguments or None))
+        return {"payload": payload, "_stores_none": stores_none, "_arguments": arguments or None}
+
+    def are_optional(self) -> bool:
+        return all(each.default is not each.empty for each in filter(None, [self.first, *self.named.values()]))
+
+    def check_payload(self, payload: str | None) -> None:
+        if self.first is None and _json.decode(payload) is not None:
+            raise InvalidInput(f"{self._name} takes no payload", field="payload", given="a payload", allowed="None")
+
+    def check_names(self, payload: str | None, arguments: str | None) -> None:
+        """Raises `InvalidInput` if a task was created for a version of the handler that has other parameters."""
+        self.check_payload(payload)
+        given = _json.decode(arguments) or {}
+        allowed = ", ".join(self.named)
+        for name in given:
+            is_payload = self.first is not None and name == self.first.name
+            if name not in self.named and (self._rest is None or is_payload):
+                message = f"the task has the argument `{name}`, which this worker's {self._name} doesn't take by name"
+                raise InvalidInput(message, field="arguments", given=name, allowed=allowed)
+        for name, parameter in self.named.items():
+            if parameter.default is parameter.empty and name not in given:
+                message = f"the task lacks the argument `{name}`, which this worker's {self._name} needs"
+                raise InvalidInput(message, field="arguments", given=", ".join(given), allowed=allowed)
+
+    def read_payload(self, text: str | None) -> list[Any]:
+        """Returns the positional arguments that follow the task: the payload, unless the handler takes none."""
+        if self.first is None:
+            return []
+        if text is None and self.default is not Parameter.empty:
+            return [self.default]
+        return [self.read(self.first.name, f"the payload of {self._name}", text)]
+
+    def read_arguments(self, text: str | None) -> dict[str, Any]:
+        """Returns the keyword arguments, which must all be ones that the handler takes."""
+        if text is None:
+            return {}
+
+        arguments = {}
+        for name, member in _json.split_members(text).items():
+            parameter = self._rest.name if self._rest and name not in self.named else name
+            arguments[name] = self.read(parameter, f"the argument `{name}` of {self._name}", member)
+        return arguments
+
+    def read(self, parameter: str, subject: str, text: str | None) -> Any:
+        """Reads JSON as the type of a parameter, or of the result if `parameter` is `"return"`."""
+        cls = self._resolve_type(parameter)
+        if not is_plain_type(cls):
+            return _json.decode_as(cls, subject, text)
+
+        plain = _json.decode(text)
+        if not has_plain_type(plain, cls):
+            allowed = cls.__name__ if type(cls) is type else str(cls)
+            given = type(plain).__name__
+            message = f"{subject} doesn't fit {allowed} (got {given})"
+            raise InvalidInput(message, field=subject, given=given, allowed=allowed)
+        return plain
+
+    def check_types(self) -> None:
+        """Raises `TypeError` if no task could be read. A further parameter with a default may never be passed."""
+        required = [each for each in self.named.values() if each.default is each.empty]
+        for parameter in filter(None, [self.first, *required]):
+            if not is_plain_type(cls := self._resolve_type(parameter.name)):
+                from .._typed.decoding import check_type
+
+                check_type(cls)
+
+    def _resolve_type(self, name: str) -> object:
+        """Evaluates an annotation when it's first needed, since its class may be defined after the function."""
+        if name not in self._types:
+            try:
+                self._types[name] = evaluate_annotation(self._function, name)
+            except NameError as error:
+                raise TypeError(
+                    f"the annotation of `{name}` in {self._name} can't be evaluated: {error}; import or define that "
+                    "type at the top level of the module, outside `if TYPE_CHECKING`"
+                ) from None
+        return self._types[name]
+
+
+class Cleanup:
+    """Calls a cleanup with the payload, whichever further arguments it has parameters for, and the outcome."""
+
+    def __init__(self, name: str, function: Callable[..., Any], handler: Parameters) -> None:
+        self._function = function
+        signature = read_signature(function)
+        declared = [each for each in signature.parameters if each not in _list_filled_in(function)]
+        leading = ["task", "payload"] if handler.first else ["task"]
+        others = declared[len(leading) :]
+
+        self._defaults = {each: handler.named[each].default for each in others if each in handler.named}
+        self._outcome = next((each for each in others if each not in handler.named), "ended")
+        try:
+            self._apply(signature.bind, leading, {}, "ended")
+        except TypeError:
+            expected = ", ".join([*leading, *handler.named, "ended"])
+            raise TypeError(f"the cleanup of {name} must take ({expected})") from None
+
+    def __call__(self, leading: list[Any], arguments: dict[str, Any], ended: object) -> Any:
+        return self._apply(self._function, leading, arguments, ended)
+
+    def _apply(self, function: Callable[..., Any], leading: list[Any], arguments: dict[str, Any], ended: object) -> Any:
+        if not self._defaults:
+            return function(*leading, ended)
+        shared = {name: arguments.get(name, default) for name, default in self._defaults.items()}
+        return function(*leading, **shared, **{self._outcome: ended})
+
+
+def _list_filled_in(function: Callable[..., Any]) -> set[str]:
+    """Returns the parameters that a `partial` has filled in by name, which no task may override."""
+    return {*function.keywords, *_list_filled_in(function.func)} if isinstance(function, functools.partial) else set()

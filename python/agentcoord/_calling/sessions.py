@@ -1,0 +1,98 @@
+"""Finds the session for `enqueue`: the running handler's, the current test's, or else one for the whole process."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Callable
+from typing import TypeVar
+from weakref import WeakKeyDictionary
+
+from .. import _native
+from .._bridge.calls import run
+from .._bridge.current_task import handled_task
+from ..errors import SessionEnded
+
+T = TypeVar("T")
+
+Request = Callable[[_native.Session], "_native.Call[T]"]
+
+test_sessions: list[_native.Session] = []
+"""The sessions of the open `WorkflowTest`s. They apply to every thread, since a test client may have its own."""
+
+
+class _Process:
+    """The sessions of one process, which a forked child can't use."""
+
+    def __init__(self) -> None:
+        self.of_workers: WeakKeyDictionary[_native.Task, _native.Session] = WeakKeyDictionary()
+        self.session: _native.Session | None = None
+        self.last_error: Exception | None = None
+        self._opening = threading.Lock()
+
+    def open(self, ended: _native.Session | None, earlier_error: Exception | None) -> _native.Session:
+        """Callers that have been waiting for the same attempt share its error, or an outage would make them queue."""
+        with self._opening:
+            if self.session is not None and self.session is not ended:
+                return self.session
+            if self.last_error is not None and self.last_error is not earlier_error:
+                raise self.last_error
+
+            call = _native.open(name="producer", role="agent", capabilities=[], directory=None, state_dir=None)
+            try:
+                self.session = run(call)
+            except Exception as error:
+                self.last_error = error
+                raise
+            return self.session
+
+
+_processes: dict[int, _Process] = {}
+
+
+def _get_process() -> _Process:
+    # Creating its lock this late lets gevent patch `threading` first.
+    return _processes.get(os.getpid()) or _processes.setdefault(os.getpid(), _Process())
+
+
+def lend_session(task: _native.Task, session: _native.Session) -> None:
+    """Makes a task's handler enqueue in its worker's session."""
+    _get_process().of_workers[task] = session
+
+
+def find_lent_session() -> _native.Session | None:
+    task = handled_task.get()
+    if task is not None and (session := _get_process().of_workers.get(task)):
+        return session
+    return test_sessions[-1] if test_sessions else None
+
+
+def send(lent: _native.Session | None, request: Request[T]) -> T:
+    """Makes a call in the session that's been lent, or in the process's own."""
+    if lent is not None:
+        return run(request(lent))
+
+    process = _get_process()
+    session = process.session or process.open(None, process.last_error)
+    try:
+        return run(request(session))
+    except SessionEnded:
+        # A session that expires is renewed, but not one that has been evicted.
+        return run(request(process.open(session, process.last_error)))
+
+
+async def send_async(lent: _native.Session | None, request: Request[T]) -> T:
+    """The same for asyncio, which is only imported here so that blocking programs start faster."""
+    from asyncio import to_thread
+
+    from .._awaiting import run
+
+    if lent is not None:
+        return await run(request(lent))
+
+    process = _get_process()
+    session = process.session or await to_thread(process.open, None, process.last_error)
+    try:
+        return await run(request(session))
+    except SessionEnded:
+        return await run(request(await to_thread(process.open, session, process.last_error)))
