@@ -19,6 +19,8 @@ name = "agentcoord.exe" if os.name == "nt" else "agentcoord"
 command = next(filter(os.path.isfile, (os.path.join(folder, name) for folder in folders)), None)
 if command is None:
     sys.exit("the agentcoord command is missing, because this package was built without it")
+if "worker" in sys.argv[1:]:
+    os.environ["AGENTCOORD_PYTHON"] = sys.executable
 if os.name == "nt":
     # Windows can't replace a process, so `execv` would return to the shell while the command is still running.
     sys.exit(subprocess.call([command, *sys.argv[1:]]))

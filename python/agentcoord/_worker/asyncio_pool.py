@@ -128,8 +128,8 @@ class Pool(Generic[T]):
             log_warnings()
             self._reports.report_endings()
             for token in self._cancelled:
-                if self._jobs[token].time_left == 0:
-                    self._threads[token].give_up()
+                if self._jobs[token].time_left == 0 and self._threads[token].give_up():
+                    self._jobs[token].report_hung_thread()
 
     async def _stop_when_asked(self) -> None:
         if self._until is not None:

@@ -36,16 +36,22 @@ def fail_exiting_handlers() -> None:
             task.end(after_raise(task, error)).wait(_RECORD_TIMEOUT)
 
 
+def find_handled_task(asyncio_task: object) -> Task | None:
+    """Returns the task whose handler is running in an asyncio task, or has started it."""
+    # asyncio only reveals a task's context from Python 3.12.
+    context = next((part for part in gc.get_referents(asyncio_task) if type(part) is Context), Context())
+    return context.get(handled_task)
+
+
 def _find_exits() -> Iterator[tuple[Task, SystemExit]]:
     import asyncio  # Importing it up front would slow down the startup of blocking programs.
 
-    # asyncio doesn't list finished tasks, and only reveals a task's context from Python 3.12.
+    # asyncio doesn't list finished tasks.
     for child in gc.get_objects():
         if not issubclass(type(child), asyncio.Task) or not child.done() or child.cancelled():
             continue
 
-        context = next((part for part in gc.get_referents(child) if type(part) is Context), Context())
-        task = context.get(handled_task)
+        task = find_handled_task(child)
         if task is not None and task in on_event_loops:
             error = child.exception()
             if isinstance(error, SystemExit) and not is_interruption(error):

@@ -51,6 +51,16 @@ def is_terminating() -> bool:
     return _state.is_terminating
 
 
+def take_over() -> None:
+    """Catches the signal from now on, in place of any other handler. On Windows, Ctrl-Break stands for it."""
+    for number in {signal.SIGTERM, getattr(signal, "SIGBREAK", signal.SIGTERM)}:
+        signal.signal(number, _on_signal)
+
+
+def list_workers() -> list[_native.Worker]:
+    return list(_state.workers)
+
+
 @contextmanager
 def protect(start: Callable[[], _native.Worker], *, has_until: bool) -> Generator[_native.Worker, None, None]:
     """Starts a worker. Only one on the main thread can catch the signal, but it does so on behalf of them all."""
@@ -148,7 +158,7 @@ def _on_signal(_number: int, _frame: object) -> None:
         return
     _state.is_terminating = True
 
-    workers = list(_state.workers)
+    workers = list_workers()
     for worker in workers:
         worker.terminate()
     # The main thread has to keep serving the handlers, or may be blocked by one.

@@ -62,9 +62,10 @@ class ThreadSteps:
         if self.is_stopping and self._steps:
             await asyncio.wait([step.ended for step in self._steps.values()])
 
-    def give_up(self) -> None:
-        for step in self._steps.values():
-            step.thread.cancel()
+    def give_up(self) -> bool:
+        """Stops waiting for the threads, and returns whether any was still running."""
+        were_running = [step.thread.cancel() for step in self._steps.values()]
+        return any(were_running)
 
 
 thread_steps: ContextVar[ThreadSteps | None] = ContextVar("agentcoord thread steps", default=None)

@@ -1,0 +1,1 @@
+"""The Python side of `agentcoord worker`. Its supervisor is in `crates/agentcoord-work/src/python/`."""
