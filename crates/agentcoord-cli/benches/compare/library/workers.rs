@@ -1,4 +1,4 @@
-//! What a worker costs, beside BullMQ's.
+//! What a worker costs, beside BullMQ's and Celery's.
 
 use std::path::PathBuf;
 use std::time::Instant;
@@ -6,7 +6,7 @@ use std::time::Instant;
 use redis::{Client, InfoDict};
 
 use crate::peers::{install_python, start_node, start_python};
-use crate::place::Place;
+use crate::place::{Place, start_redis};
 use crate::process::Process;
 use crate::tasks::{create, work_in_slots};
 use crate::{Outcome, Rounds};
@@ -71,10 +71,46 @@ pub(crate) async fn measure_python(place: &Place, python: Option<PathBuf>) -> Ou
     Ok([measure("1")?, measure("50")?])
 }
 
+/// Compares `enqueue` and `agentcoord worker` with Celery. Returns the rates of queuing, of running, and of both in turn.
+pub(crate) async fn measure_command(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 3]> {
+    const PROCESSES: usize = 2;
+
+    let python = python.map_or_else(install_python, Ok)?;
+    let server = start_redis();
+    let tasks = place.times(TASKS_PER_ROUND);
+
+    let start = |queue: &str| {
+        let dir = place.workspace(queue)?;
+        start_python(
+            &python,
+            "services.py",
+            &dir,
+            &[queue, &server.url(), &PROCESSES.to_string()],
+        )
+    };
+    let measure = |service: &mut Process| {
+        service.ask("hold", PROCESSES)?;
+        let queuing = measure_rate(service, "add", tasks)?;
+        let running = measure_rate(service, "work", tasks)?;
+        Outcome::Ok([queuing, running, 1.0 / (1.0 / queuing + 1.0 / running)])
+    };
+
+    let mut ours = start("agentcoord")?;
+    let mut theirs = start("celery")?;
+    let mut rounds = Vec::new();
+    for _ in 0..=place.rounds(5) {
+        rounds.push([measure(&mut ours)?, measure(&mut theirs)?]);
+    }
+    Ok([0, 1, 2].map(|row| rounds[1..].iter().map(|pair| pair.map(|rates| rates[row])).collect()))
+}
+
 fn tasks_per_second(worker: &mut Process, tasks: usize) -> Outcome<f64> {
     worker.ask("add", tasks)?;
+    measure_rate(worker, "work", tasks)
+}
 
+fn measure_rate(process: &mut Process, verb: &str, tasks: usize) -> Outcome<f64> {
     let start = Instant::now();
-    worker.ask("work", tasks)?;
+    process.ask(verb, tasks)?;
     Ok(tasks as f64 / start.elapsed().as_secs_f64())
 }

@@ -1,4 +1,4 @@
-//! How does the task queue compare with BullMQ?
+//! How does the task queue compare with BullMQ and Celery?
 
 use crate::bench::Bench;
 use crate::library::{waits, workers};
@@ -9,6 +9,7 @@ use crate::tasks::{Backend, ON_REDIS};
 use crate::{counts, tasks};
 
 const BULLMQ: Table = Table::new("bullmq", ["Measurement", "AgentCoord", "BullMQ"]).with_peers();
+const CELERY: Table = Table::new("celery", ["Measurement", "AgentCoord", "Celery"]).with_peers();
 const PLAINJOB: Table = Table::new("plainjob", ["Measurement", "AgentCoord", "plainjob"]).with_peers();
 
 /// Records and index entries take less than half of a transaction's time, so a faster encoding wouldn't change these
@@ -22,6 +23,18 @@ const ONE_CORE: &str = "The worker and SQLite share one core, whereas BullMQ's R
 pub(super) async fn measure(bench: &mut Bench) {
     measure_throughput(bench).await;
     measure_overhead(bench).await;
+    measure_command(bench).await;
+}
+
+async fn measure_command(bench: &mut Bench) {
+    let rows = [
+        ("enqueue", CELERY.row("Queuing tasks, one at a time", Rate)),
+        ("work", CELERY.row("Running them, in two processes", Rate).goal(2.0)),
+        ("both", CELERY.row("Queuing and then running them", Rate).goal(2.0)),
+    ];
+    let python = bench.options.python.clone();
+    let measure = async |place: &Place| workers::measure_command(place, python).await;
+    bench.rows("celery", rows, measure).await;
 }
 
 async fn measure_throughput(bench: &mut Bench) {
