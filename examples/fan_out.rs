@@ -53,7 +53,7 @@ async fn plan(coord: CoordinationClient) -> Result<()> {
     println!("Waiting for the workers");
 
     // If a section runs out of attempts, this ends with an error that names it.
-    let summary = COMBINE.result(&coord.wait_task(&join).await?)?;
+    let summary = coord.wait_task(&join).await?.result()?;
 
     let request = coord.request_approval("publish", "Publish the summary of the report");
     let approval = request.payload(&summary).await?;

@@ -19,7 +19,7 @@ async fn main() -> agentcoord::Result<()> {
 
     let routes = Routes::new().route(REVIEW, review);
     coord.worker([]).until_empty().run_routes(routes).await?;
-    println!("{}", REVIEW.result(&coord.wait_task(&task).await?)?);
+    println!("{}", coord.wait_task(&task).await?.result()?);
     coord.close().await
 }
 

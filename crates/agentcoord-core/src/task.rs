@@ -26,6 +26,7 @@ mod setters;
 mod settle;
 mod status;
 mod turn;
+mod typed;
 mod wait;
 mod wake;
 
@@ -68,6 +69,7 @@ use serde::{Deserialize, Serialize};
 pub use settle::SettleTask;
 pub use status::TaskStatus;
 pub use turn::{EndTask, NextTasks, TurnTasks, Turned};
+pub use typed::{DecodesAs, TaskId, Untyped};
 pub use wait::{Wait, WaitCause};
 pub use wake::WakeTask;
 

@@ -231,6 +231,8 @@ pub(crate) struct Task {
 impl Task {
     /// Wraps a task that the program claimed itself. This must be called on the runtime.
     pub(crate) fn watched(task: agentcoord::Task, open: &OpenSession, holder: Holder) -> Self {
+        // When the garbage collector runs mustn't decide a task's fate.
+        task.detach();
         let claim = Claim::new(Arc::new(task), open);
         claim.take_hold(holder);
         open.has_claimed.store(true, Ordering::Relaxed);

@@ -112,7 +112,7 @@ pub(super) fn run(txn: &mut Transaction<'_>, request: RunSchedule) -> Transactio
     txn.put_typed(&Schedule::record_name(&times.name), &schedule, NEVER)?;
 
     Ok(Created {
-        items: vec![CreatedTask { key, duplicate: false }],
+        items: vec![CreatedTask::new(key, false)],
     })
 }
 

@@ -7,10 +7,37 @@ use serde::Serialize;
 
 use super::{Backoff, NewTask, TaskOptions};
 use crate::error::Result;
+use crate::ids::Id;
 use crate::json;
 use crate::time::millis;
 
-impl NewTask {
+impl<R> NewTask<R> {
+    /// Returns a copy with its own ID, so that this task can serve as a template.
+    ///
+    /// ```
+    /// # use agentcoord_core::task::NewTask;
+    /// let template = NewTask::titled("Resize an image").tag("images").priority(5);
+    ///
+    /// let logo = template.with_new_id().payload("logo.png")?;
+    /// let banner = template.with_new_id().payload("banner.png")?;
+    /// assert_ne!(logo.id, banner.id);
+    /// # Ok::<(), agentcoord_core::Error>(())
+    /// ```
+    ///
+    /// The copy keeps the template's idempotency key, if it has one, so set a [`key`](Self::key()) on each copy instead.
+    /// It doesn't keep the `issue`, because an issue only has one task.
+    #[must_use]
+    pub fn with_new_id(&self) -> Self
+    where
+        R: Clone,
+    {
+        Self {
+            id: Id::random(),
+            issue: None,
+            ..self.clone()
+        }
+    }
+
     /// Sets the title.
     #[must_use]
     pub fn title(mut self, title: impl Into<String>) -> Self {

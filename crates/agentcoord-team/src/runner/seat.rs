@@ -97,6 +97,8 @@ impl<'scope, 'run> Seat<'scope, 'run> {
             let claim = self.client.claim_task(tag.as_str()).wait(Duration::MAX);
             match claim.default_attempts(agentcoord::core::limits::MAX_ATTEMPTS).await {
                 Ok(Some(task)) => {
+                    // The job ends the claim, possibly through the merge queue or the agent's own commands.
+                    task.detach();
                     let detail = task.detail().clone();
                     return Claimed { detail, room };
                 }

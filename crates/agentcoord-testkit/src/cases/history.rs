@@ -143,7 +143,7 @@ pub async fn finished_records_are_pruned_with_their_blobs(scene: Scene) {
     };
     assert_eq!(
         again().await,
-        CreatedTask { key, duplicate: true },
+        CreatedTask::new(key, true),
         "the key still prevents a duplicate after the task is pruned"
     );
 

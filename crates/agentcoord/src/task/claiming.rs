@@ -52,13 +52,20 @@ async fn send_claim(
 
 impl Task {
     /// Reads a claimed task for a program, which is taken to start it at once.
-    pub(super) async fn read(client: CoordinationClient, claimed: UnreadClaim) -> Result<Self> {
-        let mut task = Self::read_unstarted(client, claimed).await?;
-
-        // The caller may give up before it gets the task.
-        task.releases_on_drop = true;
+    async fn read(client: CoordinationClient, claimed: UnreadClaim) -> Result<Self> {
+        let mut task = Self::fetch(client, &claimed).await?;
         task.mark_restart().await?;
-        task.releases_on_drop = false;
+
+        // Nothing is awaited from here on, so a caller that gives up before it has the task pays nothing.
+        claimed.keep();
+        *task.fails_on_drop.get_mut() = true;
+        Ok(task)
+    }
+
+    /// Reads a claimed task for a worker.
+    pub(crate) async fn read_unstarted(client: CoordinationClient, claimed: UnreadClaim) -> Result<Self> {
+        let task = Self::fetch(client, &claimed).await?;
+        claimed.keep();
         Ok(task)
     }
 

@@ -1,5 +1,6 @@
 //! What a cleanup task knows about the ending before it, and how a cancelled run lets it and other tasks start.
 
+use std::marker::PhantomData;
 use std::time::Duration;
 
 use agentcoord_core::task::VacateTask;
@@ -35,6 +36,7 @@ impl Task {
             title: record.map(|record| record.title),
             kind: kind_without_result(ending.status, ending.reason),
             is_cut: false,
+            result: PhantomData,
         }))
     }
 

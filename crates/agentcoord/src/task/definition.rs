@@ -5,8 +5,8 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use agentcoord_core::task::NewTask;
 use agentcoord_core::task::facts::cleanup::CLEANUP_SUFFIX;
+use agentcoord_core::task::{DecodesAs, NewTask};
 use agentcoord_core::{Result, json, limits};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -33,7 +33,7 @@ use super::TaskOutcome;
 /// let routes = Routes::new().route(SQUARE, async |_task, n| anyhow::Ok(u64::from(n).pow(2)));
 /// coord.worker([]).until_empty().run_routes(routes).await?;
 ///
-/// assert_eq!(SQUARE.result(&coord.wait_task(&created).await?)?, 49);
+/// assert_eq!(coord.wait_task(&created).await?.result()?, 49);
 /// # Ok(coord.close().await?) }
 /// ```
 ///
@@ -44,12 +44,13 @@ use super::TaskOutcome;
 /// let task = SQUARE.task("seven");
 /// ```
 ///
-/// It also rejects a result that's used as one:
+/// It also rejects a result that's read as one:
 ///
-/// ```compile_fail,E0308
+/// ```compile_fail,E0277
 /// # const SQUARE: agentcoord::task::Definition<u32, u64> = agentcoord::task::Definition::new("square");
-/// fn read(outcome: &agentcoord::task::TaskOutcome) -> agentcoord::Result<String> {
-///     SQUARE.result(outcome)
+/// async fn square(coord: &agentcoord::CoordinationClient) -> agentcoord::Result<String> {
+///     let created = coord.create_task(SQUARE.task(7)?).await?;
+///     coord.wait_task(&created).await?.result::<String>()
 /// }
 /// ```
 pub struct Definition<P = (), R = ()> {
@@ -180,24 +181,24 @@ impl<P, R> Definition<P, R> {
         self
     }
 
-    /// Builds an ordinary task, whose title is the definition's name. Its setters override the defaults. If you give it
+    /// Builds a task, whose title is the definition's name. Its setters override the defaults. If you give it
     /// a [key](NewTask::key), only the name and the payload have to match for it to count as a repeat.
     ///
     /// # Errors
     /// `Invalid` if the payload can't be represented as JSON.
-    pub fn task(&self, payload: impl Borrow<P>) -> Result<NewTask>
+    pub fn task(&self, payload: impl Borrow<P>) -> Result<NewTask<R>>
     where
         P: Serialize,
     {
         let payload = json::encode("payload", payload.borrow())?;
-        Ok(self.settings.build_task(payload))
+        Ok(self.settings.build_task(payload).cast())
     }
 
-    /// Decodes the result of one of its tasks.
+    /// Decodes the result of one of its tasks. This gives the type back to an outcome that was looked up by its ID.
     ///
     /// # Errors
     /// The same as [`TaskOutcome::result`].
-    pub fn result(&self, outcome: &TaskOutcome) -> Result<R>
+    pub fn result(&self, outcome: &TaskOutcome<impl DecodesAs<R>>) -> Result<R>
     where
         R: DeserializeOwned,
     {

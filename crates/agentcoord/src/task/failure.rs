@@ -34,9 +34,9 @@ pub(crate) enum RetryPolicy {
 
 /// Why an attempt at a task didn't succeed, and what should happen to the task next.
 ///
-/// The `?` operator converts an error, including an `anyhow::Error`, into a retryable failure whose reason includes the
-/// error's causes. To make that possible, this type doesn't implement `Error` itself. Rust's coherence rules leave out
-/// `Box<dyn Error + Send + Sync>`, so convert that with [`IntoFailure::into_failure`].
+/// The `?` operator converts an error into a retryable failure whose reason includes the error's causes. That works for
+/// any error that's `Send` and `Sync`, including `anyhow::Error` and `Box<dyn Error + Send + Sync>`, which is why this
+/// type doesn't implement `Error` itself. For any other error, use `.map_err(Failure::retry)`.
 ///
 /// In the other direction, `?` and `bail!` put a failure into an `anyhow::Error`, where it stays fatal or a snooze:
 ///
@@ -76,8 +76,8 @@ impl PartialEq for Failure {
 
 impl Failure {
     fn new(reason: impl Display, policy: RetryPolicy) -> Self {
-        // The alternate form is how `anyhow` and its relatives include their causes. `is_cause_wanted` explains the sign.
-        let mut text = format!("{reason:-#}");
+        // The alternate form is how `anyhow` and its relatives include their causes.
+        let mut text = format!("{reason:#}");
         // A wait is routine, and its text is our own.
         if !matches!(policy, RetryPolicy::Wait(_)) {
             text = redact_error(&text);
@@ -88,14 +88,6 @@ impl Failure {
             policy,
             source: Box::default(),
         }
-    }
-
-    /// Returns whether a workflow's error should be formatted with its cause.
-    ///
-    /// It never is as the reason of a new failure, because a waiting task may have shown that text in an approval, and
-    /// has to show the same text again. That case is marked with the `-` flag, which the standard library doesn't use.
-    pub(crate) fn is_cause_wanted(f: &fmt::Formatter<'_>) -> bool {
-        f.alternate() && !f.sign_minus()
     }
 
     /// Creates a retryable failure. The task will be retried if it has attempts left.
@@ -139,8 +131,8 @@ impl Failure {
     /// `Failure::snooze(delay, "rate limited").caused_by(error)`. Call it with each of a batch's errors to repeat them
     /// all in one retry.
     #[must_use]
-    pub fn caused_by(mut self, error: impl IntoFailure) -> Self {
-        self.source.causes.extend(error.into_failure().source.causes);
+    pub fn caused_by(mut self, error: impl Into<Self>) -> Self {
+        self.source.causes.extend(error.into().source.causes);
         self
     }
 
@@ -241,7 +233,7 @@ impl Display for Failure {
     }
 }
 
-impl<'a, E: Into<Box<dyn Error + 'a>>> From<E> for Failure {
+impl<E: Into<Box<dyn Error + Send + Sync>>> From<E> for Failure {
     fn from(error: E) -> Self {
         Self::with_causes(&*error.into())
     }
@@ -270,25 +262,6 @@ struct PolicyNote(Failure);
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct FailureCause(pub(crate) Failure);
-
-/// An error that a step or a [route's](crate::worker::Routes) handler can return: a [`Failure`], an `anyhow::Error`, a
-/// boxed error, or any other error that's `Send` and `Sync`.
-pub trait IntoFailure {
-    /// Converts the error. It's retryable unless it is or contains a `Failure`, and its reason includes its causes.
-    fn into_failure(self) -> Failure;
-}
-
-impl IntoFailure for Failure {
-    fn into_failure(self) -> Failure {
-        self
-    }
-}
-
-impl<E: Into<Box<dyn Error + Send + Sync>>> IntoFailure for E {
-    fn into_failure(self) -> Failure {
-        Failure::with_causes(&*self.into())
-    }
-}
 
 /// Encodes a result as JSON text. `null` counts as no result.
 ///

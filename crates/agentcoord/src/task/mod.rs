@@ -40,7 +40,7 @@ use agentcoord_core::{Error, Result};
 use claim_check::ClaimCheck;
 pub(crate) use claiming::{claim, claim_for_worker};
 pub use definition::Definition;
-pub use failure::{Failure, FailureCause, IntoFailure};
+pub use failure::{Failure, FailureCause};
 pub(crate) use failure::{Outcome, RetryPolicy, encode_result};
 pub(crate) use fate::ClaimStatus;
 #[doc(hidden)]
@@ -55,10 +55,10 @@ pub use wait::{WaitTaskBuilder, WaitTasksBuilder};
 pub use watch::TaskWatch;
 
 use crate::audit::entry::Entry;
-use crate::backend::connection::UnreadClaim;
 pub use crate::backend::connection::stream_pages::chunk::{Chunk, ChunkKind};
 #[doc(hidden)]
 pub use crate::backend::connection::streams::StreamReader;
+use crate::backend::connection::{Cancellation, UnreadClaim};
 use crate::lock::{FileLock, LockBuilder};
 use crate::paths::path_like::PathLike;
 use crate::session::CoordinationClient;
@@ -67,15 +67,16 @@ use crate::workflow::run::{Run, WorkerMode};
 #[doc(inline)]
 #[rustfmt::skip]
 pub use agentcoord_core::{
-    task::{Backoff, CreatedTask, Dependency, NewTask},
+    task::{Backoff, CreatedTask, DecodesAs, Dependency, NewTask, TaskId, Untyped},
     task::{DependencyState, EditTask, FailedAttemptRecord, TaskRecord},
     task::{Task as TaskInfo, TaskDetail, TaskFacts, TaskFilter, TaskQueue, TaskStatus},
 };
 
 /// A claimed task.
 ///
-/// The claim lasts until you complete, fail or release the task, its lease expires, or the session ends. Dropping this
-/// handle has no effect on it, unless you call [`Task::release_on_drop`].
+/// The claim lasts until you complete, fail or release the task, its lease expires, or the session ends. If you drop the
+/// task before that, as after an early `?`, a panic or a cancellation, the attempt fails in the background. To keep the
+/// claim instead, call [`Task::detach`].
 ///
 /// It's safe to retry a call that was refused or got no response. Once the claim is over, calls return `Stale`.
 pub struct Task {
@@ -88,7 +89,8 @@ pub struct Task {
     last_valid_csn: AtomicU64,
     pub(crate) claim_check: ClaimCheck,
     is_completed: AtomicBool,
-    releases_on_drop: bool,
+    /// Set while the program has a claim of its own to finish. A worker looks after its claims itself.
+    fails_on_drop: AtomicBool,
     /// It has a receiver for as long as a worker's handler is running.
     running: tokio::sync::watch::Sender<()>,
     pub(crate) claimed_in: Option<tokio::task::Id>,
@@ -112,19 +114,34 @@ impl fmt::Debug for Task {
 
 impl Drop for Task {
     fn drop(&mut self) {
-        // If the task was already failed or released, the backend refuses this as stale, which is harmless.
-        if self.releases_on_drop && !self.is_completed() {
-            self.release_later();
+        if !*self.fails_on_drop.get_mut() || self.client.is_lost() {
+            return;
         }
+
+        let failure = match self.halt() {
+            // Another attempt would make the same mistake.
+            Some(halt) if halt.is_fatal() => halt,
+            _ if std::thread::panicking() => Failure::retry("the program panicked before it had finished the task"),
+            _ => Failure::retry("the program dropped the task without completing or failing it"),
+        };
+        let actor = self.client.actor().clone();
+        match self.fail_request(&failure) {
+            // If the claim has ended without this handle hearing of it, the backend refuses the request.
+            Ok(Some(request)) => self
+                .client
+                .connection()
+                .cancel_later(Cancellation::Fail(actor, Box::new(request))),
+            Ok(None) | Err(_) => self.release_later(),
+        }
+        self.remember_release();
     }
 }
 
 impl Task {
-    /// Fetches a newly claimed task. If that fails, the task is returned to the queue.
-    pub(crate) async fn read_unstarted(client: CoordinationClient, claimed: UnreadClaim) -> Result<Self> {
+    /// Fetches a newly claimed task. It returns to the queue unless the caller then keeps `claimed`.
+    async fn fetch(client: CoordinationClient, claimed: &UnreadClaim) -> Result<Self> {
         let detail = claimed.read().await?;
-        let is_new = claimed.is_new;
-        let claim = claimed.keep();
+        let claim = claimed.claim.clone();
 
         Ok(Self {
             client: client.for_claim(claim.token),
@@ -134,10 +151,10 @@ impl Task {
             },
             claim_check: ClaimCheck::new(&detail.task),
             detail,
-            is_new,
+            is_new: claimed.is_new,
             last_valid_csn: AtomicU64::new(0),
             is_completed: AtomicBool::new(false),
-            releases_on_drop: false,
+            fails_on_drop: AtomicBool::new(false),
             running: tokio::sync::watch::Sender::new(()),
             claimed_in: tokio::task::try_id(),
             worker_mode: OnceLock::new(),
@@ -190,12 +207,9 @@ impl Task {
         self.claim.token
     }
 
-    /// Returns the task to the queue if this handle is dropped while the claim still stands, as happens after an early
-    /// `?`, a panic or a cancellation. The attempt doesn't count.
-    #[must_use]
-    pub fn release_on_drop(mut self) -> Self {
-        self.releases_on_drop = true;
-        self
+    /// Keeps the claim when this handle is dropped, for a task that something else will finish. The handle still works.
+    pub fn detach(&self) {
+        self.fails_on_drop.store(false, Ordering::Relaxed);
     }
 
     /// Ties this task to a lock. Once the lock is no longer held, writes through this handle fail with `Stale`.
@@ -320,6 +334,7 @@ impl Task {
 
     /// Records that the claim is over, so that it's released if Redis brings it back.
     pub(crate) fn remember_release(&self) {
+        self.detach();
         self.claim_check.forget();
         self.client.connection().cancellations().remember_release(self.token());
     }

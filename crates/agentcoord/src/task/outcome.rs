@@ -1,10 +1,11 @@
 //! What became of a task, for whoever needs its result.
 
 use std::fmt;
+use std::marker::PhantomData;
 
 use agentcoord_core::error::IncompleteTask;
 use agentcoord_core::formats::lost_result::is_placeholder;
-use agentcoord_core::task::{TaskDetail, TaskStatus};
+use agentcoord_core::task::{DecodesAs, TaskDetail, TaskStatus, Untyped};
 use agentcoord_core::workflow::lost_result;
 use agentcoord_core::{Error, Result, Store, boxed};
 use serde::de::DeserializeOwned;
@@ -15,10 +16,12 @@ use crate::backend::connection::{Connection, TaskState};
 /// What became of a task that you waited for or depend on.
 ///
 /// A task that didn't complete isn't an error until you ask for its [`result`](Self::result), so one failure doesn't
-/// hide the other results.
+/// hide the other results. `R` is the result's type, which is known if the task was built from a
+/// [`Definition`](super::Definition).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(bound = "")]
 #[non_exhaustive]
-pub struct TaskOutcome {
+pub struct TaskOutcome<R = Untyped> {
     /// The task's short ID.
     pub id: String,
     /// The task's title, unless it has been pruned.
@@ -28,6 +31,8 @@ pub struct TaskOutcome {
     /// Whether the task returned a result that was too large to store.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_cut: bool,
+    #[serde(skip)]
+    pub(crate) result: PhantomData<fn() -> R>,
 }
 
 /// How a task finished, or why it hasn't.
@@ -96,13 +101,28 @@ impl fmt::Display for OutcomeKind {
     }
 }
 
-impl TaskOutcome {
-    /// Decodes the task's result. A task that completed without one has `null`, which decodes as `()` or `None`.
+impl<R> TaskOutcome<R> {
+    /// Changes the type of the result.
+    pub(crate) fn cast<T>(self) -> TaskOutcome<T> {
+        TaskOutcome {
+            id: self.id,
+            title: self.title,
+            kind: self.kind,
+            is_cut: self.is_cut,
+            result: PhantomData,
+        }
+    }
+
+    /// Decodes the task's result, as its definition's type if that's known. A task that completed without a result has
+    /// `null`, which decodes as `()` or `None`.
     ///
     /// # Errors
     /// [`Error::NoResult`] if the task didn't complete, and [`Error::Invalid`] if the result isn't a `T`, or was too
     /// large to store.
-    pub fn result<T: DeserializeOwned>(&self) -> Result<T> {
+    pub fn result<T: DeserializeOwned>(&self) -> Result<T>
+    where
+        R: DecodesAs<T>,
+    {
         let json = self.result_json()?;
         serde_json::from_str(json).map_err(|error| {
             let expected = format!("JSON that decodes as `{}`", std::any::type_name::<T>());
@@ -222,6 +242,7 @@ pub(crate) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)
             title,
             kind,
             is_cut,
+            result: PhantomData,
         }
     };
     let outcomes: Vec<_> = states.into_iter().map(to_outcome).collect();

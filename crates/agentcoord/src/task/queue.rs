@@ -34,12 +34,12 @@ impl CoordinationClient {
     /// - `Invalid` if a field is invalid.
     /// - `NotFound` if the task depends on one that doesn't exist.
     /// - `Refused` if its idempotency key has already been used for a different task.
-    pub async fn create_task(&self, task: impl Into<NewTask> + Send) -> Result<CreatedTask> {
+    pub async fn create_task<R>(&self, task: impl Into<NewTask<R>> + Send) -> Result<CreatedTask<R>> {
         let created = self.create_tasks(vec![task.into()]).await?;
         created.into_iter().next().ok_or_else(no_task_returned)
     }
 
-    /// Creates any number of tasks, in order.
+    /// Creates any number of tasks, in order. To mix result types, call [`NewTask::untyped`] on each.
     ///
     /// They're sent in as few batches as possible, and each batch is atomic. The paths that they touch use the same
     /// format as [`CoordinationClient::lock_file`].
@@ -64,10 +64,13 @@ impl CoordinationClient {
     /// # Errors
     /// The same as [`CoordinationClient::create_task`]. Tasks from earlier batches will already have been created. If
     /// you gave them idempotency keys, you can repeat the call to pick up where it left off.
-    pub async fn create_tasks(&self, tasks: Vec<NewTask>) -> Result<Vec<CreatedTask>> {
+    pub async fn create_tasks<R>(&self, tasks: Vec<NewTask<R>>) -> Result<Vec<CreatedTask<R>>> {
+        let tasks = Vec::from_iter(tasks.into_iter().map(NewTask::untyped));
         let mut created = Vec::with_capacity(tasks.len());
         self.create_tasks_into(tasks, &mut created).await?;
-        Ok(created)
+
+        let with_type = |task: CreatedTask| CreatedTask::new(task.key, task.duplicate);
+        Ok(created.into_iter().map(with_type).collect())
     }
 
     /// Like [`CoordinationClient::create_tasks`], for callers that need to know how far a failed call got.
@@ -220,7 +223,8 @@ impl CoordinationClient {
     /// Await the builder to make the claim. If no task is ready, it returns `None` immediately, unless you set
     /// [`wait`](ClaimBuilder::wait).
     ///
-    /// This empties a queue. For concurrency and a graceful shutdown, use a [`Worker`](crate::worker::Worker) instead.
+    /// This empties a queue. If a `?` returns early, the dropped [`Task`] counts as a failed attempt. For concurrency and
+    /// a graceful shutdown, use a [`Worker`](crate::worker::Worker) instead.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]

@@ -3,10 +3,11 @@
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::future::IntoFuture;
+use std::marker::PhantomData;
 use std::time::Duration;
 
 use agentcoord_core::ids::IdPrefix;
-use agentcoord_core::task::TaskStatus;
+use agentcoord_core::task::{TaskId, TaskStatus, Untyped};
 use agentcoord_core::{Result, Store, boxed};
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -52,16 +53,15 @@ impl CoordinationClient {
     ///
     /// # Cancel safety
     /// This method is cancel safe. Dropping the future stops the wait, but not the tasks.
-    pub fn wait_tasks(&self, ids: impl IntoIterator<Item = impl AsRef<str>>) -> WaitTasksBuilder {
-        WaitTasksBuilder {
-            closing: Some(self.close_signal()),
-            handler: self.calling_handler(),
-            ..self.connection().wait_tasks(ids)
-        }
+    pub fn wait_tasks<I: TaskId>(&self, ids: impl IntoIterator<Item = I>) -> WaitTasksBuilder<I::Result> {
+        let mut builder = self.connection().wait_tasks(ids);
+        builder.0.closing = Some(self.close_signal());
+        builder.0.handler = self.calling_handler();
+        builder
     }
 
     /// Waits until one task has finished. See [`wait_tasks`](Self::wait_tasks) for the details.
-    pub fn wait_task(&self, id: impl AsRef<str>) -> WaitTaskBuilder {
+    pub fn wait_task<I: TaskId>(&self, id: I) -> WaitTaskBuilder<I::Result> {
         WaitTaskBuilder(self.wait_tasks([id]))
     }
 }
@@ -69,26 +69,30 @@ impl CoordinationClient {
 #[doc(hidden)]
 impl Connection {
     /// Like [`CoordinationClient::wait_tasks`], but without a session.
-    pub fn wait_tasks(&self, ids: impl IntoIterator<Item = impl AsRef<str>>) -> WaitTasksBuilder {
-        WaitTasksBuilder {
+    pub fn wait_tasks<I: TaskId>(&self, ids: impl IntoIterator<Item = I>) -> WaitTasksBuilder<I::Result> {
+        let wait = TasksWait {
             connection: self.clone(),
             closing: None,
             handler: None,
             ids: ids.into_iter().map(|id| id.as_ref().to_owned()).collect(),
             any: false,
             timeout: Duration::MAX,
-        }
+        };
+        WaitTasksBuilder(wait, PhantomData)
     }
 
     /// Like [`CoordinationClient::wait_task`], but without a session.
-    pub fn wait_task(&self, id: impl AsRef<str>) -> WaitTaskBuilder {
+    pub fn wait_task<I: TaskId>(&self, id: I) -> WaitTaskBuilder<I::Result> {
         WaitTaskBuilder(self.wait_tasks([id]))
     }
 }
 
 /// Builds a request to wait for several tasks. Await it to get their outcomes.
 #[must_use = "the wait only starts when it's awaited"]
-pub struct WaitTasksBuilder {
+pub struct WaitTasksBuilder<R = Untyped>(TasksWait, PhantomData<fn() -> R>);
+
+/// The part of a wait that doesn't depend on the type of the results.
+struct TasksWait {
     connection: Connection,
     closing: Option<CloseSignal>,
     handler: Option<Handler>,
@@ -97,30 +101,32 @@ pub struct WaitTasksBuilder {
     timeout: Duration,
 }
 
-impl fmt::Debug for WaitTasksBuilder {
+impl<R> fmt::Debug for WaitTasksBuilder<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("WaitTasksBuilder")
-            .field("tasks", &self.ids.len())
-            .field("timeout", &self.timeout)
+            .field("tasks", &self.0.ids.len())
+            .field("timeout", &self.0.timeout)
             .finish_non_exhaustive()
     }
 }
 
-impl WaitTasksBuilder {
+impl<R> WaitTasksBuilder<R> {
     /// Returns as soon as one of the tasks has finished, whether or not it succeeded. You still get an outcome for
     /// every task.
     pub fn any(mut self) -> Self {
-        self.any = true;
+        self.0.any = true;
         self
     }
 
     /// Stops waiting after this long, and returns the remaining tasks as [`Unfinished`](crate::task::OutcomeKind::Unfinished).
     /// Zero just reads the current outcomes. By default there's no timeout.
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.timeout = timeout;
+        self.0.timeout = timeout;
         self
     }
+}
 
+impl TasksWait {
     #[boxed]
     async fn run(mut self) -> Result<Vec<TaskOutcome>> {
         // Polling without waiting is only a read, which isn't progress.
@@ -210,12 +216,12 @@ impl WaitTasksBuilder {
     }
 }
 
-impl IntoFuture for WaitTasksBuilder {
-    type Output = Result<Vec<TaskOutcome>>;
-    type IntoFuture = BuilderFuture<'static, Vec<TaskOutcome>>;
+impl<R: 'static> IntoFuture for WaitTasksBuilder<R> {
+    type Output = Result<Vec<TaskOutcome<R>>>;
+    type IntoFuture = BuilderFuture<'static, Vec<TaskOutcome<R>>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        self.run()
+        Box::pin(async move { Ok(self.0.run().await?.into_iter().map(TaskOutcome::cast).collect()) })
     }
 }
 
@@ -243,9 +249,9 @@ pub(super) fn open_log(connection: &Connection) -> OpenLog {
 /// Builds a request to wait for one task. Await it to get the outcome.
 #[derive(Debug)]
 #[must_use = "the wait only starts when it's awaited"]
-pub struct WaitTaskBuilder(WaitTasksBuilder);
+pub struct WaitTaskBuilder<R = Untyped>(WaitTasksBuilder<R>);
 
-impl WaitTaskBuilder {
+impl<R> WaitTaskBuilder<R> {
     /// Stops waiting after this long, and returns the task as [`Unfinished`](crate::task::OutcomeKind::Unfinished). Zero just
     /// reads the current outcome. By default there's no timeout.
     pub fn timeout(self, timeout: Duration) -> Self {
@@ -253,9 +259,9 @@ impl WaitTaskBuilder {
     }
 }
 
-impl IntoFuture for WaitTaskBuilder {
-    type Output = Result<TaskOutcome>;
-    type IntoFuture = BuilderFuture<'static, TaskOutcome>;
+impl<R: 'static> IntoFuture for WaitTaskBuilder<R> {
+    type Output = Result<TaskOutcome<R>>;
+    type IntoFuture = BuilderFuture<'static, TaskOutcome<R>>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move { Ok(self.0.await?.swap_remove(0)) })

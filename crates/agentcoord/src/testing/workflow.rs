@@ -66,8 +66,8 @@ impl TempWorkspace {
     /// Creates a task, and runs the handlers of `routes` on it, its subtasks and its cleanup, up to their first waits.
     ///
     /// The worker has the capabilities that `task` requires. Only its session skips time, so don't open any others.
-    pub async fn run_routes<S>(self, task: impl Into<NewTask>, routes: Routes<S>) -> Result<WorkflowTest> {
-        self.start_test(task.into(), routes.into_table()).await
+    pub async fn run_routes<R, S>(self, task: impl Into<NewTask<R>>, routes: Routes<S>) -> Result<WorkflowTest> {
+        self.start_test(task.into().untyped(), routes.into_table()).await
     }
 
     #[boxed]

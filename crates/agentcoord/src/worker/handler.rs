@@ -63,8 +63,13 @@ impl Handler {
         let mut running = JoinSet::new();
         let mode = self.mode.clone();
         let is_running = task.mark_running();
+        let handler_phases = phases.clone();
         let handle = async move {
             let _is_running = is_running;
+            // The worker may have been stopped since this was spawned.
+            if !handler_phases.is_claiming() {
+                return Err(Failure::put_back("the worker is shutting down"));
+            }
             handler_task.enter_worker(mode);
             let handling = AssertUnwindSafe(async { start(Arc::clone(&handler_task), claim_lost).await });
             let returned = match handler_task.run_handler(handling.catch_unwind()).await {

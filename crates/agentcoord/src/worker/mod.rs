@@ -20,7 +20,6 @@ mod trace;
 mod waiting;
 
 use std::fmt;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -32,7 +31,7 @@ use futures_util::FutureExt;
 #[doc(hidden)]
 pub use handler::{ClaimLost, HandlerResult};
 use handler::{Handler, RawHandler};
-use phase::{Phase, Phases};
+use phase::{Phase, Phases, Signal};
 pub(crate) use routes::RouteTable;
 pub use routes::Routes;
 use serde::Serialize;
@@ -46,8 +45,6 @@ use tracing::Instrument;
 use crate::session::{CoordinationClient, ReopeningClient};
 use crate::task::{Failure, Fate, Tags, Task, encode_result};
 use crate::workflow::run::WorkerMode;
-
-type Signal = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 impl CoordinationClient {
     /// Creates a worker for tasks that have at least one of `tags`, or for any task if `tags` is empty. Call
@@ -208,6 +205,7 @@ impl Worker {
     }
 
     /// Does nothing, because every worker is strict: a replay that could give a wrong result stops before it acts.
+    #[doc(hidden)]
     pub fn strict(self) -> Self {
         self
     }
@@ -245,7 +243,8 @@ impl Worker {
         self
     }
 
-    /// Stops the worker when `stop` resolves. It claims no more tasks, and starts no more [steps](Task::step).
+    /// Stops the worker when `stop` resolves. It starts no more handlers or [steps](Task::step), even if you aren't
+    /// polling the worker's future at the time.
     ///
     /// Running steps finish and are saved. Each handler is then dropped at its next new step or wait, and its task
     /// returns to the queue at no cost. A handler that makes no such call runs to its end. [`Worker::grace`] limits how
@@ -394,7 +393,7 @@ impl Worker {
         } = self;
 
         let concurrency = config.concurrency;
-        let phases = Phases::new();
+        let phases = Phases::new(until);
         let slots = Arc::new(Slots::new(client, config, phases.clone(), handler));
 
         // This has a Tokio task of its own, because the program may close the session without polling this future.
@@ -412,8 +411,9 @@ impl Worker {
         }
         drop(is_working);
 
-        let shutdown = drive_shutdown(&slots, &mode, &phases, until, release);
-        tokio::pin!(shutdown);
+        // The slots carry on while this future isn't being polled, so the shutdown has to as well.
+        let mut shutdown = JoinSet::new();
+        shutdown.spawn(drive_shutdown(Arc::clone(&slots), mode, phases.clone(), release).in_current_span());
         let mut last_session_ended = Box::pin(succession.follow_sessions(&slots).fuse());
 
         let mut failure = None;
@@ -431,7 +431,10 @@ impl Worker {
                     phases.advance(Phase::Releasing);
                     failure.get_or_insert(error);
                 }
-                () = &mut shutdown => {}
+                Some(Err(error)) = shutdown.join_next() => {
+                    phases.advance(Phase::Releasing);
+                    failure.get_or_insert(Error::backend("the worker's `until` future stopped unexpectedly", error));
+                }
             }
         }
 
@@ -452,6 +455,9 @@ impl Worker {
             slots.wait_for_withdrawals().await;
         }
 
+        // The session's next worker mustn't be reported as stopping.
+        shutdown.shutdown().await;
+
         match failure {
             Some(error) => Err(error),
             None => succession.check_session(&slots).await.map(|()| summary),
@@ -460,11 +466,10 @@ impl Worker {
 }
 
 /// Advances the worker through its phases. This never returns.
-async fn drive_shutdown(slots: &Slots, mode: &WorkerMode, phases: &Phases, until: Signal, release: Signal) {
-    until.await;
+async fn drive_shutdown(slots: Arc<Slots>, mode: WorkerMode, phases: Phases, release: Signal) {
+    phases.wait_for_stop().await;
     mode.is_stopping.store(true, Ordering::Relaxed);
     let _is_reported = slots.client().handlers().report_stopping();
-    phases.advance(Phase::Finishing);
 
     release.await;
     phases.advance(Phase::Releasing);

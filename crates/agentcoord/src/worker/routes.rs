@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::handler::HandlerResult;
-use crate::task::{Definition, Failure, IntoFailure, Task, TaskOutcome, encode_result};
+use crate::task::{Definition, Failure, Task, TaskOutcome, encode_result};
 
 type Start = Arc<dyn Fn(Arc<Task>) -> BoxFuture<'static, HandlerResult> + Send + Sync>;
 
@@ -77,7 +77,7 @@ impl Routes {
         R: Serialize + 'static,
         H: FnOnce(Arc<Task>, P) -> F + Clone + Send + Sync + 'static,
         F: Future<Output = Result<R, E>> + Send + 'static,
-        E: IntoFailure,
+        E: Into<Failure>,
     {
         self.table.add_handler(definition, handler);
         self
@@ -90,7 +90,7 @@ impl Routes {
         P: DeserializeOwned + 'static,
         H: FnOnce(Arc<Task>, P, TaskOutcome) -> F + Clone + Send + Sync + 'static,
         F: Future<Output = Result<(), E>> + Send + 'static,
-        E: IntoFailure,
+        E: Into<Failure>,
     {
         self.table.add_cleanup(definition, handler);
         self
@@ -113,7 +113,7 @@ impl<S: Send + Sync + 'static> Routes<Arc<S>> {
         R: Serialize + 'static,
         H: FnOnce(Arc<Task>, P, Arc<S>) -> F + Clone + Send + Sync + 'static,
         F: Future<Output = Result<R, E>> + Send + 'static,
-        E: IntoFailure,
+        E: Into<Failure>,
     {
         let state = Arc::clone(&self.state);
         let with_state = move |task, payload| handler(task, payload, state);
@@ -128,7 +128,7 @@ impl<S: Send + Sync + 'static> Routes<Arc<S>> {
         P: DeserializeOwned + 'static,
         H: FnOnce(Arc<Task>, P, TaskOutcome, Arc<S>) -> F + Clone + Send + Sync + 'static,
         F: Future<Output = Result<(), E>> + Send + 'static,
-        E: IntoFailure,
+        E: Into<Failure>,
     {
         let state = Arc::clone(&self.state);
         let with_state = move |task, payload, ended| handler(task, payload, ended, state);
@@ -138,6 +138,12 @@ impl<S: Send + Sync + 'static> Routes<Arc<S>> {
 }
 
 impl<S> Routes<S> {
+    /// Adds the handlers of `other`, which keep their own state. A worker refuses two handlers for one definition.
+    pub fn merge<T>(mut self, other: Routes<T>) -> Self {
+        self.table.0.extend(other.table.0);
+        self
+    }
+
     pub(crate) fn into_table(self) -> RouteTable {
         self.table
     }
@@ -163,13 +169,13 @@ impl RouteTable {
         R: Serialize + 'static,
         H: FnOnce(Arc<Task>, P) -> F + Clone + Send + Sync + 'static,
         F: Future<Output = Result<R, E>> + Send + 'static,
-        E: IntoFailure,
+        E: Into<Failure>,
     {
         let settings = definition.settings;
         let start: Start = Arc::new(move |task| {
             let running = decode_payload(&task, settings.name).map(|payload| handler.clone()(task, payload));
             Box::pin(async move {
-                let result = running?.await.map_err(E::into_failure)?;
+                let result = running?.await.map_err(Into::<Failure>::into)?;
                 encode_result(&result).map_err(Failure::fatal)
             })
         });
@@ -187,7 +193,7 @@ impl RouteTable {
         P: DeserializeOwned + 'static,
         H: FnOnce(Arc<Task>, P, TaskOutcome) -> F + Clone + Send + Sync + 'static,
         F: Future<Output = Result<(), E>> + Send + 'static,
-        E: IntoFailure,
+        E: Into<Failure>,
     {
         let settings = definition.settings;
         let start: Start = Arc::new(move |task| {
@@ -199,7 +205,7 @@ impl RouteTable {
                     ));
                 };
                 let running = decode_payload(&task, settings.name).map(|payload| handler(task, payload, ended))?;
-                running.await.map(|()| None).map_err(E::into_failure)
+                running.await.map(|()| None).map_err(Into::<Failure>::into)
             })
         });
 

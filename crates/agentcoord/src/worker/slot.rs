@@ -331,7 +331,7 @@ impl Slots {
     ) -> Result<Option<ClaimGuard>> {
         let task = &guard.task;
         let must_claim_again = self.wait_for_earlier_run(task).await;
-        let admission = if must_claim_again {
+        let admission = if must_claim_again || !self.phases.is_claiming() {
             Admission::Return
         } else {
             permit.start(task)

@@ -63,7 +63,7 @@ impl WorkflowError {
 impl fmt::Display for WorkflowError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            _ if Failure::is_cause_wanted(f) => Failure::with_causes(self).fmt(f),
+            _ if f.alternate() => Failure::with_causes(self).fmt(f),
             Self::RunEnded => f.write_str("the task is waiting, so its handler has to return"),
             Self::Denied { .. } => f.write_str("the task wasn't approved"),
             Self::NoMessage { .. } => f.write_str("the wait timed out"),

@@ -17,7 +17,7 @@ use tracing::{Instrument, info_span};
 
 use crate::session::Mark;
 use crate::task::Task;
-use crate::task::failure::{Failure, FailureCause, IntoFailure};
+use crate::task::failure::{Failure, FailureCause};
 use crate::workflow::WorkflowError;
 use crate::workflow::replay::{Caller, Event, Fault, Method, ORDERED_BY_LOG, Poller, Stage};
 use crate::workflow::results::allows_null;
@@ -94,7 +94,7 @@ impl Task {
     where
         F: IntoFuture<Output = Result<T, E>>,
         T: Serialize + DeserializeOwned,
-        E: IntoFailure,
+        E: Into<Failure>,
     {
         let name = name.as_ref();
         let step = pin!(async {
@@ -113,7 +113,7 @@ impl Task {
                 // The error needn't be `Send`, so it can't be kept across an await.
                 let encode = running.map(|result| match result {
                     Ok(value) => Ok(json::encode("result", &value)),
-                    Err(error) => Err(error.into_failure()),
+                    Err(error) => Err(error.into()),
                 });
                 let returned = AssertUnwindSafe(encode).catch_unwind().await;
                 self.finish_in_rust(&call, returned, allows_null::<T>).await

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
+use std::marker::PhantomData;
 use std::time::Duration;
 
 use agentcoord_core::op::Verb;
 use agentcoord_core::task::WaitCause;
-use agentcoord_core::task::{CreateTasks, NewTask};
+use agentcoord_core::task::{CreateTasks, NewTask, Untyped};
 use agentcoord_core::time::Deadline;
 use agentcoord_core::workflow::{SavedStep, SpawnSubtasks, StepKind};
 use agentcoord_core::{Error, Noun, Result, boxed, json, limits};
@@ -25,7 +26,8 @@ type Incomplete = BTreeMap<String, OutcomeKind>;
 
 impl Task {
     /// Creates subtasks, and waits until each one has finished or can never run, in the way that [`Task::sleep`]
-    /// describes. Returns their outcomes in the same order, including any failures.
+    /// describes. Returns their outcomes in the same order, including any failures. To mix result types, call
+    /// [`NewTask::untyped`] on each subtask.
     ///
     /// The subtasks are only created once. A later run may list them in another order, and each still gets its own
     /// outcome. Cancelling this task cancels them too.
@@ -59,16 +61,17 @@ impl Task {
     /// `Fatal` if a later run lists other subtasks, or
     /// if one is invalid, has an idempotency key, or would wait for this task or one above it to leave a
     /// [group](crate::NewTask::group). Otherwise, the same as [`Task::sleep`].
-    pub fn subtasks(
+    pub fn subtasks<R>(
         &self,
         name: impl Into<String>,
-        tasks: impl IntoIterator<Item = impl Into<NewTask>>,
-    ) -> SubtasksBuilder<'_> {
+        tasks: impl IntoIterator<Item = impl Into<NewTask<R>>>,
+    ) -> SubtasksBuilder<'_, R> {
         SubtasksBuilder {
             task: self,
             name: name.into(),
-            tasks: tasks.into_iter().map(Into::into).collect(),
+            tasks: tasks.into_iter().map(|task| task.into().untyped()).collect(),
             timeout: Duration::MAX,
+            result: PhantomData,
         }
     }
 
@@ -305,14 +308,15 @@ fn encode_incomplete(outcomes: &mut [TaskOutcome]) -> Result<String> {
 
 /// Builds a task's subtasks. Await it to create them, and to wait for their outcomes.
 #[must_use = "subtasks are created when this is awaited"]
-pub struct SubtasksBuilder<'a> {
+pub struct SubtasksBuilder<'a, R = Untyped> {
     task: &'a Task,
     name: String,
     tasks: Vec<NewTask>,
     timeout: Duration,
+    result: PhantomData<fn() -> R>,
 }
 
-impl fmt::Debug for SubtasksBuilder<'_> {
+impl<R> fmt::Debug for SubtasksBuilder<'_, R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("SubtasksBuilder")
             .field("task", &self.task.id())
@@ -322,7 +326,7 @@ impl fmt::Debug for SubtasksBuilder<'_> {
     }
 }
 
-impl SubtasksBuilder<'_> {
+impl<R> SubtasksBuilder<'_, R> {
     /// Stops waiting this long after the first call. The remaining subtasks carry on, and are returned as
     /// [`Unfinished`](OutcomeKind::Unfinished). By default there's no timeout.
     pub fn timeout(mut self, timeout: Duration) -> Self {
@@ -331,15 +335,16 @@ impl SubtasksBuilder<'_> {
     }
 }
 
-impl<'a> IntoFuture for SubtasksBuilder<'a> {
-    type Output = Result<Vec<TaskOutcome>, WorkflowError>;
+impl<'a, R: 'a> IntoFuture for SubtasksBuilder<'a, R> {
+    type Output = Result<Vec<TaskOutcome<R>>, WorkflowError>;
     type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         let task = self.task;
         Box::pin(task.resolve(async move {
             let call = task.open_in_rust(Method::Subtasks, &self.name)?;
-            call.watch(task.run_subtasks(&call, self.tasks, self.timeout)).await
+            let outcomes = call.watch(task.run_subtasks(&call, self.tasks, self.timeout)).await?;
+            Ok(outcomes.into_iter().map(TaskOutcome::cast).collect())
         }))
     }
 }
@@ -356,6 +361,7 @@ mod tests {
             id: format!("{number:08x}"),
             title: None,
             is_cut: false,
+            result: PhantomData,
             kind: OutcomeKind::Failed {
                 status: TaskStatus::Failed,
                 reason: "é".repeat(40),

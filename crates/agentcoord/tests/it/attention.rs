@@ -277,6 +277,6 @@ async fn task_with_a_deleted_dependency_is_listed_and_freed_by_a_retry() {
         })
         .await
         .unwrap();
-        ada.claim_task_by_id(&blocked).await.unwrap();
+        ada.claim_task_by_id(&blocked).await.unwrap().detach();
     }
 }

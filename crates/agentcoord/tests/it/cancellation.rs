@@ -8,7 +8,7 @@ use std::time::Duration;
 use agentcoord::approval::{Ballot, Decision};
 use agentcoord::messaging::StreamItem;
 use agentcoord::task::TaskStatus;
-use agentcoord::{CoordinationClient, Error, NewTask, Task};
+use agentcoord::{CoordinationClient, Error, NewTask};
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
@@ -126,29 +126,20 @@ async fn claims_never_strand_a_task_or_use_up_an_attempt(env: &TestEnv) {
             .await
             .unwrap();
         let abandoned = async {
-            match round % 4 {
-                0 => client
-                    .claim_task(tag)
-                    .wait(TEST_TIMEOUT)
-                    .await
-                    .map(|task| drop(task.map(Task::release_on_drop))),
-                1 => client
-                    .claim_task_by_id(ids[0].id())
-                    .await
-                    .map(|task| drop(task.release_on_drop())),
-                2 => {
-                    let task = client.claim_task(tag).await?.unwrap().release_on_drop();
-                    task.complete(1).await
-                }
+            match round % 3 {
+                0 => client.claim_task(tag).wait(TEST_TIMEOUT).await,
+                1 => client.claim_task_by_id(ids[0].id()).await.map(Some),
                 _ => client
                     .worker(tag)
                     .until_empty()
                     .run(async |task| Ok(task.attempt()))
                     .await
-                    .map(drop),
+                    .map(|_| None),
             }
         };
-        cancel(&mut random, abandoned).await.transpose().unwrap();
+        if let Some(task) = cancel(&mut random, abandoned).await.transpose().unwrap().flatten() {
+            task.release().await.unwrap();
+        }
 
         // A task that was stranded would make this wait forever.
         let finish = client.worker(tag).run(async |task| Ok(task.attempt()));

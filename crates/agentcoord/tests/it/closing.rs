@@ -1,4 +1,4 @@
-//! Nothing is left waiting or claimed when a session closes, a handle is dropped or a callback panics.
+//! Nothing is left waiting or claimed when a session closes or a callback panics.
 
 use std::time::Duration;
 
@@ -14,8 +14,6 @@ on_both_backends!(
     closed_session_can_still_read,
     closing_only_releases_a_workers_tasks_for_free,
     close_by_a_handler_counts_as_a_crash,
-    dropped_task_is_only_released_on_request,
-    dropping_a_failed_task_leaves_its_next_attempt_alone,
     panic_in_a_callback_leaves_no_task_claimed,
 );
 
@@ -142,46 +140,6 @@ async fn closed_session_can_still_read(env: &TestEnv) {
             .is_finished()
     );
     events.next().await.unwrap();
-}
-
-async fn dropped_task_is_only_released_on_request(env: &TestEnv) {
-    let client = env.session("agent").await.unwrap();
-    let ids = client
-        .create_tasks(["Work"; 3].map(NewTask::titled).into())
-        .await
-        .unwrap();
-    let claim = async || client.claim_task([]).wait(TEST_TIMEOUT).await.unwrap().unwrap();
-
-    drop(claim().await);
-    let completed = claim().await.release_on_drop();
-    completed.complete(()).await.unwrap();
-    drop(completed);
-    drop(claim().await.release_on_drop());
-
-    let again = claim().await;
-    assert_eq!((again.id(), again.attempt()), (ids[2].id(), 1));
-    assert_eq!(task_status(&client, ids[0].id()).await, TaskStatus::Claimed);
-    assert_eq!(task_status(&client, ids[1].id()).await, TaskStatus::Completed);
-    client.close().await.unwrap();
-}
-
-async fn dropping_a_failed_task_leaves_its_next_attempt_alone(env: &TestEnv) {
-    let client = env.session("agent").await.unwrap();
-    client
-        .create_task(NewTask::titled("Work").backoff(Duration::from_millis(1)))
-        .await
-        .unwrap();
-    let claim = async || client.claim_task([]).wait(TEST_TIMEOUT).await.unwrap().unwrap();
-
-    let first = claim().await.release_on_drop();
-    first.fail(Failure::retry("broken")).await.unwrap();
-    let second = claim().await;
-    drop(first);
-
-    // A lock request waits until the release has been sent.
-    let _lock = client.lock_file("a").wait(TEST_TIMEOUT).await.unwrap();
-    second.complete(()).await.unwrap();
-    client.close().await.unwrap();
 }
 
 async fn panic_in_a_callback_leaves_no_task_claimed(env: &TestEnv) {

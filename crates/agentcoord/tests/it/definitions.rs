@@ -53,7 +53,7 @@ impl Drop for OnStop {
 
 async fn review(task: Arc<Task>, push: Push, app: Arc<App>) -> anyhow::Result<String> {
     let linted = task.subtasks("lint", [LINT.task(&push.commit)?]).await?;
-    let problems = LINT.result(&linted[0])?;
+    let problems = linted[0].result()?;
 
     if push.commit == "old" {
         let _on_stop = OnStop(Arc::clone(&app));
@@ -235,6 +235,62 @@ async fn replayed_timeouts_do_not_count_towards_a_timeout(env: &TestEnv) {
     });
     let summary = coord.worker([]).until_empty().run_routes(routes).await.unwrap();
     assert_eq!(summary.completed, 1);
+}
+
+/// A result type with no more traits than it needs.
+#[derive(Serialize, Deserialize)]
+struct Total {
+    words: usize,
+}
+
+#[tokio::test]
+async fn results_keep_their_types_through_subtasks_and_merged_routes() -> anyhow::Result<()> {
+    const COUNT: Definition<String, usize> = Definition::new("count");
+    const SUM: Definition<Vec<String>, Total> = Definition::new("sum");
+
+    let counting = Routes::with_state(Arc::new(' '));
+    let counting = counting.route(COUNT, async |_, text, separator| {
+        anyhow::Ok(text.split(*separator).count())
+    });
+    let summing = Routes::new().route(SUM, async |task, texts| {
+        let parts = texts.iter().map(|text| COUNT.task(text));
+        let parts = parts.collect::<Result<Vec<_>, _>>()?;
+        let mut words = 0;
+        for part in task.subtasks("parts", parts).await? {
+            words += part.result()?;
+        }
+        anyhow::Ok(Total { words })
+    });
+
+    let coord = TempWorkspace::new()?.session("counter").await?;
+    let texts = vec!["one fish".to_owned(), "two fish too".to_owned()];
+    let sum = coord.create_task(SUM.task(&texts)?.priority(5)).await?;
+    let counts = coord.create_tasks(vec![COUNT.task(&texts[0])?]).await?;
+    let mixed = vec![SUM.task(&texts)?.untyped(), COUNT.task(&texts[1])?.untyped()];
+    let mixed = coord.create_tasks(mixed).await?;
+    coord
+        .worker([])
+        .until_empty()
+        .run_routes(summing.merge(counting))
+        .await?;
+
+    // No type is named here, so these only compile if the outcomes know theirs.
+    assert_eq!(coord.wait_task(&sum).await?.result()?.words, 5);
+    assert_eq!(coord.wait_tasks(&counts).await?[0].result()?.pow(2), 4);
+
+    assert_eq!(SUM.result(&coord.wait_task(&sum).await?)?.words, 5);
+    assert_eq!(SUM.result(&coord.wait_task(sum.id()).await?)?.words, 5);
+    assert_eq!(coord.wait_task(&mixed[1]).await?.result::<u8>()?, 3);
+    Ok(())
+}
+
+#[tokio::test]
+async fn merged_routes_may_not_share_a_definition() {
+    let coord = TempWorkspace::new().unwrap().session("linter").await.unwrap();
+    let lint = Routes::new().route(LINT, async |_, _| anyhow::Ok(0));
+
+    let refused = coord.worker([]).run_routes(lint.clone().merge(lint)).await.unwrap_err();
+    assert!(refused.to_string().contains("this one has two"), "{refused}");
 }
 
 #[tokio::test]

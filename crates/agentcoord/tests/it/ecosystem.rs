@@ -4,8 +4,9 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use agentcoord::task::IntoFailure;
+use agentcoord::task::TaskStatus;
 use agentcoord::testing::TempWorkspace;
+use agentcoord::workflow::WorkflowError;
 use agentcoord::{CoordinationClient, Failure, NewTask, Task};
 use anyhow::Context;
 use tracing::Instrument;
@@ -38,13 +39,40 @@ async fn reason_keeps_the_causes_of_any_error() {
         .await
         .unwrap();
     once()
-        .run(async |task| with_boxed_error(task).await.map_err(IntoFailure::into_failure))
+        .run(async |task| Ok(with_boxed_error(task).await?))
         .await
         .unwrap();
 
     for id in ids {
         let error = client.task(id.id()).await.unwrap().task.error.clone();
         assert_eq!(error.as_deref(), Some("could not read the config: disk on fire"));
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+enum ShopError {
+    #[error("could not charge the card")]
+    Charge(#[from] WorkflowError),
+}
+
+#[tokio::test]
+async fn a_steps_cause_survives_thiserror_a_box_and_a_fatal_failure() {
+    type Convert = fn(WorkflowError) -> Result<(), Failure>;
+    let conversions: [(Convert, &str); 3] = [
+        (|error| Err(Failure::fatal(error)), ""),
+        (|error| Err(ShopError::from(error))?, "could not charge the card: "),
+        (|error| Err(Box::<dyn Error + Send + Sync>::from(error))?, ""),
+    ];
+
+    for (convert, prefix) in conversions {
+        let test = start_workflow("Order", async move |task: Arc<Task>| {
+            let charge = async || Err::<(), _>(Failure::fatal("declined"));
+            task.step("charge", charge).await.or_else(convert)
+        });
+        let task = test.await.task().await.unwrap().task;
+
+        assert_eq!(task.status, TaskStatus::Failed);
+        assert_eq!(task.error, Some(format!("{prefix}step `charge` failed: declined")));
     }
 }
 
@@ -71,8 +99,7 @@ fn failure_survives_any_trip_through_anyhow() {
 
             assert_eq!(error().downcast_ref(), Some(&kind("declined".into())));
             assert_eq!(Failure::from(error()), expected);
-            assert_eq!(error().into_failure(), expected);
-            assert_eq!(Box::<dyn Error + Send + Sync>::from(error()).into_failure(), expected);
+            assert_eq!(Failure::from(Box::<dyn Error + Send + Sync>::from(error())), expected);
         }
     }
 }
@@ -171,7 +198,7 @@ async fn ordinary_calls_compile_and_work() -> agentcoord::Result<()> {
     let tag = String::from("none");
     assert!(client.claim_task(tag.as_ref()).await?.is_none());
     assert!(client.lock_files::<&str>([]).await.is_err());
-    let not_send = |mutex: &Mutex<u8>| -> Result<u8, Failure> { Ok(*mutex.lock()?) };
+    let not_send = |mutex: &Mutex<u8>| -> Result<u8, Failure> { Ok(*mutex.lock().map_err(Failure::retry)?) };
     assert_eq!(not_send(&Mutex::new(1)), Ok(1));
     Ok(())
 }

@@ -67,6 +67,7 @@ async fn watchers_share_a_connection() {
         task.progress("typing", None).await.unwrap();
         while next_note(&mut watch).await.is_none() {}
 
+        task.detach();
         watches.push(watch);
         connections.push(count_connections(&server));
     }

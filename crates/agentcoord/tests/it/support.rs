@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::task::{Task, TaskDetail};
-use agentcoord::task::{Definition, IntoFailure};
+use agentcoord::task::Definition;
 use agentcoord::testing::{TempWorkspace, WorkflowTest};
 use agentcoord::worker::Routes;
 use agentcoord::{CoordinationClient, Failure, NewTask};
@@ -25,13 +25,9 @@ where
     H: FnOnce(Arc<agentcoord::Task>) -> F + Clone,
     F: Future<Output = Result<T, E>> + Send + 'static,
     T: 'static,
-    E: IntoFailure + 'static,
+    E: Into<Failure> + 'static,
 {
-    move |task| {
-        handler.clone()(task)
-            .map(|result| result.map_err(E::into_failure))
-            .boxed()
-    }
+    move |task| handler.clone()(task).map(|result| result.map_err(Into::into)).boxed()
 }
 
 /// Runs a handler on a new task in a temporary workspace, up to its first wait.
@@ -40,7 +36,7 @@ where
     H: FnOnce(Arc<agentcoord::Task>) -> F + Clone + Send + Sync + 'static,
     F: Future<Output = Result<T, E>> + Send + 'static,
     T: Serialize + 'static,
-    E: IntoFailure + 'static,
+    E: Into<Failure> + 'static,
 {
     let routes = Routes::new().route(Definition::new(WORKFLOW), move |task, _: IgnoredAny| handler(task));
     let workspace = TempWorkspace::new().unwrap();

@@ -242,7 +242,7 @@ async fn large_batch_is_created_in_order(env: &TestEnv) {
         .collect();
     assert_eq!(listed, expected);
 
-    assert_eq!(one.create_tasks(Vec::new()).await.unwrap(), []);
+    assert_eq!(one.create_tasks(Vec::<NewTask>::new()).await.unwrap(), []);
     one.close().await.unwrap();
 }
 

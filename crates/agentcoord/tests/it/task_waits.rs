@@ -124,7 +124,7 @@ async fn any_and_timeout_return_the_rest_as_unfinished(env: &TestEnv) {
     let abandoned = start_waiting(&coord, &[&slow, &fast]).await;
     abandoned.abort();
 
-    coord.claim_task_by_id(&slow).await.unwrap();
+    coord.claim_task_by_id(&slow).await.unwrap().detach();
     complete(&coord, &fast, ()).await;
 
     let outcomes = any.await.unwrap().unwrap();

@@ -207,7 +207,7 @@ async fn task_that_has_to_run_alone_waits_without_idling_other_slots(env: &TestE
     let suspect = create_tasks(&agent, &["suspect"]).await.remove(0);
     for _ in 0..2 {
         let crashing = env.session("crashing").await.unwrap();
-        crashing.claim_task_by_id(&suspect).await.unwrap();
+        crashing.claim_task_by_id(&suspect).await.unwrap().detach();
         crashing.close().await.unwrap();
     }
     // The worker only gets the suspect once it's running the long task.
@@ -241,7 +241,7 @@ async fn task_that_kills_its_worker_takes_no_other_task_with_it(env: &TestEnv) {
     // All five are claimed when the first worker dies. To the backend, a session that ends is a worker that died.
     let first = env.session("worker").await.unwrap();
     for key in &keys {
-        first.claim_task_by_id(key).await.unwrap();
+        first.claim_task_by_id(key).await.unwrap().detach();
     }
     first.close().await.unwrap();
 
@@ -308,7 +308,7 @@ async fn task_that_timed_out_under_another_worker_does_not_run_alone(env: &TestE
 /// Has a session end while it holds a task, which is a crash to the backend.
 async fn crash_once(env: &TestEnv, key: &str) {
     let crashing = env.session("crashing").await.unwrap();
-    crashing.claim_task_by_id(key).await.unwrap();
+    crashing.claim_task_by_id(key).await.unwrap().detach();
     crashing.close().await.unwrap();
 }
 
@@ -345,7 +345,7 @@ async fn crashes_still_count_for_a_plain_claim_beside_a_worker(env: &TestEnv) {
     let agent = env.session("both").await.unwrap();
     let worker = agent.worker("other").until_empty();
     worker.run(|_| async { Ok(()) }).await.unwrap();
-    agent.claim_task([]).await.unwrap().unwrap();
+    agent.claim_task([]).await.unwrap().unwrap().detach();
     agent.close().await.unwrap();
 
     assert_eq!(show_task(&lead, &suspect).await.task.crashes, 2);

@@ -103,10 +103,7 @@ fn create_task(
 
     let idempotency_key = new.key.as_deref().map(|key| KeyKind::TaskKey.key(key));
     if let Some(existing) = keys::find_by_key(txn, &new, guards_old_keys)? {
-        return Ok(CreatedTask {
-            key: existing.key,
-            duplicate: true,
-        });
+        return Ok(CreatedTask::new(existing.key, true));
     }
 
     let digest = new.digest.clone();
@@ -115,7 +112,7 @@ fn create_task(
         holder => (insert(txn, new, options, created_by, holder.as_deref())?, false),
     };
     txn.put_key_record(idempotency_key, key.clone(), digest, limits::KEY_TTL)?;
-    Ok(CreatedTask { key, duplicate })
+    Ok(CreatedTask::new(key, duplicate))
 }
 
 /// Stores a new task, whether or not its idempotency key has been used before. Returns its short ID. If it's a

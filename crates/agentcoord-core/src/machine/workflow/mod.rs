@@ -101,7 +101,7 @@ pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnSubtasks) -> Transa
 
         let key = task::insert(txn, new, Some(&options), &created_by, None)?;
         record.targets += &format!("{key},");
-        items.push(CreatedTask { key, duplicate: false });
+        items.push(CreatedTask::new(key, false));
     }
 
     txn.put(&record_key, &record.encode())?;

@@ -150,7 +150,7 @@ pub(crate) type FinishResult = Result<TaskChanged, Refusal>;
 pub(crate) struct UnreadClaim {
     connection: Connection,
     actor: Actor,
-    claim: ClaimRef,
+    pub(crate) claim: ClaimRef,
     /// Whether the claim's own transaction found that the task has nothing to replay.
     pub(crate) is_new: bool,
     is_kept: bool,
@@ -191,9 +191,8 @@ impl UnreadClaim {
         }
     }
 
-    pub(crate) fn keep(mut self) -> ClaimRef {
+    pub(crate) fn keep(mut self) {
         self.is_kept = true;
-        self.claim.clone()
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{HashSet, VecDeque};
 
 use agentcoord_core::ids::{RequestNo, Token};
 use agentcoord_core::op::Actor;
-use agentcoord_core::task::{ReleaseTask, TurnTasks};
+use agentcoord_core::task::{FailTask, ReleaseTask, TurnTasks};
 use agentcoord_core::{Disposition, Result};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
@@ -51,6 +51,7 @@ pub(crate) enum Cancellation {
     Task(Actor, CancelledRequest),
     Release(Actor, Token),
     Unclaim(Actor, ReleaseTask),
+    Fail(Actor, Box<FailTask>),
     /// A turn whose reply is unknown. Its tasks are finished, unless the lock they depend on has been lost, and its
     /// claims are put back.
     Turn(Actor, Box<TurnTasks>, RequestNumberGuard, Option<Token>),

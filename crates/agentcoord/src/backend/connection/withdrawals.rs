@@ -4,7 +4,7 @@ use agentcoord_core::ids::Id;
 use agentcoord_core::lock::{ReleaseLock, WithdrawLock};
 use agentcoord_core::op::Actor;
 use agentcoord_core::table::Table;
-use agentcoord_core::task::{TurnTasks, WithdrawTask};
+use agentcoord_core::task::{FailTask, TurnTasks, WithdrawTask};
 use agentcoord_core::{Disposition, Error, Result, boxed};
 
 use super::Connection;
@@ -54,15 +54,16 @@ impl Cancellation {
                 ignore_stale(connection.run_upkeep(actor, body).await)
             }
             Self::Unclaim(actor, body) => ignore_stale(connection.run_upkeep(actor, body.clone()).await),
+            Self::Fail(actor, body) => ignore_stale(connection.run_upkeep(actor, FailTask::clone(body)).await),
         }
     }
 }
 
 /// Treats a release as successful if the lock or claim was already gone, because it was released, was cancelled,
-/// expired, or was dropped along with its session.
+/// expired, or was dropped along with its session. A finished task may also have been pruned.
 fn ignore_stale<T>(outcome: Result<T>) -> Result<()> {
     match outcome {
-        Ok(_) | Err(Error::Stale { .. }) => Ok(()),
+        Ok(_) | Err(Error::Stale { .. } | Error::NotFound { .. }) => Ok(()),
         Err(error) => Err(error),
     }
 }

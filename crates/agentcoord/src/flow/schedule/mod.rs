@@ -32,18 +32,18 @@ impl CoordinationClient {
     /// assert_eq!(schedules[0].name, "digest");
     /// # Ok(coord.close().await?) }
     /// ```
-    pub fn schedule(
+    pub fn schedule<R>(
         &self,
         name: impl Into<String>,
         cron: impl Into<String>,
-        task: impl Into<NewTask>,
+        task: impl Into<NewTask<R>>,
     ) -> ScheduleBuilder {
         ScheduleBuilder {
             client: self.clone(),
             name: name.into(),
             cron: cron.into(),
             zone: "UTC".to_owned(),
-            task: task.into(),
+            task: task.into().untyped(),
             skip_if_unfinished: false,
         }
     }

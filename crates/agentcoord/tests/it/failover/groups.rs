@@ -74,7 +74,8 @@ impl Simulation {
     }
 
     async fn claim(&mut self) {
-        self.running.extend(self.worker.claim_task([]).await.unwrap());
+        let claimed = self.worker.claim_task([]).await.unwrap();
+        self.running.extend(claimed.inspect(Task::detach));
     }
 
     async fn end_claim(&mut self) {

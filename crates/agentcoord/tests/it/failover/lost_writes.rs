@@ -95,7 +95,7 @@ async fn locks_and_claims_that_come_back_are_released_again() {
     server.lock().restart_from_backup();
 
     for _ in 0..2 {
-        assert!(other.claim_task([]).wait(TEST_TIMEOUT).await.unwrap().is_some());
+        other.claim_task([]).wait(TEST_TIMEOUT).await.unwrap().unwrap().detach();
     }
     drop(other.lock_file("released").wait(TEST_TIMEOUT).await.unwrap());
     kept_lock.release().await.unwrap();

@@ -142,7 +142,7 @@ impl Person {
             .unwrap_or_else(|| "00000000".to_owned());
 
         let behavior = *self.random.pick(&BEHAVIORS).unwrap();
-        let job = JOB.task(behavior.to_owned()).unwrap().title(behavior);
+        let job = JOB.task(behavior.to_owned()).unwrap().title(behavior).untyped();
         let create = |spec| CreateTasks::new(vec![spec]);
 
         match self.random.below(16) {

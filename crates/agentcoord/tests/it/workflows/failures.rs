@@ -183,8 +183,8 @@ async fn an_error_says_what_kind_it_is_and_prints_its_cause() {
     assert_eq!(format!("{fatal}"), "step `ship` failed");
     assert_eq!(format!("{fatal:#}"), "step `ship` failed: sold out");
 
-    // Whichever way it becomes a failure, the stored text is the same as in earlier releases.
-    assert_eq!(Failure::retry(&passing).reason(), "step `pay` failed");
+    // Whichever way it becomes a failure, it keeps its cause.
+    assert_eq!(Failure::retry(&passing).reason(), "step `pay` failed: down");
     assert_eq!(Failure::from(passing).reason(), "step `pay` failed: down");
     assert_eq!(
         Failure::retry(anyhow::Error::new(fatal)).reason(),
