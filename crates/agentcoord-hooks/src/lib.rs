@@ -48,4 +48,4 @@ pub use self::state::call_log::{CallLog, CallProblem, CallSource};
 pub use self::state::cleanup::prune_hook_state;
 pub use self::state::daemon::{DAEMON_ADVICE, is_daemon_running};
 pub use self::state::session::MAX_WAKES;
-pub use self::whereabouts::{CallOrigin, find_call_origin, has_working_hooks};
+pub use self::whereabouts::{CallOrigin, add_prompts, find_call_origin, has_working_hooks};

@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use agentcoord::core::agent::Agent;
 use agentcoord::internal::Workspace;
 use agentcoord::settings::{HookMode, Settings};
 
@@ -55,6 +56,18 @@ pub fn find_call_origin(server: &Settings, conversation_key: &str, call_id: Opti
 #[must_use]
 pub fn has_working_hooks(settings: &Settings, conversation_key: &str) -> bool {
     settings.hook_mode() != HookMode::Off && !read_agents(&settings.state_dir, conversation_key).is_empty()
+}
+
+/// Describes the agents on this machine by their latest prompts, unless they've said what they're working on. Only their
+/// person may see the result.
+pub fn add_prompts(state_dir: &Path, agents: &mut [Agent]) {
+    for agent in agents.iter_mut().filter(|agent| agent.working_on.is_none()) {
+        let session = session_file(state_dir, &agent.session).read_existing();
+        agent.working_on = session.and_then(|session| session.prompt);
+        if agent.tasks == 0 && agent.working_on.is_some() {
+            agent.doing.clone_from(&agent.working_on);
+        }
+    }
 }
 
 fn read_agents(state_dir: &Path, conversation_key: &str) -> Vec<SessionState> {

@@ -2,11 +2,17 @@
 
 use std::path::PathBuf;
 
+use agentcoord_system::files::real;
+
 /// What a command line is expected to change.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Effects {
     /// The files and directories that it writes or removes, sorted and without duplicates.
     pub files: Vec<PathBuf>,
+    /// The files and directories whose content it removes or replaces whole, unlike those that it edits or moves.
+    pub destroyed: Vec<PathBuf>,
+    /// The files and directories in which it may remove what git ignores.
+    pub cleaned: Vec<PathBuf>,
     /// The directories that it removes or moves, along with any checkouts inside them.
     pub removed_dirs: Vec<PathBuf>,
     /// The files and directories that it only changes in git's index, as `git rm --cached` does.
@@ -35,6 +41,15 @@ pub struct Effects {
     pub runs_in_background: bool,
     /// Why the prediction may be incomplete. What it does list is still expected to change.
     pub doubt: Option<Doubt>,
+}
+
+impl Effects {
+    /// Adds files that are written from scratch. Writing to a link replaces its target.
+    pub(crate) fn add_overwritten(&mut self, paths: Vec<PathBuf>) {
+        let existing = paths.iter().filter(|path| path.is_file());
+        self.destroyed.extend(existing.filter_map(|path| real(path).ok()));
+        self.files.extend(paths);
+    }
 }
 
 /// Why a command line may change more than predicted, from the mildest reason to the most serious.

@@ -31,5 +31,5 @@ pub use self::effects::{
 pub use self::expansion::ShellEnv;
 pub use self::heavy::find_heavy_command;
 pub use self::interpreter::effects;
-pub use self::patch::{APPLY_PATCH_HEADER, patched_files};
+pub use self::patch::{APPLY_PATCH_HEADER, files_destroyed_by, patched_files};
 pub use self::syntax::Dialect;

@@ -3,7 +3,7 @@
 /// The first line of a patch in the `apply_patch` format.
 pub const APPLY_PATCH_HEADER: &str = "*** Begin Patch";
 
-/// The starts of the lines that name a file in the `apply_patch` format.
+/// The starts of the lines that name a file in the `apply_patch` format. Only the first keeps its content.
 const FILE_DIRECTIVES: &[&str] = &[
     "*** Update File: ",
     "*** Add File: ",
@@ -17,16 +17,21 @@ const RENAME_HEADERS: &[&str] = &["rename from ", "rename to "];
 /// Lists the files that a patch changes. The list is empty if the text isn't a patch.
 pub fn patched_files(patch: &str) -> Vec<String> {
     if patch.contains(APPLY_PATCH_HEADER) {
-        files_in_apply_patch(patch)
+        files_in_apply_patch(patch, FILE_DIRECTIVES)
     } else {
         files_in_diff(patch)
     }
 }
 
-fn files_in_apply_patch(patch: &str) -> Vec<String> {
+/// Lists the files that a patch in the `apply_patch` format deletes or writes from scratch.
+pub fn files_destroyed_by(patch: &str) -> Vec<String> {
+    files_in_apply_patch(patch, &FILE_DIRECTIVES[1..])
+}
+
+fn files_in_apply_patch(patch: &str, directives: &[&str]) -> Vec<String> {
     patch
         .lines()
-        .filter_map(|line| strip_any_prefix(line.trim(), FILE_DIRECTIVES))
+        .filter_map(|line| strip_any_prefix(line.trim(), directives))
         .map(str::to_owned)
         .collect()
 }

@@ -16,6 +16,9 @@ const MAX_GIT_COMMANDS: usize = 32;
 /// Sorts the paths, drops duplicates, and cuts the lists to size.
 pub(crate) fn summarize(effects: &mut Effects) {
     sort_unique(&mut effects.removed_dirs);
+    sort_unique(&mut effects.destroyed);
+    effects.destroyed.truncate(MAX_FILES);
+    effects.cleaned.truncate(MAX_FILES);
     sort_unique(&mut effects.work_dirs);
     effects.work_dirs.truncate(MAX_GIT_COMMANDS);
     sort_unique(&mut effects.files);

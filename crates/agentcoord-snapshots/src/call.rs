@@ -9,7 +9,7 @@ use agentcoord_util::duration::{millis, now_millis};
 use serde::{Deserialize, Serialize};
 
 /// A call that's denied or interrupted never reports back, so it only counts as running for this long.
-const MAX_CALL_TIME_MS: u64 = 600_000;
+pub(crate) const MAX_CALL_TIME_MS: u64 = 600_000;
 
 /// An agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,18 +54,27 @@ pub struct Target {
     pub named: BTreeSet<RepoPath>,
     /// The files whose changes a git command is predicted to discard.
     pub discarded: BTreeSet<RepoPath>,
+    /// The files and directories that it removes or replaces whole.
+    #[serde(default)]
+    pub destroyed: BTreeSet<RepoPath>,
+    /// The files and directories in which it may remove what git ignores.
+    #[serde(skip)]
+    pub cleaned: BTreeSet<RepoPath>,
     /// The named paths at which there was nothing when the call began.
     #[serde(default)]
     pub absent: BTreeSet<RepoPath>,
 }
 
 impl Target {
-    pub(crate) fn destroys(&self, path: &RepoPath) -> bool {
-        self.discarded.contains(path) || self.names(path)
-    }
-
     pub(crate) fn names(&self, path: &RepoPath) -> bool {
         self.named.contains(path) || path.parents().any(|dir| self.named.contains(&dir))
+    }
+
+    /// Whether nothing is expected to be left of a file's uncommitted content.
+    pub(crate) fn destroys(&self, path: &RepoPath) -> bool {
+        self.discarded.contains(path)
+            || self.destroyed.contains(path)
+            || path.parents().any(|dir| self.destroyed.contains(&dir))
     }
 }
 
@@ -77,8 +86,15 @@ pub(crate) struct OpenCall {
     pub(crate) key: Option<String>,
     /// In milliseconds, on the file system's clock.
     pub(crate) started_at: u64,
-    /// Whether its tool has returned and left it in the background. It then only accounts for the files that it names.
+    /// Whether its tool has returned and left it in the background. It then only accounts for the files that it names
+    /// or discards.
     pub(crate) is_detached: bool,
+    /// Whether its turn has ended. It may never have run, so it isn't taken for the author of anything.
+    #[serde(default)]
+    pub(crate) is_abandoned: bool,
+    /// The changes that hold its copies of ignored files.
+    #[serde(default)]
+    pub(crate) copies: Vec<String>,
     /// The losses that have been found while it ran, possibly by other agents' hooks.
     pub(crate) losses: Vec<String>,
 }
@@ -90,6 +106,8 @@ impl OpenCall {
             call,
             started_at,
             is_detached: false,
+            is_abandoned: false,
+            copies: Vec::new(),
             losses: Vec::new(),
         }
     }
@@ -102,7 +120,12 @@ impl OpenCall {
         !self.call.is_edit && !self.is_detached
     }
 
-    fn find_target(&self, root: &Path) -> Option<&Target> {
+    pub(crate) fn discards(&self, root: &Path, path: &RepoPath) -> bool {
+        self.find_target(root)
+            .is_some_and(|target| target.discarded.contains(path))
+    }
+
+    pub(crate) fn find_target(&self, root: &Path) -> Option<&Target> {
         self.call.targets.iter().find(|target| target.root == root)
     }
 }
@@ -115,17 +138,24 @@ pub(crate) struct Suspects<'a> {
     pub(crate) is_named: bool,
     /// Whether a git command was predicted to discard the file's changes.
     pub(crate) is_discarded: bool,
+    /// Whether they're edits of particular lines, which an agent has chosen to change.
+    pub(crate) is_edited: bool,
 }
 
 impl<'a> Suspects<'a> {
     pub(crate) fn find(calls: &'a [OpenCall], root: &Path, path: &RepoPath) -> Self {
         let mut suspects = Self::select(
             calls,
-            |open| open.find_target(root).is_some_and(|target| target.names(path)),
+            |open| {
+                open.find_target(root).is_some_and(|target| target.names(path))
+                    || (open.is_detached && open.discards(root, path))
+            },
             |open| open.find_target(root).is_some(),
         );
         let mut targets = suspects.calls.iter().filter_map(|open| open.find_target(root));
-        suspects.is_discarded = targets.any(|target| target.discarded.contains(path));
+        let is_destroyed = targets.any(|target| target.destroys(path));
+        suspects.is_edited = suspects.is_named && !suspects.include_command() && !is_destroyed;
+        suspects.is_discarded = suspects.calls.iter().any(|open| open.discards(root, path));
         suspects
     }
 
@@ -140,15 +170,14 @@ impl<'a> Suspects<'a> {
             return Self {
                 calls: naming,
                 is_named: true,
-                is_discarded: false,
+                ..Self::default()
             };
         }
 
         let nearby = calls.iter().filter(|open| open.may_write_anything() && is_near(open));
         Self {
             calls: nearby.collect(),
-            is_named: false,
-            is_discarded: false,
+            ..Self::default()
         }
     }
 
@@ -173,7 +202,11 @@ impl<'a> Suspects<'a> {
     /// Lists who may have written a version of the file, given when that happened.
     pub(crate) fn list_origins(&self, written_at: u64) -> Vec<Origin> {
         let mut origins = Vec::new();
-        for open in self.calls.iter().filter(|open| open.started_at <= written_at) {
+        for open in self
+            .calls
+            .iter()
+            .filter(|open| open.started_at <= written_at && !open.is_abandoned)
+        {
             let agent = open.call.agent.clone();
             origins.push(match (open.call.is_edit, self.is_named) {
                 (true, _) => Origin::Edit(agent),

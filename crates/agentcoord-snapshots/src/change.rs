@@ -91,6 +91,9 @@ pub struct FileChange {
     pub(crate) was_clean: bool,
     /// Whether it has been restored or dismissed.
     pub(crate) is_settled: bool,
+    /// Whether git ignores it. It may well be a secret, so the store doesn't have its `replacement`.
+    #[serde(default)]
+    pub is_ignored: bool,
 }
 
 impl Change {

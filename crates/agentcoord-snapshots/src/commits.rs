@@ -34,14 +34,37 @@ impl Committed {
     pub(crate) fn read(root: &Path, known: BTreeSet<CommitId>, paths: &[&RepoPath]) -> Result<Self, GitError> {
         // A partial clone would otherwise download every version.
         let git = Git::at(root).with_env("GIT_NO_LAZY_FETCH", "1");
-        let mut commits = known;
-        commits.extend(list_recent_commits(&git, root)?);
+        let recent = list_recent_commits(&git, root)?;
+        let all = Vec::from_iter(
+            known
+                .iter()
+                .chain(recent.iter().filter(|commit| !known.contains(commit))),
+        );
 
+        let mut committed = Self::default();
+        match committed.look_up(&git, &all, paths) {
+            // Before 2.45, git exits at a version that hasn't been downloaded. Those aren't where local work has gone.
+            Err(GitError::Failed { .. }) => {
+                for commit in all {
+                    match committed.look_up(&git, &[commit], paths) {
+                        Err(GitError::Failed { .. }) if !known.contains(commit) => {}
+                        result => result?,
+                    }
+                }
+            }
+            result => result?,
+        }
+
+        committed.read_blobs(&git)?;
+        Ok(committed)
+    }
+
+    fn look_up(&mut self, git: &Git, commits: &[&CommitId], paths: &[&RepoPath]) -> Result<(), GitError> {
         // Git 2.34 only takes one name on each line.
         let questions: Vec<(&RepoPath, &CommitId)> = paths
             .iter()
             .filter(|path| !path.as_bytes().contains(&b'\n'))
-            .flat_map(|path| commits.iter().map(move |commit| (*path, commit)))
+            .flat_map(|path| commits.iter().map(move |commit| (*path, *commit)))
             .collect();
         let input: Vec<u8> = questions
             .iter()
@@ -50,16 +73,13 @@ impl Committed {
         let command = git.command(["cat-file", "--batch-check=%(objectname) %(objecttype)"]);
         let output = command.stdin(input).until(&Interrupt::after(COPYING_TIMEOUT)).run()?;
 
-        let mut committed = Self::default();
         for ((path, commit), line) in questions.into_iter().zip(output.split(|byte| *byte == b'\n')) {
             if let Some(id) = line.strip_suffix(b" blob") {
-                let found = committed.ids.entry(path.clone()).or_default();
+                let found = self.ids.entry(path.clone()).or_default();
                 found.push((commit.clone(), ObjectId::parse(id)?));
             }
         }
-
-        committed.read_blobs(&git)?;
-        Ok(committed)
+        Ok(())
     }
 
     fn read_blobs(&mut self, git: &Git) -> Result<(), GitError> {

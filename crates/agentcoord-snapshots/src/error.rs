@@ -30,6 +30,9 @@ pub enum SnapshotError {
     #[error("{0} has just been changed by something else")]
     ChangedMeanwhile(RepoPath),
 
+    #[error("{0} is ignored and has changed since; move it aside, or pass --overwrite")]
+    IgnoredConflict(RepoPath),
+
     #[error("no saved work has the ID `{0}`")]
     NoSuchChange(String),
 

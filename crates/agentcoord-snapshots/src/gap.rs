@@ -22,6 +22,8 @@ pub struct Gap {
     pub files: Vec<RepoPath>,
     /// Whether this is the first time that a hook has come across it.
     pub is_news: bool,
+    /// Whether the files are a person's work, which the call is about to destroy.
+    pub is_doomed: bool,
 }
 
 /// Why files haven't been saved.
@@ -46,19 +48,17 @@ pub enum GapReason {
 }
 
 impl Gap {
-    /// Lists the keys under which to remember that it has been reported.
-    pub(crate) fn list_topics(&self) -> Vec<String> {
-        let topic = match self.reason {
-            GapReason::TooLarge => return self.files.iter().map(|file| format!("large {file}")).collect(),
+    /// Returns the key under which to remember that it has been reported, unless it only matters once it's doomed.
+    pub(crate) fn topic(&self) -> Option<&'static str> {
+        Some(match self.reason {
+            GapReason::TooLarge | GapReason::Repository => return None,
             GapReason::TooMany => "many",
-            GapReason::Repository => "repository",
             GapReason::OutOfTime => "time",
             GapReason::Failed(_) => "failed",
             GapReason::Slow => "slow",
             GapReason::Unlisted(_) => "unlisted",
             GapReason::Uncompared(_) => "uncompared",
-        };
-        vec![topic.to_owned()]
+        })
     }
 }
 

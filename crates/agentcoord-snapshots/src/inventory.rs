@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::call::Origin;
 use crate::change::list_distinct;
-use crate::gap::{Gap, GapReason};
+use crate::gap::Gap;
 use crate::place::Place;
 use crate::version::Version;
 use crate::working_file::Stamp;
@@ -16,7 +16,6 @@ use crate::working_file::Stamp;
 /// How many of a file's latest steps are kept apart.
 const MAX_STEPS: usize = 8;
 const MAX_DEPARTED: usize = 100;
-const MAX_TOLD: usize = 20;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -89,14 +88,7 @@ impl Inventory {
 
     /// Records that a gap is being reported. Returns false if it already has been.
     pub(crate) fn mark_told(&mut self, gap: &Gap) -> bool {
-        let known = self.told.len();
-        let topics = gap.list_topics();
-
-        // There's one topic for each large file, and a build may keep making new ones.
-        if gap.reason != GapReason::TooLarge || known < MAX_TOLD {
-            self.told.extend(topics.into_iter().take(MAX_TOLD));
-        }
-        self.told.len() > known
+        gap.topic().is_some_and(|topic| self.told.insert(topic.to_owned()))
     }
 }
 

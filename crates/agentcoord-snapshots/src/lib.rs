@@ -10,6 +10,8 @@
 //! 2. `scan` compares them with the checkout's `inventory`, and copies new versions into the `store`.
 //! 3. Every version that has been replaced is recorded in a [`Change`], and `verdict` decides whether that's a loss.
 //!
+//! Before a call that removes or replaces files whole, `doomed` also copies the ignored ones, and finds what can't be copied.
+//!
 //! Whatever the verdict, `restore` can revert any call, and records that as another change.
 //!
 //! Every call blocks.
@@ -20,6 +22,7 @@ mod call;
 mod change;
 mod commits;
 mod deletion;
+mod doomed;
 mod error;
 mod formats;
 mod gap;
@@ -27,6 +30,7 @@ mod ignore;
 mod inventory;
 mod limits;
 mod listing;
+mod periods;
 mod place;
 mod prune;
 mod restore;
@@ -42,6 +46,7 @@ mod working_file;
 
 pub use self::call::{Call, Party, Target};
 pub use self::change::{Activity, Change, ChangeKind, FileChange};
+pub use self::doomed::Nature;
 pub use self::error::SnapshotError;
 pub use self::gap::{Gap, GapReason};
 pub use self::restore::{Outcome, Restoration, RestoreRequest, RestoredFile};

@@ -31,6 +31,8 @@ pub struct RestoreRequest {
     pub overwrites: bool,
     /// Whether to only work out the differences.
     pub is_dry_run: bool,
+    /// Whether those leave out the content of ignored files, which may be secrets.
+    pub hides_ignored: bool,
 }
 
 /// What a restore has done.
@@ -283,6 +285,8 @@ impl Restore<'_> {
 
         let (outcome, wanted) = if is_at(Some(saved)) || is_at(base) {
             (Outcome::Restored, with_mode(saved.clone()))
+        } else if file.is_ignored && !is_at(after) {
+            return self.plan_beside(file, saved);
         } else if change.kind.is_loss()
             && let Some(merged) = self.merge(found, self.find_common_base(file)?.as_ref(), saved)?
         {
@@ -309,6 +313,10 @@ impl Restore<'_> {
 
     /// Plans to put the saved version next to whatever is in its way.
     fn plan_beside(&self, file: &FileChange, saved: &Version) -> Result<Plan> {
+        // Git may not ignore the other name, and someone could commit the secret.
+        if file.is_ignored {
+            return Err(SnapshotError::IgnoredConflict(file.path.clone()));
+        }
         let obstacle = find_obstacle(self.root(), &file.path).unwrap_or_else(|| file.path.clone());
         let (start, rest) = file.path.as_bytes().split_at(obstacle.as_bytes().len());
 
@@ -396,6 +404,7 @@ impl Restore<'_> {
         for (path, current, wanted) in plans.iter().filter_map(|plan| plan.write.clone()) {
             let entry = inventory.entries.iter().find(|entry| entry.path == path);
             undo.files.push(FileChange {
+                is_ignored: change.files.iter().any(|file| file.is_ignored && file.path == path),
                 origins: entry.map(|entry| list_origins(&entry.steps)).unwrap_or_default(),
                 path,
                 before: current,
@@ -431,7 +440,10 @@ impl Restore<'_> {
         inventory.deleted.remove(path);
         let index = inventory.entries.iter().position(|entry| entry.path == *path);
         let old = index.map(|index| inventory.entries.remove(index));
-        if let Some(version) = wanted.version().filter(|_| !self.place.has_in_submodule(path)) {
+        if let Some(version) = wanted
+            .version()
+            .filter(|_| !file.is_ignored && !self.place.has_in_submodule(path))
+        {
             let merged_with = old.filter(|_| plan.outcome == Outcome::Merged);
             let mut steps = merged_with.map(|old| old.steps).unwrap_or_default();
             add_steps(&mut steps, file.origins.iter().cloned(), version);
@@ -466,6 +478,10 @@ impl Restore<'_> {
             (_, Some((_, _, wanted))) => wanted,
             (_, None) => return None,
         };
+
+        if file.is_ignored && self.request.hides_ignored {
+            return Some(format!("Ignored file {} differs; only people can see how\n", file.path));
+        }
 
         // Planning has just read both.
         let (state, old) = self.read(&file.path).ok()?;

@@ -208,7 +208,12 @@ impl<'a> Scan<'a> {
             return true;
         }
 
-        let suspects = Suspects::find(self.calls, root, path);
+        let mut suspects = Suspects::find(self.calls, root, path);
+        // Until a command reports back, it may be waiting for permission while a person goes on editing.
+        let has_run = self
+            .finished
+            .is_some_and(|open| !open.is_detached && open.discards(root, path));
+        suspects.is_discarded &= has_run || is_clean || state == State::Missing;
         if self.is_being_written(&suspects, &state) {
             return false;
         }
@@ -366,6 +371,7 @@ impl<'a> Scan<'a> {
                 reason,
                 files: Vec::new(),
                 is_news: false,
+                is_doomed: false,
             });
         }
         &mut self.gaps[index].files

@@ -12,6 +12,7 @@ use agentcoord_util::environment::Environment;
 use crate::call::{Call, OpenCall, Party, Target, file_clock_now};
 use crate::change::{Change, ChangeKind, FileChange};
 use crate::commits::Committed;
+use crate::doomed::{Nature, prepare_for_destruction, review_copies};
 use crate::error::{Result, SnapshotError};
 use crate::formats;
 use crate::gap::{Gap, GapReason};
@@ -19,6 +20,7 @@ use crate::ignore::is_ignored;
 use crate::inventory::Inventory;
 use crate::limits::{COPYING_TIMEOUT, LISTING_TIMEOUT, PATIENT_TIMEOUT};
 use crate::listing::{Listing, Scope, Status};
+use crate::periods::Periods;
 use crate::place::{Place, Places};
 use crate::prune::keep_within_limits;
 use crate::restore::{Restoration, Restore, RestoreRequest, RestoredFile};
@@ -69,19 +71,23 @@ impl Snapshots {
         })
     }
 
-    /// Saves what a call could erase, and returns what has been left out.
-    pub fn begin(&self, mut call: Call) -> Result<Vec<Gap>> {
+    /// Saves what a call could erase, and returns what has been left out. `classify` takes a checkout and a path in it.
+    pub fn begin(&self, mut call: Call, classify: &dyn Fn(&Path, &RepoPath) -> Nature) -> Result<Vec<Gap>> {
         for target in &mut call.targets {
             let is_absent = |path: &&RepoPath| path.under(&target.root).symlink_metadata().is_err();
             target.absent = target.named.iter().filter(is_absent).cloned().collect();
         }
         let listings = self.list_files(&mut call)?;
-        let store = self.store.lock(LISTING_TIMEOUT)?;
 
         // A call without an ID of its own may be taken for an earlier one that was denied.
-        remove(&store.call_path(&call))?;
-        let gaps = self.scan(&store, &listings, Occasion::Before(&call))?;
-        store.write_call(&OpenCall::new(call, file_clock_now()))?;
+        self.forget_call(&call)?;
+        let store = self.store.lock(LISTING_TIMEOUT)?;
+        let mut gaps = self.scan(&store, &listings, Occasion::Before(&call))?;
+
+        let mut open = OpenCall::new(call, 0);
+        prepare_for_destruction(&store, &mut open, &listings, classify, &mut gaps)?;
+        open.started_at = file_clock_now();
+        store.write_call(&open)?;
 
         keep_within_limits(&store, false)?;
         Ok(gaps)
@@ -89,29 +95,79 @@ impl Snapshots {
 
     /// Saves what a call has left, and returns the losses that have been found while it ran, and any gaps.
     pub fn finish(&self, call: Call, is_in_background: bool) -> Result<(Vec<Change>, Vec<Gap>)> {
-        let path = self.store.call_path(&call);
-        let mut open: OpenCall = match read_json(&path)? {
+        let open = match read_json(&self.store.call_path(&call))? {
             Some(open) => open,
             // Some coding agents only report an edit afterward.
             None if call.is_edit && !call.targets.is_empty() => OpenCall::new(call, 0),
             None => return Ok((Vec::new(), Vec::new())),
         };
+        self.catch_up(open, is_in_background, true)
+    }
 
+    /// Like [`Self::finish`], for the calls of an agent whose turn is over. They've been denied or interrupted, or are in
+    /// the background. An agent without a name stands for its whole conversation, and announces nothing.
+    pub fn finish_calls_of(&self, agent: &Party, may_have_background_work: bool) -> Result<Vec<Change>> {
+        let mut losses = Vec::new();
+        for mut open in self.store.read_all::<OpenCall>(CALLS)? {
+            let caller = &open.call.agent;
+            let may_be_same = caller.name == agent.name || caller.name.is_none() || agent.name.is_none();
+            if !may_be_same || caller.conversation != agent.conversation {
+                continue;
+            }
+
+            if open.call.is_edit || (open.is_detached && open.has_expired()) {
+                self.forget_call(&open.call)?;
+            } else {
+                let is_running = open.is_detached && may_have_background_work;
+                (open.is_detached, open.is_abandoned) = (true, true);
+                losses.extend(self.catch_up(open, is_running, agent.name.is_some())?.0);
+            }
+        }
+        Ok(losses)
+    }
+
+    /// Forgets a call that won't run.
+    pub fn forget_call(&self, call: &Call) -> Result<()> {
+        let path = self.store.call_path(call);
+        let Some(mut open) = read_json::<OpenCall>(&path)? else {
+            return Ok(());
+        };
+
+        if !open.copies.is_empty() {
+            open.is_abandoned = true;
+            review_copies(&self.store.lock(LISTING_TIMEOUT)?, &open, false)?;
+        }
+        remove(&path)
+    }
+
+    /// Records what a call has done so far, and forgets the call unless it's still running.
+    fn catch_up(&self, mut open: OpenCall, is_running: bool, announces: bool) -> Result<(Vec<Change>, Vec<Gap>)> {
+        let now = file_clock_now();
         let listings = self.list_files(&mut open.call)?;
         let store = self.store.lock(LISTING_TIMEOUT)?;
         let gaps = self.scan(&store, &listings, Occasion::After(&open))?;
+        review_copies(&store, &open, is_running)?;
 
-        let mut open: OpenCall = read_json(&path)?.unwrap_or(open);
+        // An edit's file has its author in the inventory, unless it's ignored.
+        if !open.call.is_edit || (open.started_at > 0 && listings.iter().any(|(_, listing)| listing.files.is_empty())) {
+            Periods::record(&store, &open, now)?;
+        }
+
+        let path = store.call_path(&open.call);
         let mut losses = Vec::new();
-        for id in std::mem::take(&mut open.losses) {
+        open.losses.clear();
+        for id in read_json::<OpenCall>(&path)?
+            .into_iter()
+            .flat_map(|stored| stored.losses)
+        {
             if let Some(mut loss) = read_json::<Change>(&store.dir.join(LOSSES).join(id))? {
                 losses.push(loss.clone());
-                loss.is_announced |= loss.is_foreign_to(&open.call.agent);
+                loss.is_announced |= announces && loss.is_foreign_to(&open.call.agent);
                 store.write_change(&loss)?;
             }
         }
 
-        if is_in_background {
+        if is_running {
             open.is_detached = true;
             store.write_call(&open)?;
         } else {
@@ -122,23 +178,6 @@ impl Snapshots {
             tracing::debug!(%error, "could not prune the snapshots");
         }
         Ok((self.keep_outstanding(losses), gaps))
-    }
-
-    /// Forgets a call that won't run.
-    pub fn forget_call(&self, call: &Call) -> Result<()> {
-        remove(&self.store.call_path(call))
-    }
-
-    /// Forgets the calls of an agent whose turn is over. Without a name, it stands for its whole conversation.
-    pub fn forget_calls_of(&self, agent: &Party) -> Result<()> {
-        for open in self.store.read_all::<OpenCall>(CALLS)? {
-            let caller = &open.call.agent;
-            let may_be_same = caller.name == agent.name || caller.name.is_none() || agent.name.is_none();
-            if may_be_same && caller.conversation == agent.conversation {
-                self.forget_call(&open.call)?;
-            }
-        }
-        Ok(())
     }
 
     /// Takes a snapshot of this checkout now, as a hook would before a command, unless the hooks have been removed.
@@ -245,7 +284,8 @@ impl Snapshots {
             .ok_or_else(|| SnapshotError::NoSuchChange(id.to_owned()))?;
 
         // What has happened to these files since the last scan is a change of its own.
-        let paths = change.files.iter().map(|file| file.path.clone());
+        let unignored = change.files.iter().filter(|file| !file.is_ignored);
+        let paths = unignored.map(|file| file.path.clone());
         let listing = Listing {
             files: paths.filter(|path| !place.has_in_submodule(path)).collect(),
             scope: Scope::OnlyListed,

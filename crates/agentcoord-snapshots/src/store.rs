@@ -9,6 +9,8 @@
 //! | `losses/` | [`Change`] that's a loss or a restore |
 //! | `versions/` | ordinary [`Change`] |
 //!
+//! The file `periods` says when the latest calls ran.
+//!
 //! Writers hold one lock, and replace files atomically. They write objects first, then changes, and the inventory last,
 //! so after a kill the next scan just finds the same changes again.
 

@@ -131,7 +131,8 @@ impl Judge<'_> {
             .arrivals
             .iter()
             .any(|other| other.version.has_same_content(&entry.version));
-        if (is_moved && entry.version.size > 0) || is_temporary(&entry.path) {
+        let is_edited = suspects.is_edited && !departure.is_gone();
+        if (is_moved && entry.version.size > 0) || is_edited || is_temporary(&entry.path) {
             return Some(Verdict::Harmless);
         }
 
@@ -364,7 +365,7 @@ fn is_replaced(before: &[u8], after: &[u8], departure: &Departure<'_>) -> bool {
     !words.is_empty() && !words.survive_in(&Words::count(after), EDITED_PERCENT)
 }
 
-fn has_lost_words(before: &[u8], after: &[u8]) -> bool {
+pub(crate) fn has_lost_words(before: &[u8], after: &[u8]) -> bool {
     let [removed, added] = strip_common_ends(before, after);
     !removed.is_empty() && !Words::count(removed).without(&Words::count(added)).is_empty()
 }
@@ -375,7 +376,7 @@ fn is_same_but_for_whitespace(one: &[u8], other: &[u8]) -> bool {
 }
 
 /// Whether it's one of the swap, lock and backup files that editors keep making and removing, or one of ours.
-fn is_temporary(path: &RepoPath) -> bool {
+pub(crate) fn is_temporary(path: &RepoPath) -> bool {
     let name = path.file_name();
     let is_swap_file = name.starts_with('.') && [".swp", ".swo", ".swx"].iter().any(|end| name.ends_with(end));
 

@@ -40,7 +40,7 @@ const LIMITS: &str = "
 -hooks/src/context/outcomes.rs RECORDING_TIMEOUT; // ms
 /// Maximum characters of an agent's command that other agents and people can see.
 -core/src/redact/command.rs MAX_COMMAND_CHARS;
-/// Maximum characters of an agent's prompt that other agents and people can see.
+/// Maximum characters of an agent's prompt that `status` shows to you.
 -core/src/redact/prose.rs MAX_PROSE_CHARS;
 /// Minimum interval between checks for merge conflicts between the same two worktrees.
 -hooks/src/guard/trial_merge.rs MERGE_INTERVAL_MS; // ms

@@ -12,11 +12,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use agentcoord::backend::{Connection, Store};
+use agentcoord::core::agent::Agent;
 use agentcoord::core::boxed;
 use agentcoord::monitoring::attention::BacklogReader;
 use agentcoord::settings::keys::{RETAINED, RETENTION};
 use agentcoord::settings::{REPOSITORY_FILE, Settings};
-use agentcoord_caller::{Invocation, describe_fallback};
+use agentcoord_caller::{Invocation, describe_fallback, is_agent};
 use agentcoord_util::duration;
 use agentcoord_util::environment::Environment;
 
@@ -37,6 +38,7 @@ pub(crate) struct Context {
     options: Options,
     notes: Arc<Notes>,
     has_user_interface: AtomicBool,
+    reaches_other_machines: AtomicBool,
     /// Spares a live view from rereading every request and failure.
     pub(crate) backlog: BacklogReader,
     /// Builds the clap definition, for help and completions.
@@ -59,6 +61,7 @@ impl Context {
             options,
             notes,
             has_user_interface: AtomicBool::new(false),
+            reaches_other_machines: AtomicBool::new(false),
             backlog: BacklogReader::default(),
             command_line,
         }
@@ -88,6 +91,18 @@ impl Context {
 
     pub(crate) fn attach_user_interface(&self) {
         self.has_user_interface.store(true, Ordering::Relaxed);
+    }
+
+    /// Records that what's read from now on may leave this machine.
+    pub(crate) fn hide_prompts(&self) {
+        self.reaches_other_machines.store(true, Ordering::Relaxed);
+    }
+
+    /// Adds what a person has asked each agent to do, unless someone else may see that.
+    pub(crate) fn add_prompts(&self, agents: &mut [Agent]) {
+        if !self.reaches_other_machines.load(Ordering::Relaxed) && !is_agent(self.settings()) {
+            agentcoord_hooks::add_prompts(&self.settings().state_dir, agents);
+        }
     }
 
     pub(crate) fn invocation(&self) -> &Invocation {

@@ -18,7 +18,7 @@ impl From<SnapshotError> for CliError {
             SnapshotError::NoSuchFile { id, .. } => {
                 not_found.next("see its files", format!("agentcoord restore {id} --diff"))
             }
-            SnapshotError::Busy | SnapshotError::ChangedMeanwhile(_) => {
+            SnapshotError::Busy | SnapshotError::ChangedMeanwhile(_) | SnapshotError::IgnoredConflict(_) => {
                 Self::new(Exit::Failed, "FAILED", message).retryable()
             }
             SnapshotError::Io { .. } | SnapshotError::Damaged(_) => Self::new(Exit::Failed, "FAILED", message),

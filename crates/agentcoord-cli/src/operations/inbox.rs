@@ -45,7 +45,7 @@ pub(crate) async fn survey_up_to(
     let stuck_after = context.settings().duration(STUCK_AFTER);
 
     let mut has_evicted = false;
-    let (agents, backlog, health) = loop {
+    let (mut agents, backlog, health) = loop {
         let (agents, backlog, health) = tokio::try_join!(
             biased;
             store.agents().list(false),
@@ -59,6 +59,7 @@ pub(crate) async fn survey_up_to(
         has_evicted = true;
     };
 
+    context.add_prompts(&mut agents);
     let omitted = backlog.omitted();
     let failures = backlog.failure_groups().to_vec();
     let mut expired = backlog.expired().to_vec();

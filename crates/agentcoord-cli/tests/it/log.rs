@@ -49,7 +49,7 @@ fn log_of_a_file_names_its_agents_and_commits() {
 
     let history = person.run(&["log"]).stdout;
     assert!(
-        history.contains("locked src/c.rs") && history.contains("Read the config"),
+        history.contains("locked src/c.rs") && !history.contains("Read the config"),
         "{history}"
     );
     assert!(!history.contains("leases") && !history.contains("agent/"), "{history}");

@@ -38,7 +38,20 @@ fn secrets_in_prompts_and_commands_reach_no_file_and_no_other_agent() {
     agent.shell("PreToolUse", &format!("ANY={SECRET} gh pr list"));
 
     let brief = Conversation::new(&repository, "claude-code", "two").fire("SessionStart");
-    assert!(told(&brief).contains("deploy with the password ***"), "{brief}");
+    assert!(!told(&brief).contains("deploy"), "{brief}");
+    for command in ["status", "agents"] {
+        let words = "deploy with the password ***";
+        assert!(terminal.data(&[command]).to_string().contains(words), "{command}");
+        assert!(
+            !terminal.agent("ann").data(&[command]).to_string().contains(words),
+            "{command}"
+        );
+    }
+    let copies = files_containing(&repository.root().with_file_name(""), "deploy with");
+    assert!(
+        matches!(copies.as_slice(), [only] if only.parent().unwrap().ends_with("hook-sessions")),
+        "{copies:?}"
+    );
 
     let log = terminal.run(&["log"]).stdout;
     assert!(log.contains("mysql ***") && log.contains("ANY=*** gh pr list"), "{log}");

@@ -13,12 +13,10 @@ use crate::event::Event;
 use crate::event::change::Change;
 use crate::state::commands::MAX_COMMAND_TIME_MS;
 
-/// Sets the agent's activity at a point where no command is running. If the event has a new prompt, that becomes
-/// what the agent is working on.
-pub(crate) async fn set_activity(agent: &Agent, event: &Event, activity: Activity<'_>) -> Result<()> {
+/// Sets the agent's activity at a point where no command is running.
+pub(crate) async fn set_activity(agent: &Agent, activity: Activity<'_>) -> Result<()> {
     let update = UpdateAgent {
         status: Some(activity.to_status()),
-        working_on: event.prompt.as_ref().map(Redacted::to_string),
         busy_for: Some(0),
         ..UpdateAgent::default()
     };

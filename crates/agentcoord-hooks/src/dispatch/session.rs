@@ -29,7 +29,10 @@ impl EventHandler {
 
         self.state.update(|state| agent.record_session(state));
         self.authorship(&agent).abandon();
-        self.saving(Some(&agent)).abandon();
+        let saving = self.saving(Some(&agent));
+        let mut lines = saving
+            .announce(&agent, &saving.finish_turn(self.event.is_compaction))
+            .await;
         sweep(&self.settings().state_dir);
 
         if agent.is_in_team() {
@@ -39,7 +42,6 @@ impl EventHandler {
             self.notices.add(reason);
         }
 
-        let mut lines = Vec::new();
         if let Some(pid) = self.conversation.also_in {
             lines.push(format!(
                 "This conversation is also running in process {pid}. You count as two agents, so your locks block \
@@ -73,7 +75,7 @@ impl EventHandler {
         // Cursor may not say which one has stopped. That one then stays until the conversation ends.
         if self.event.subagent.is_some() {
             let subagent = self.identify_agent().await?;
-            self.finish_turn(&subagent);
+            self.finish_turn(&subagent).await;
 
             // Only Claude Code is known to let a hook keep a subagent going.
             if self.event.sender == "claude"
@@ -103,9 +105,11 @@ impl EventHandler {
         if self.event.subagent.is_some() {
             self.on_subagent_stop().await?;
         } else {
-            self.saving(None).abandon();
             Presence::record_end(&self.settings().state_dir, &self.conversation.key);
-            deregister_conversation(&self.invocation, &self.state).await?;
+            let result = deregister_conversation(&self.invocation, &self.state).await;
+            // This may have to wait for git, and the hook has little time.
+            self.saving(None).finish_turn(false);
+            result?;
         }
 
         // This comes second, because the state file lists the subagents to deregister.

@@ -112,7 +112,7 @@ impl EventHandler {
         // The user gets the notes. The model has just been told that its edits aren't protected.
         match self.event.kind {
             EventKind::PreToolUse => drop(self.saving(None).begin(&Losses::default())),
-            EventKind::PostToolUse => drop(self.saving(None).finish()),
+            EventKind::PostToolUse => drop(self.saving(None).finish(None)),
             _ => {}
         }
     }
@@ -175,7 +175,7 @@ impl EventHandler {
         // The user may be looking at another terminal, so show the question in the agent's status.
         self.state.update(|state| state.is_asking_user = true);
         let subject = summarize_tool_call(&self.event, root);
-        set_activity(&agent, &self.event, Activity::Asking(&subject)).await?;
+        set_activity(&agent, Activity::Asking(&subject)).await?;
         Ok(Reply::Silence)
     }
 
@@ -184,7 +184,8 @@ impl EventHandler {
         let agent = self.identify_agent().await?;
         let running = self.running_commands(&agent);
         let saving = self.saving(Some(&agent));
-        let losses = saving.finish();
+        let dropped_commit = running.describe_dropped_commit(&self.settings().state_dir);
+        let losses = saving.finish(dropped_commit.as_deref());
 
         self.clear_answered_question(&agent).await?;
         running.record_background_work();
@@ -206,6 +207,7 @@ impl EventHandler {
         release_build_slot(&self.event, self.settings());
 
         let mut lines = saving.announce(&agent, &losses).await;
+        lines.extend(dropped_commit);
         if let Some(since) = unchecked_since {
             lines.extend(self.account_for_command_changes(&agent, &store, since).await?);
         }
@@ -229,7 +231,7 @@ impl EventHandler {
     async fn clear_answered_question(&self, agent: &Agent) -> Result<()> {
         let was_asking = self.state.update(|state| std::mem::take(&mut state.is_asking_user));
         if was_asking {
-            set_activity(agent, &self.event, Activity::Working).await?;
+            set_activity(agent, Activity::Working).await?;
         }
         Ok(())
     }

@@ -30,14 +30,17 @@ impl EventHandler {
             // If the last turn never ended, the person has interrupted it.
             cancelled = cancel_waits(&agent, if was_idle { Waits::Files } else { Waits::All });
         }
-        set_activity(&agent, &self.event, Activity::Working).await?;
+        if let Some(prompt) = &self.event.prompt {
+            agent.file.update(|session| session.prompt = Some(prompt.to_string()));
+        }
+        set_activity(&agent, Activity::Working).await?;
 
         // Some coding agents don't report that the user has interrupted a turn.
-        self.finish_turn(&agent);
+        let mut lines = self.finish_turn(&agent).await;
         self.authorship(&agent).mark_turn(true);
 
         let locks = agent.held_locks(&agent.store().await?).await?;
-        let mut lines = self.foreign_changes(&agent).report(&locks)?;
+        lines.extend(self.foreign_changes(&agent).report(&locks)?);
 
         lines.extend(cancelled);
         self.committed_locks(&agent).release_among(&locks).await?;
@@ -52,7 +55,7 @@ impl EventHandler {
     pub(super) async fn on_stop(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
         let has_background_work = self.running_commands(&agent).may_outlast_turn();
-        self.finish_turn(&agent);
+        self.finish_turn(&agent).await;
         self.authorship(&agent).mark_turn(false);
         self.authorship(&agent).tidy_up(false);
         sweep(&self.settings().state_dir);
@@ -85,26 +88,27 @@ impl EventHandler {
         }
 
         self.record_idleness(&agent, true);
-        set_activity(&agent, &self.event, Activity::Idle).await?;
+        set_activity(&agent, Activity::Idle).await?;
         Ok(Reply::Silence)
     }
 
     /// Marks the agent as idle. What we say reaches the model with its next prompt.
     pub(super) async fn on_interrupt(&self) -> Result<Reply> {
         let agent = self.identify_agent().await?;
-        self.finish_turn(&agent);
+        let mut lines = self.finish_turn(&agent).await;
         dismiss_waiter(&agent);
 
         self.record_idleness(&agent, true);
-        set_activity(&agent, &self.event, Activity::Idle).await?;
-        Ok(Reply::from_lines(cancel_waits(&agent, Waits::All).as_slice()))
+        set_activity(&agent, Activity::Idle).await?;
+        lines.extend(cancel_waits(&agent, Waits::All));
+        Ok(Reply::from_lines(&lines))
     }
 
     /// Marks an idle agent as working, so that its files are protected from a person's commit again. A turn can begin
     /// without a prompt, as when a background command ends or another hook extends the last turn.
     pub(super) async fn resume_turn(&self, agent: &Agent) -> Result<()> {
         if self.record_idleness(agent, false) {
-            set_activity(agent, &self.event, Activity::Working).await?;
+            set_activity(agent, Activity::Working).await?;
         }
         Ok(())
     }
@@ -117,11 +121,14 @@ impl EventHandler {
                 .update(|state| std::mem::replace(&mut state.is_idle, is_idle))
     }
 
-    /// Forgets the agent's tool calls, since none of them outlasts a turn.
-    pub(super) fn finish_turn(&self, agent: &Agent) {
+    /// Concludes the tool calls that haven't reported their end. Returns what to tell the model about their losses.
+    pub(super) async fn finish_turn(&self, agent: &Agent) -> Vec<String> {
         self.authorship(agent).abandon();
-        self.saving(Some(agent)).abandon();
         self.running_commands(agent).finish_turn();
+
+        let saving = self.saving(Some(agent));
+        let losses = saving.finish_turn(self.event.has_background_tasks != Some(false));
+        saving.announce(agent, &losses).await
     }
 }
 

@@ -4,12 +4,15 @@
 //! its arguments are recognised by their shape: a file, a list of files, a patch or a command.
 
 use agentcoord::core::op::sha256;
-use agentcoord_shell::{Dialect, patched_files};
+use agentcoord_shell::{Dialect, files_destroyed_by, patched_files};
 use agentcoord_system::programs::USES_POWERSHELL;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::integrations::ToolKind;
+
+/// Words in the names of the tools that delete a file or write it from scratch.
+const WHOLE_FILE_VERBS: [&str; 3] = ["write", "create", "delete"];
 
 /// Arguments that hold a file name, or a list of them.
 const FILE_ARGUMENTS: [&str; 10] = [
@@ -85,7 +88,7 @@ impl Change {
 
     fn from_edit_input(input: &Value) -> Self {
         // A patch names all of its files. A `path` next to it may just be the directory that it applies to.
-        let mut files = find_patched_files(input);
+        let mut files = Vec::from_iter(list_patches(input).flat_map(patched_files));
         if files.is_empty() {
             collect_named_files(input, &mut files);
         }
@@ -113,6 +116,17 @@ impl Change {
             directory: directory.map(str::to_owned),
             runs_in_background: BACKGROUND_ARGUMENTS.iter().any(|name| input[name] == true) || input["mode"] == "async",
         })
+    }
+
+    /// Lists the files that an editing tool deletes or writes from scratch.
+    pub(crate) fn list_destroyed_files(&self, tool: &str, input: &Value) -> Vec<String> {
+        match self {
+            Self::Files(files) if WHOLE_FILE_VERBS.iter().any(|verb| tool.to_lowercase().contains(verb)) => {
+                files.clone()
+            }
+            Self::Files(_) => list_patches(input).flat_map(files_destroyed_by).collect(),
+            _ => Vec::new(),
+        }
     }
 
     /// Whether the tool edits files directly, rather than through a shell.
@@ -146,14 +160,12 @@ impl ShellCommand {
     }
 }
 
-/// Lists the files of a patch, which may be one of the arguments or the whole input.
-fn find_patched_files(input: &Value) -> Vec<String> {
+/// Lists what may be a patch: some of the arguments, or the whole input.
+fn list_patches(input: &Value) -> impl Iterator<Item = &str> {
     PATCH_ARGUMENTS
-        .iter()
-        .filter_map(|name| input.get(name)?.as_str())
+        .into_iter()
+        .filter_map(move |name| input.get(name)?.as_str())
         .chain(input.as_str())
-        .flat_map(patched_files)
-        .collect()
 }
 
 /// Collects the files that the arguments name, including those in lists of edits.

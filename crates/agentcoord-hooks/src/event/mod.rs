@@ -45,6 +45,8 @@ pub struct Event {
     /// Whether the prompt came from a hook, a background task or another session, rather than from a person.
     pub(crate) is_automatic_prompt: bool,
     pub(crate) change: Change,
+    /// The files that an edit deletes or writes from scratch.
+    pub(crate) destroyed_files: Vec<String>,
     pub(crate) tool: Option<String>,
     pub(crate) tool_call_id: Option<String>,
     /// The tool call that a permission prompt is about, unless only the user at the terminal can answer it.

@@ -82,9 +82,17 @@ impl Event {
 
         let cwd = find_text(json, fields.cwd).map_or_else(|| PathBuf::from("."), PathBuf::from);
         let tool_use = ToolUse::find(json, integration);
-        let change = match &tool_use {
+        let mut change = match &tool_use {
             Some(tool_use) => tool_use.to_change(integration, sender, &cwd),
             None => Change::Nothing,
+        };
+        // Claude Code moves a command to the background when it times out, or when its user asks.
+        if let Change::Shell(shell) = &mut change {
+            shell.runs_in_background |= json["tool_response"]["backgroundTaskId"].is_string();
+        }
+        let destroyed_files = match &tool_use {
+            Some(ToolUse { tool, input }) => change.list_destroyed_files(tool, input),
+            None => Vec::new(),
         };
         let permission_request = match tool_use {
             Some(tool_use) if kind == EventKind::PermissionRequest => {
@@ -106,6 +114,7 @@ impl Event {
             prompt: find_prompt(json),
             is_automatic_prompt: json["prompt"].as_str().is_some_and(is_automatic),
             change,
+            destroyed_files,
             tool: find_text(json, fields.tool),
             tool_call_id: find_text(json, &TOOL_CALL_ID_POINTERS),
             permission_request,

@@ -31,6 +31,10 @@ pub(crate) struct RepoChanges {
     pub(crate) checkouts: BTreeMap<PathBuf, CheckoutChanges>,
     /// The same files and directories, along with those that can't be locked and the links that lead to them.
     pub(crate) files: BTreeSet<PathBuf>,
+    /// See [`Effects::destroyed`]. It may include paths in other repositories.
+    pub(crate) destroyed: Vec<PathBuf>,
+    /// See [`Effects::cleaned`]. It may include paths in other repositories.
+    pub(crate) cleaned: Vec<PathBuf>,
     /// See [`Effects::index_only`]. It may include paths in other repositories.
     pub(crate) index_only: Vec<PathBuf>,
     /// See [`Effects::removed_by_git`]. It may include paths in other repositories.
@@ -79,7 +83,10 @@ pub(crate) fn group_by_repo(
         _ if event.kind == EventKind::PermissionRequest => {}
         Change::Files(files) => {
             for file in files {
-                grouper.add_path(&event.cwd.join(file), "this edit");
+                let target = grouper.add_path(&event.cwd.join(file), "this edit");
+                grouper
+                    .destroyed
+                    .extend(target.filter(|_| event.destroyed_files.contains(file)));
             }
         }
         Change::Shell(shell) => {
@@ -105,6 +112,10 @@ pub(crate) fn group_by_repo(
     if grouper.repos.is_empty() {
         grouper.repo_changes(&event.cwd);
     }
+    for repo in grouper.repos.values_mut() {
+        repo.destroyed.clone_from(&grouper.destroyed);
+        repo.cleaned.clone_from(&grouper.cleaned);
+    }
     grouper.repos.into_values().collect()
 }
 
@@ -116,6 +127,8 @@ struct Grouper {
     workspace_cache: HashMap<PathBuf, Option<Workspace>>,
     /// Keyed by state directory, which all worktrees of a repository share. `None` is anywhere outside a workspace.
     repos: IndexMap<Option<PathBuf>, RepoChanges>,
+    destroyed: Vec<PathBuf>,
+    cleaned: Vec<PathBuf>,
 }
 
 impl Grouper {
@@ -136,6 +149,8 @@ impl Grouper {
             home,
             workspace_cache,
             repos: IndexMap::new(),
+            destroyed: Vec::new(),
+            cleaned: Vec::new(),
         }
     }
 
@@ -149,6 +164,7 @@ impl Grouper {
             own_repo.work_dirs.push(cwd.to_owned());
         }
 
+        (self.destroyed, self.cleaned) = (effects.destroyed, effects.cleaned);
         let command = redact::command(&shell.command);
         for file in &effects.files {
             self.add_path(file, &command);
@@ -188,14 +204,15 @@ impl Grouper {
     }
 
     /// Adds a file or directory that changes. `cause` names the command or edit, in case it's a whole checkout.
-    fn add_path(&mut self, path: &Path, cause: &str) {
+    /// Returns its real path, if it exists.
+    fn add_path(&mut self, path: &Path, cause: &str) -> Option<PathBuf> {
         // Naming a link to a directory changes the link, not what's in the directory.
         let is_link = path.is_symlink();
         if is_link && let Some(workspace) = path.parent().and_then(|dir| self.find_workspace(dir)) {
             self.repo_changes(&workspace.root).files.insert(path.to_owned());
         }
         if is_link && path.is_dir() {
-            return;
+            return None;
         }
 
         // Writing to a link changes its target, so try that first. If it can't be locked, for example because it's
@@ -209,15 +226,16 @@ impl Grouper {
             let is_whole_checkout = target.as_ref() == Some(&workspace.root);
             if is_whole_checkout {
                 self.add_tree_wide_command(&workspace, cause.to_owned());
-                return;
+                break;
             }
 
             self.repo_changes(&workspace.root).files.insert(candidate.to_owned());
             if let Some(lock_path) = to_lock_path(&workspace.root, candidate) {
                 self.checkout_changes(&workspace).paths.insert(lock_path);
-                return;
+                break;
             }
         }
+        target
     }
 
     /// Adds every checkout inside the directories that a command removes or moves.

@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use agentcoord::monitoring::activity::Activity;
 use agentcoord_commit::CommitCredits;
 use agentcoord_git::{CommitId, Git, LogEntry, find_root, read_head};
+use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration::now_millis;
+use agentcoord_util::escape::quote_excerpt;
 
 use crate::context::agent::Agent;
 use crate::context::error::Result;
@@ -53,7 +55,7 @@ impl RunningCommands<'_> {
 
         let may_be_busy = call.was_waiting || self.event.change.as_shell().is_some();
         if may_be_busy && !call.is_waiting {
-            set_activity(self.agent, self.event, Activity::Working).await?;
+            set_activity(self.agent, Activity::Working).await?;
         }
         Ok(call)
     }
@@ -151,6 +153,46 @@ impl RunningCommands<'_> {
             };
             CommitCredits::record(state_dir, commit, author);
         }
+    }
+
+    /// Says so if `git reset --hard` has left a person's commit on no branch. Call this before [`Self::finish_tool_call`].
+    pub(crate) fn describe_dropped_commit(&self, state_dir: &Path) -> Option<String> {
+        let is_hard = self.event.change.as_shell()?.command.contains("--hard") && !self.agent.is_in_team();
+        let reset = self
+            .changes
+            .rewrites
+            .iter()
+            .find(|rewrite| is_hard && rewrite.command == "git reset")?;
+        let old_head = self.state.read().find_head_before(&self.event.command_key()?)?;
+
+        // Git fails if the command has started in another repository, which then hasn't lost anything.
+        let git = Git::at(&reset.dir);
+        let dropped = git.log_revisions(&format!("HEAD..{old_head}"), MAX_NEW_COMMITS).ok()?;
+        let credits = CommitCredits::read(state_dir);
+        let commit = dropped.iter().find(|commit| credits.find_agent(commit).is_none())?;
+        let on_no_branch = [
+            "rev-list",
+            "-1",
+            commit.id.as_str(),
+            "--not",
+            "--branches",
+            "--remotes",
+            "--tags",
+        ];
+        git.command(on_no_branch)
+            .text()
+            .ok()
+            .filter(|found| !found.is_empty())?;
+
+        let root = find_root(&reset.dir).filter(|root| self.event.home_root.as_deref() != Some(*root));
+        let place = root.map(|root| format!(" -C {}", shell_quote(&root.to_string_lossy())));
+        Some(format!(
+            "`git reset --hard` has dropped commit {} ({}), which is on no other branch. To bring it back: git{} merge {}",
+            commit.short_id,
+            quote_excerpt(&commit.subject),
+            place.unwrap_or_default(),
+            commit.short_id
+        ))
     }
 
     fn read_head(&self) -> Option<CommitId> {

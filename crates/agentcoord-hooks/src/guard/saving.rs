@@ -2,6 +2,7 @@
 //!
 //! Saving doesn't depend on who owns a file, or on the backend.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -11,10 +12,13 @@ use agentcoord::core::redact;
 use agentcoord::settings::Settings;
 use agentcoord::settings::keys::HOOKS_SNAPSHOTS;
 use agentcoord_caller::is_team_worktree;
+use agentcoord_check::{ScratchSettings, is_disposable, is_generated};
 use agentcoord_commit::Journal;
 use agentcoord_git::{RepoPath, find_root};
 use agentcoord_shell::StashUse;
-use agentcoord_snapshots::{Call, Change, ChangeKind, FileChange, Gap, Party, SnapshotError, Snapshots, Target};
+use agentcoord_snapshots::{
+    Call, Change, ChangeKind, FileChange, Gap, Nature, Party, SnapshotError, Snapshots, Target,
+};
 use agentcoord_system::files::{has_dot_git, real};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::escape::{excerpt, mention};
@@ -80,15 +84,16 @@ pub(crate) struct Saving<'a> {
 }
 
 impl Saving<'_> {
-    /// Saves what the tool could erase, and returns any warnings. If that fails for another agent's work that the
-    /// command is about to discard, it shouldn't run.
+    /// Saves what the tool could erase, and returns any warnings. If that fails for someone else's work that the
+    /// tool is about to destroy, it shouldn't run.
     pub(crate) fn begin(&self, losses: &Losses) -> Result<Vec<String>, Rejection> {
         let call = self.describe_call(losses);
         let Some(snapshots) = self.open().filter(|_| !call.targets.is_empty()) else {
             return Ok(Vec::new());
         };
 
-        let result = snapshots.begin(call);
+        let scratch = LazyCell::new(|| ScratchSettings::from_settings(self.settings));
+        let result = snapshots.begin(call, &|root, path| classify(&scratch, root, path));
         let problems = self.list_new_problems(&result);
         let warnings: Vec<String> = problems
             .iter()
@@ -103,30 +108,45 @@ impl Saving<'_> {
                 .map(ToString::to_string),
             Err(error) => Some(error.to_string()),
         };
-        match self
-            .agent
-            .and_then(|agent| losses.reject_if_unsaved(agent, explain_failure))
-        {
-            Some(rejection) => Err(rejection),
-            None => Ok(warnings),
-        }
+        let rejection = self.agent.and_then(|agent| {
+            let gaps = result.as_deref().unwrap_or_default();
+            losses
+                .reject_if_unsaved(agent, explain_failure)
+                .or_else(|| reject_if_doomed(agent, gaps))
+        });
+        rejection.map_or(Ok(warnings), Err)
     }
 
     /// Saves what the tool has left, and returns the losses of other people's work that have happened meanwhile.
-    pub(crate) fn finish(&self) -> Vec<Change> {
+    /// The user is shown `other_news` too.
+    pub(crate) fn finish(&self, other_news: Option<&str>) -> Vec<Change> {
         let finish = |snapshots: Snapshots| {
             let call = self.describe_call(&Losses::default());
             log_failure(snapshots.finish(call, self.changes.runs_in_background))
         };
-        let (mut losses, gaps) = self.open().and_then(finish).unwrap_or_default();
+        let (losses, gaps) = self.open().and_then(finish).unwrap_or_default();
+
+        let news = gaps.iter().filter(|gap| gap.is_news);
+        let problems = news.map(|gap| format!("AgentCoord: {gap}. `agentcoord restore` can still revert any call."));
+        let other_news = other_news.map(|news| format!("AgentCoord: {news}"));
+        self.show_to_user(losses, problems.chain(other_news).collect())
+    }
+
+    /// Like [`Self::finish`], for the calls that haven't reported their end by the end of a turn.
+    pub(crate) fn finish_turn(&self, may_have_background_work: bool) -> Vec<Change> {
+        let finish =
+            |snapshots: Snapshots| log_failure(snapshots.finish_calls_of(&self.party(), may_have_background_work));
+        self.show_to_user(self.open().and_then(finish).unwrap_or_default(), Vec::new())
+    }
+
+    /// Returns the losses that this agent should hear about.
+    fn show_to_user(&self, mut losses: Vec<Change>, other_notes: Vec<String>) -> Vec<Change> {
         losses.retain(|loss| loss.concerns(&self.party()));
 
         // If several agents' calls were running, the first one to finish tells the person.
         let is_due = |loss: &&Change| !loss.is_announced && loss.is_foreign_to(&self.party());
         let notes = losses.iter().filter(is_due).map(|loss| self.describe_for_user(loss));
-        let news = gaps.iter().filter(|gap| gap.is_news);
-        let problems = news.map(|gap| format!("AgentCoord: {gap}. `agentcoord restore` can still revert any call."));
-        self.user_notes.get_or_init(|| notes.chain(problems).collect());
+        self.user_notes.get_or_init(|| notes.chain(other_notes).collect());
         losses
     }
 
@@ -144,13 +164,6 @@ impl Saving<'_> {
     pub(crate) fn cancel(&self) {
         if let Some(snapshots) = self.open() {
             log_failure(snapshots.forget_call(&self.describe_call(&Losses::default())));
-        }
-    }
-
-    /// Forgets the agent's tool calls that never reported back.
-    pub(crate) fn abandon(&self) {
-        if let Some(snapshots) = self.open() {
-            log_failure(snapshots.forget_calls_of(&self.party()));
         }
     }
 
@@ -198,8 +211,15 @@ impl Saving<'_> {
         let changes = self.changes;
         let mut targets: BTreeMap<PathBuf, Target> = BTreeMap::new();
 
-        for (root, path) in changes.files.iter().filter_map(|file| Journal::locate(file)) {
-            targets.entry(root).or_default().named.insert(path);
+        for file in &changes.files {
+            let Some((root, path)) = Journal::locate(file) else {
+                continue;
+            };
+            let target = targets.entry(root).or_default();
+            if self.event.change.is_edit() && changes.destroyed.contains(file) {
+                target.destroyed.insert(path.clone());
+            }
+            target.named.insert(path);
         }
         for (root, path) in losses.list_discarded_files() {
             targets.entry(root.clone()).or_default().discarded.insert(path.clone());
@@ -215,6 +235,16 @@ impl Saving<'_> {
             for dir in dirs.filter_map(|dir| real(dir).ok()) {
                 if let Some(root) = find_root(&dir) {
                     targets.entry(root.to_owned()).or_default();
+                }
+            }
+
+            for (paths, is_certain) in [(&changes.destroyed, true), (&changes.cleaned, false)] {
+                for (root, path) in paths.iter().filter_map(|path| Journal::locate(path)) {
+                    match targets.get_mut(&root) {
+                        Some(target) if is_certain => target.destroyed.insert(path),
+                        Some(target) => target.cleaned.insert(path),
+                        None => false,
+                    };
                 }
             }
         }
@@ -280,15 +310,21 @@ impl Saving<'_> {
         };
 
         format!(
-            "{what}: {}. AgentCoord has a copy. If that wasn't intended, {advice} `{}`.",
+            "{what}: {}. AgentCoord has a copy from before the {tool}, but not of anything saved since. If that wasn't intended, {advice} `{}`.",
             self.list_files(loss),
             self.format_restore_command(loss)
         )
     }
 
     fn describe_for_user(&self, loss: &Change) -> String {
+        // No hook runs between the answer and the tool.
+        let caveat = if self.state.read().is_asking_user {
+            " The copy is from before the permission prompt, so it lacks anything saved since."
+        } else {
+            ""
+        };
         format!(
-            "AgentCoord: uncommitted work in {} {}. To bring it back: {}",
+            "AgentCoord: uncommitted work in {} {}.{caveat} To bring it back: {}",
             self.list_files(loss),
             describe_cause(loss),
             self.format_restore_command(loss)
@@ -335,6 +371,29 @@ impl Saving<'_> {
         };
         summarize(loss.files.iter().filter_map(describe), MAX_LISTED_FILES)
     }
+}
+
+fn classify(scratch: &ScratchSettings, root: &Path, path: &RepoPath) -> Nature {
+    if is_disposable(scratch, root, path) {
+        Nature::Disposable
+    } else if is_generated(scratch, root, path) {
+        Nature::BuildOutput
+    } else {
+        Nature::Work
+    }
+}
+
+fn reject_if_doomed(agent: &Agent, gaps: &[Gap]) -> Option<Rejection> {
+    let reasons = Vec::from_iter(gaps.iter().filter(|gap| gap.is_doomed).map(ToString::to_string));
+    (!reasons.is_empty()).then(|| Rejection {
+        message: format!(
+            "This would erase work that exists nowhere else, and that AgentCoord can't copy ({}). Leave that out, or \
+             move it aside first. {}",
+            reasons.join("; "),
+            agent.audience.advise_on_discarding()
+        ),
+        cause: None,
+    })
 }
 
 /// Says how work has vanished. Only an agent whose call names the files is blamed.

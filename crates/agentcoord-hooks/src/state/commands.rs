@@ -35,6 +35,11 @@ impl ConversationState {
         self.commands.insert(key, command);
     }
 
+    /// Returns the commit that was checked out when a running command started.
+    pub(crate) fn find_head_before(&self, key: &str) -> Option<CommitId> {
+        self.commands.get(key)?.head.clone()
+    }
+
     /// Forgets a tool call that has finished or been refused.
     pub(crate) fn finish_call(&mut self, key: &str, agent: &str, now: u64) -> FinishedCall {
         let was_waiting = self.is_waiting_for_command(agent);

@@ -74,6 +74,8 @@ pub(crate) struct SessionState {
     pub(crate) related_tasks: Vec<String>,
     /// When it last started a background command whose end nothing will report, in milliseconds since the epoch.
     pub(crate) detached_at: u64,
+    /// The start of its person's latest prompt. That may contain a secret, so it's never given to the backend.
+    pub(crate) prompt: Option<String>,
     /// When its person last sent a prompt.
     pub(crate) prompted_at: u64,
     /// How many of the related tasks have been completed since then.

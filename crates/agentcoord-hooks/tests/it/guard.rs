@@ -131,11 +131,10 @@ fn end_of_a_session_releases_its_locks() {
 #[test]
 fn new_session_hears_who_holds_what() {
     let repo = Repo::new(&[]);
-    repo.send("ada", "UserPromptSubmit", json!({"prompt": "fix the parser"}));
     repo.edit("ada", "a.rs");
 
     repo.send("bob", "SessionStart", json!({}))
-        .assert_context(": \"fix the parser\"; holds a.rs");
+        .assert_context("; holds a.rs");
 }
 
 #[test]

@@ -177,9 +177,12 @@ impl<'a> Interpreter<'a> {
     }
 
     fn visit_command(&mut self, command: &Command, mut scope: Scope<'a>) -> Scopes<'a> {
-        let redirected = scope.expand_all(&command.output_files);
-        let files = redirected.iter().filter_map(|name| scope.resolve_target(name));
-        self.effects.files.extend(files);
+        let resolve = |words: &[Word]| {
+            let names = scope.expand_all(words);
+            Vec::from_iter(names.iter().filter_map(|name| scope.resolve_target(name)))
+        };
+        self.effects.add_overwritten(resolve(&command.output_files));
+        self.effects.files.extend(resolve(&command.appended_files));
 
         let assignment_count = command.words.iter().map_while(|word| split_assignment(word)).count();
         let (assignments, words) = command.words.split_at(assignment_count);

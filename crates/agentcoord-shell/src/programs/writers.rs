@@ -21,6 +21,8 @@ struct Writer {
 enum Action {
     /// Writes each operand.
     Write,
+    /// Replaces each operand, unless it's told to append.
+    Overwrite,
     /// Rewrites the operands after the first `skip`, unless it's given one of the `read_only` options.
     Rewrite {
         skip: usize,
@@ -67,7 +69,7 @@ const COPY_OPTIONS: &str = "target-directory= no-target-directory suffix= mode= 
 const WRITERS: &[Writer] = &[
     writer(&["rm", "unlink", "rimraf", "trash"], Action::Remove, "", ""),
     writer(&["shred"], Action::Remove, "n:s:", "iterations= size="),
-    writer(&["tee", "sponge"], Action::Write, "", ""),
+    writer(&["tee", "sponge"], Action::Overwrite, "", ""),
     writer(
         &["dos2unix", "unix2dos", "mac2unix", "unix2mac"],
         Action::Rewrite { skip: 0, read_only: "-i --info -O --to-stdout --help --version" },
@@ -79,7 +81,7 @@ const WRITERS: &[Writer] = &[
     writer(&["ed", "ex"], Action::Write, "c:p:", ""),
     writer(&["touch"], Action::Write, "d:r:t:", "date= reference= time="),
     writer(&["chmod"], Action::Chmod, "", "reference="),
-    writer(&["truncate"], Action::Write, "r:s:", "reference= size="),
+    writer(&["truncate"], Action::Overwrite, "r:s:", "reference= size="),
     writer(&["cp", "ln"], Action::Copy, "S:t:", COPY_OPTIONS),
     writer(&["install"], Action::Copy, "g:m:o:S:t:", COPY_OPTIONS),
     writer(&["mv"], Action::Move, "S:t:", COPY_OPTIONS),
@@ -110,7 +112,8 @@ pub(super) fn add_effects(program: &str, words: &[String], scope: &Scope<'_>, ef
     let operands = arguments.operands.iter().copied();
 
     match writer.action {
-        Action::Write => effects.files.extend(resolve(operands, scope)),
+        Action::Overwrite if !arguments.has("-a --append") => effects.add_overwritten(resolve(operands, scope)),
+        Action::Write | Action::Overwrite => effects.files.extend(resolve(operands, scope)),
         Action::Rewrite { skip, read_only } => {
             // `dos2unix -iso` selects a character set, although it parses as the read-only `-i` with the value `so`.
             if !arguments.has(read_only) || arguments.value("-i") == Some("so") {
@@ -120,7 +123,12 @@ pub(super) fn add_effects(program: &str, words: &[String], scope: &Scope<'_>, ef
         Action::Chmod => effects
             .files
             .extend(resolve(operands, scope).into_iter().filter(|path| path.is_file())),
-        Action::Remove => add_removed(&arguments.operands, scope, effects),
+        Action::Remove => {
+            let removed = add_removed(&arguments.operands, scope, effects);
+            if program != "trash" {
+                effects.destroyed.extend(removed);
+            }
+        }
         // `install -d` only creates directories.
         Action::Copy if program == "install" && arguments.has("-d --directory") => {}
         Action::Copy | Action::Move => add_transfer_effects(program, writer.action, &arguments, scope, effects),
@@ -140,19 +148,20 @@ pub(super) fn add_effects(program: &str, words: &[String], scope: &Scope<'_>, ef
         Action::Edit { .. } | Action::Awk => {}
         Action::Output(options) => {
             let files = arguments.values(options).filter(|name| *name != "-");
-            effects.files.extend(resolve(files, scope));
+            effects.add_overwritten(resolve(files, scope));
         }
         Action::Dd => {
             let files = operands.filter_map(|operand| operand.strip_prefix("of="));
-            effects.files.extend(resolve(files, scope));
+            effects.add_overwritten(resolve(files, scope));
         }
     }
 }
 
-/// Adds paths that are removed or moved away.
+/// Adds paths that are removed or moved away, and returns them.
 ///
 /// Those that don't exist are left out. `rm -f` often names them, and locking them would only get in others' way.
-pub(super) fn add_removed(names: &[&str], scope: &Scope<'_>, effects: &mut Effects) {
+pub(super) fn add_removed(names: &[&str], scope: &Scope<'_>, effects: &mut Effects) -> Vec<PathBuf> {
+    let mut removed = Vec::new();
     for path in resolve(names.iter().copied(), scope) {
         scope.listings().record_removal(&path);
         let Ok(metadata) = path.symlink_metadata() else {
@@ -168,8 +177,10 @@ pub(super) fn add_removed(names: &[&str], scope: &Scope<'_>, effects: &mut Effec
                 effects.files.extend(checkout_roots(git_dir));
             }
         }
-        effects.files.push(path);
+        effects.files.push(path.clone());
+        removed.push(path);
     }
+    removed
 }
 
 /// Returns the `.git` that stops working without `path`. Its checkouts lose their history and their locks.
@@ -203,7 +214,18 @@ fn add_transfer_effects(
     if matches!(action, Action::Move) {
         add_removed(transfer.sources, scope, effects);
     }
-    effects.files.extend(transfer.written_paths(scope));
+    let written = transfer.written_paths(scope);
+    if arguments.has("-n --no-clobber -b --backup") {
+        effects.files.extend(written);
+    } else if program == "cp" {
+        effects.add_overwritten(written);
+    } else {
+        // The others replace a link itself.
+        effects
+            .destroyed
+            .extend(written.iter().filter(|path| path.is_file()).cloned());
+        effects.files.extend(written);
+    }
 }
 
 fn add_rsync_effects(arguments: &Arguments<'_>, scope: &Scope<'_>, effects: &mut Effects) {
@@ -220,11 +242,12 @@ fn add_rsync_effects(arguments: &Arguments<'_>, scope: &Scope<'_>, effects: &mut
     }
 
     transfer.copies_entries = |source| source == "." || source.ends_with("/.") || source.ends_with('/');
-    effects.files.extend(transfer.written_paths(scope));
+    effects.add_overwritten(transfer.written_paths(scope));
 
     let deletes = arguments.has("--del --delete --delete-after --delete-before --delete-during --delete-excluded");
     if deletes && transfer.sources.iter().any(|source| (transfer.copies_entries)(source)) {
-        add_removed(&[transfer.destination], scope, effects);
+        let mirrored = add_removed(&[transfer.destination], scope, effects);
+        effects.cleaned.extend(mirrored);
     }
 }
 

@@ -57,8 +57,10 @@ pub(crate) struct Function {
 pub(crate) struct Command {
     /// Variable assignments, the program and its arguments.
     pub(crate) words: Vec<Word>,
-    /// The files that its output is redirected to.
+    /// The files that its output replaces.
     pub(crate) output_files: Vec<Word>,
+    /// The files that its output is added to.
+    pub(crate) appended_files: Vec<Word>,
     /// What it reads as stdin.
     pub(crate) inputs: Vec<Input>,
     /// Whether `&&` or `||` follows, so that the script doesn't simply carry on if it fails.

@@ -46,7 +46,8 @@ impl AgentDetail {
     /// Looks up an agent by name, ID or unique ID prefix.
     pub(super) async fn find(context: &Context, name_or_id: &str) -> Result<Self, CliError> {
         let store = context.store().await?;
-        let agent = store.agents().find(name_or_id).await?;
+        let mut agent = store.agents().find(name_or_id).await?;
+        context.add_prompts(std::slice::from_mut(&mut agent));
         let block = find_block(&store, &agent.name).await?;
 
         let stuck_after = context.settings().duration(STUCK_AFTER);

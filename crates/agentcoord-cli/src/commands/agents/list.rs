@@ -49,6 +49,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     if !args.all && context.options().format == Format::Table {
         agents.retain(|agent| !is_merge_queue(agent));
     }
+    context.add_prompts(&mut agents);
     let mut blocks = find_blocks(&context.store().await?, &agents).await?;
 
     let items = agents.into_iter().map(|agent| {

@@ -31,6 +31,7 @@ pub(super) fn check_snapshots(settings: &Settings) -> Vec<Check> {
             reason: GapReason::Uncompared(error.to_string()),
             files: Vec::new(),
             is_news: false,
+            is_doomed: false,
         });
     }
     if coverage.gaps.is_empty() {

@@ -103,6 +103,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
         paths,
         overwrites: args.overwrite,
         is_dry_run: true,
+        hides_ignored: is_agent(settings),
     };
     if !args.diff && is_agent(settings) {
         refuse_if_held(context, &id, &snapshots.restore(&id, &request)?).await?;

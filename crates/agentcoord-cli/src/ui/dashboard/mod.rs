@@ -107,6 +107,9 @@ pub(crate) async fn run(context: &Context, mut args: Args, dispatch: Dispatch) -
     };
 
     let context = embedded_context(context);
+    if !is_local {
+        context.hide_prompts();
+    }
     let feed = EventFeed::open(&context).await?;
     let auth = Authenticator::new(address, &args.hosts, token)?;
 

@@ -6,7 +6,7 @@ use agentcoord_util::escape::{escape_block, escape_line};
 use crate::context::Context;
 use crate::output::needs::show_command;
 
-/// Whether messages may contain payloads, diffs, commands and prompts, all of which can hold secrets.
+/// Whether messages may contain payloads, diffs and commands, all of which can hold secrets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Disclosure {
     Redacted,

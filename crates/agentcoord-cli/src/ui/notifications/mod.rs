@@ -33,7 +33,7 @@ use crate::process::Signals;
 #[command(
     after_help = "Notifications go through an ntfy server, and the ntfy app doesn't need an account. A notification \
                   for an approval request shows the action and its description. With --details, notifications also \
-                  include the payload and diff, tasks' errors, and the commands and prompts of coding agents. \
+                  include the payload and diff, tasks' errors, and the commands of coding agents. \
                   Each button works once. The Approve button only appears if the notification shows everything that you'd be \
                   approving. If the server is down, notifications are held until it's back."
 )]
@@ -47,7 +47,7 @@ pub(crate) struct Args {
     /// Post to this webhook instead of ntfy, for example on Slack or Discord. These messages have no Approve button
     #[arg(long, value_name = "URL", value_parser = parse_url, conflicts_with_all = ["server", "only", "new_topics"])]
     webhook: Option<String>,
-    /// Include errors, payloads, diffs, commands and prompts. Without this flag, you can't use your phone to approve a
+    /// Include errors, payloads, diffs and commands. Without this flag, you can't use your phone to approve a
     /// request that contains any of them
     #[arg(long)]
     details: bool,

@@ -88,6 +88,7 @@ impl<'a> RepositoryWatcher<'a> {
     /// Announces whatever is new, including that the backend has gone or come back.
     pub(super) async fn check(&mut self, channel: &Channel) -> Result<(), CliError> {
         let context = self.runner.context();
+        context.hide_prompts();
         let result = match survey(context).await {
             Ok(survey) => {
                 self.outage.end(context, channel);

@@ -71,7 +71,7 @@ fn question_is_sent_with_the_repository_name() {
 }
 
 #[test]
-fn commands_and_prompts_are_sent_only_with_details() {
+fn commands_are_only_sent_with_details_and_prompts_never() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let prompt = json!({"hook_event_name": "UserPromptSubmit", "cwd": repository.root(), "prompt": "Use SECRET-1"});
@@ -101,7 +101,13 @@ fn commands_and_prompts_are_sent_only_with_details() {
 
     let detailed = Ntfy::start("127.0.0.1:0");
     let _detailed = terminal.start(&["notify", "--server", &detailed.url(), "--details"]);
-    for secret in ["SECRET-1", "SECRET-2", "SECRET-3"] {
+    assert!(
+        !detailed
+            .message("has finished its turn")
+            .to_string()
+            .contains("SECRET-1")
+    );
+    for secret in ["SECRET-2", "SECRET-3"] {
         detailed.message(secret);
     }
 }

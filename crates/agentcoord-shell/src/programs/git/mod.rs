@@ -146,7 +146,7 @@ fn add_removals(call: &GitCall<'_>, effects: &mut Effects) {
     let GitCall { arguments, scope, .. } = call;
 
     match (call.subcommand, arguments.operands.as_slice()) {
-        ("mv", [sources @ .., _]) => add_removed(sources, scope, effects),
+        ("mv", [sources @ .., _]) => drop(add_removed(sources, scope, effects)),
         ("worktree", ["remove" | "move", name, ..]) => {
             let named = || scope.resolve_target(name);
             let dir = call.repository.find_worktree(Path::new(name)).or_else(named);
@@ -154,21 +154,40 @@ fn add_removals(call: &GitCall<'_>, effects: &mut Effects) {
             effects.files.extend(dir.clone());
             effects.removed_dirs.extend(dir);
         }
-        // Git only removes other checkouts if it's forced twice.
-        ("clean", pathspecs) if arguments.count("-f --force") > 1 && !arguments.has("-n --dry-run") => {
-            let options: &[&str] = if arguments.has("-x") {
-                &["--directory"]
-            } else if arguments.has("-X") {
-                &["--directory", "--ignored", "--exclude-standard"]
-            } else {
-                // This lists each checkout by itself, rather than a directory that may also contain ignored ones.
-                &["--exclude-standard"]
-            };
-            effects
-                .removed_dirs
-                .extend(call.repository.untracked_dirs(options, pathspecs));
-        }
+        ("clean", pathspecs) if !arguments.has("-n --dry-run") => add_cleaned(call, pathspecs, effects),
         _ => {}
+    }
+}
+
+/// Adds what `git clean` removes besides ordinary untracked files.
+fn add_cleaned(call: &GitCall<'_>, pathspecs: &[&str], effects: &mut Effects) {
+    let arguments = &call.arguments;
+    let list = |options: &[&str]| {
+        let excluded = arguments
+            .values("-e --exclude")
+            .flat_map(|pattern| ["--exclude", pattern]);
+        let options = Vec::from_iter(options.iter().copied().chain(excluded));
+        call.repository.untracked_paths(&options, pathspecs)
+    };
+
+    let options: &[&str] = if arguments.has("-x") {
+        &["--directory"]
+    } else if arguments.has("-X") {
+        &["--directory", "--ignored", "--exclude-standard"]
+    } else {
+        // This lists each checkout by itself, rather than a directory that may also contain ignored ones.
+        &["--exclude-standard"]
+    };
+    if arguments.has("-x -X") {
+        effects.cleaned.extend(list(options));
+    }
+
+    // Git only removes other checkouts if it's forced twice.
+    if arguments.count("-f --force") > 1 {
+        let mut dirs = list(options);
+        dirs.retain(|path| path.is_dir() && !path.is_symlink());
+        effects.destroyed.extend_from_slice(&dirs);
+        effects.removed_dirs.extend(dirs);
     }
 }
 

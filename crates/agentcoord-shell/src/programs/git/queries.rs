@@ -26,13 +26,11 @@ impl Repository<'_> {
         files.iter().map(ToString::to_string).collect()
     }
 
-    /// Lists the directories among the untracked paths that `git ls-files` finds with these options.
-    pub(super) fn untracked_dirs(&self, options: &[&str], pathspecs: &[&str]) -> Vec<PathBuf> {
+    /// Lists the untracked paths that `git ls-files` finds with these options.
+    pub(super) fn untracked_paths(&self, options: &[&str], pathspecs: &[&str]) -> Vec<PathBuf> {
         let arguments = [&["ls-files", "-z", "--others"], options, &["--"], pathspecs].concat();
         let paths = self.query(|git| git.command(arguments).list_paths());
-
-        let paths = paths.iter().map(|path| path.under(&self.dir));
-        paths.filter(|path| path.is_dir() && !path.is_symlink()).collect()
+        paths.iter().map(|path| path.under(&self.dir)).collect()
     }
 
     /// Lists the files that applying a stash entry would write.

@@ -131,8 +131,9 @@ pub(super) fn translate_to_sh(arguments: &[List]) -> Vec<Word> {
     let destination = cmdlet.destination();
 
     let (program, operands) = match cmdlet.name.as_str() {
-        "set-content" | "add-content" | "ac" | "clear-content" | "clc" | "out-file" | "tee-object" | "tee"
-        | "export-csv" => ("tee", vec![path]),
+        "set-content" | "clear-content" | "clc" => ("tee", vec![path]),
+        // These may only append.
+        "add-content" | "ac" | "out-file" | "tee-object" | "tee" | "export-csv" => ("touch", vec![path]),
         "invoke-webrequest" | "iwr" => ("tee", Vec::from_iter(cmdlet.named.remove(&Parameter::OutFile))),
         "remove-item" | "ri" | "rm" | "del" | "erase" | "rd" | "rmdir" => {
             ("rm", cmdlet.positional.drain(..).chain([path]).collect())

@@ -46,6 +46,7 @@ enum WordRole {
     /// Another item of the previous argument, after a comma.
     ListItem,
     OutputFile,
+    AppendedFile,
 }
 
 #[derive(Default)]
@@ -237,7 +238,7 @@ impl Lexer {
         // In `[IO.File]::WriteAllText($file, $text)`, the word so far is the method and the group is its arguments.
         if is_writing_method(word) {
             let file = group.output.first().map_or(UNKNOWN_WORD, String::as_str);
-            self.statement.output_files.push(file.to_owned());
+            self.statement.appended_files.push(file.to_owned());
         }
 
         if is_member_access {
@@ -266,10 +267,10 @@ impl Lexer {
             .take_if(|word| word.chars().all(|c| c.is_ascii_digit() || c == '*'));
         self.end_word();
 
-        if chars.next_if(|c| matches!(c, '>' | '&')) == Some('&') {
-            chars.next();
-        } else {
-            self.word_role = WordRole::OutputFile;
+        match chars.next_if(|c| matches!(c, '>' | '&')) {
+            Some('&') => _ = chars.next(),
+            Some(_) => self.word_role = WordRole::AppendedFile,
+            None => self.word_role = WordRole::OutputFile,
         }
     }
 
@@ -327,8 +328,9 @@ impl Lexer {
 
         match (mem::take(&mut self.word_role), self.statement.arguments.last_mut()) {
             // `> $null` discards the output.
-            (WordRole::OutputFile, _) if word == to_sh_variable("null") => {}
+            (WordRole::OutputFile | WordRole::AppendedFile, _) if word == to_sh_variable("null") => {}
             (WordRole::OutputFile, _) => self.statement.output_files.push(word),
+            (WordRole::AppendedFile, _) => self.statement.appended_files.push(word),
             (WordRole::ListItem, Some(list)) => list.push(word),
             (_, Some(_)) if is_foreach_keyword => {
                 self.is_loop_header = true;

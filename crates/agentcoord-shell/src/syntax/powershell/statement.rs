@@ -29,15 +29,17 @@ pub(super) struct Statement {
     /// `None` until its first character has been read.
     pub(super) mode: Option<Mode>,
     pub(super) arguments: Vec<List>,
-    /// The files that it writes through redirections or .NET methods.
+    /// The files that it replaces with `>`.
     pub(super) output_files: Vec<Word>,
+    /// The files that it writes with `>>` or .NET methods.
+    pub(super) appended_files: Vec<Word>,
     /// What's piped into it.
     pub(super) input: Option<Input>,
 }
 
 impl Statement {
     pub(super) fn is_empty(&self) -> bool {
-        self.arguments.is_empty() && self.output_files.is_empty()
+        self.arguments.is_empty() && self.output_files.is_empty() && self.appended_files.is_empty()
     }
 
     pub(super) fn is_expression(&self) -> bool {
@@ -69,6 +71,7 @@ impl Statement {
         Command {
             words,
             output_files: self.output_files,
+            appended_files: self.appended_files,
             inputs: Vec::from_iter(self.input),
             is_checked: false,
         }

@@ -5,7 +5,8 @@ use crate::syntax::tree::{Command, Input, Node};
 use crate::syntax::word::{Word, is_variable_name};
 
 /// The operators that open a file for writing, each before its prefixes. Those with `!` are Zsh's.
-const OUTPUT_OPERATORS: &[&str] = &["&>>", "&>|", "&>!", "&>", ">>|", ">>!", ">>", ">|", ">!", ">", "<>"];
+const OUTPUT_OPERATORS: &[&str] = &["&>|", "&>!", "&>", ">|", ">!", ">"];
+const APPEND_OPERATORS: &[&str] = &["&>>", ">>|", ">>!", ">>", "<>"];
 
 /// The most digits in the file descriptor before a redirection operator.
 const MAX_DESCRIPTOR_DIGITS: usize = 3;
@@ -83,6 +84,8 @@ impl Parser<'_> {
             // Anything but a file descriptor is a file for both stdout and stderr.
             let is_file = |word: &Word| !word.chars().all(|c| c.is_ascii_digit() || c == '-');
             command.output_files.extend(self.read_operand().filter(is_file));
+        } else if APPEND_OPERATORS.iter().any(|operator| self.eat(operator)) {
+            command.appended_files.extend(self.read_operand());
         } else if OUTPUT_OPERATORS.iter().any(|operator| self.eat(operator)) {
             command.output_files.extend(self.read_operand());
         } else if self.eat("<&") {

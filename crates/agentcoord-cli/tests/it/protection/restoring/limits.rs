@@ -52,7 +52,7 @@ fn git_only_starts_for_a_new_file_or_a_command_that_could_write() {
 }
 
 #[test]
-fn ignored_files_are_never_copied_and_git_is_left_alone() {
+fn editing_an_ignored_file_copies_nothing_and_git_is_left_alone() {
     let scene = Scene::new();
     let agent = scene.claude("one");
     scene.sh("echo .env > .gitignore; echo first-secret > .env");
@@ -60,7 +60,7 @@ fn ignored_files_are_never_copied_and_git_is_left_alone() {
     let before = describe_git();
 
     agent.write(".env", "second-secret\n");
-    agent.run("rm .env .gitignore");
+    agent.run("echo A=1 >> .env && echo B=2 | tee -a .env && sed -i s/A/C/ .env && cp -n a.rs .env");
     assert!(!scene.has_copy_of("secret") && scene.has_copy_of("^.env"));
     assert_eq!(describe_git(), before);
 }
@@ -183,12 +183,10 @@ fn what_is_left_out_is_said_once_and_by_doctor() {
     let response = agent.shell("PreToolUse", "make");
     let doctor = scene.terminal.run(&["doctor"]).stdout;
     for text in [told(&response), shown(&response), &doctor] {
-        assert!(
-            text.contains("aren't saved: dump.bin") && text.contains("leaves out a/"),
-            "{text}"
-        );
+        assert!(text.contains("leaves out a/"), "{text}");
     }
-    assert!(!shown(&scene.claude("two").shell("PreToolUse", "make")).contains("dump.bin"));
+    assert!(doctor.contains("aren't saved: dump.bin"), "{doctor}");
+    assert_eq!(shown(&scene.claude("two").shell("PreToolUse", "make")), "");
     assert!(scene.has_copy_of("UTC"));
 }
 

@@ -1,10 +1,12 @@
 //! Whatever an agent erases can be brought back.
 
 mod deleting;
+mod doomed;
 mod histories;
 mod limits;
 mod reporting;
 mod reverting;
+mod watching;
 mod writing;
 
 use serde_json::{Value, json};
