@@ -17,7 +17,11 @@ const HOUR: Duration = Duration::from_secs(3_600);
 #[tokio::test]
 async fn a_timer_that_is_raced_against_a_step_fails_the_task() {
     async fn handle(task: Arc<Task>) -> Result<(), Failure> {
-        let step = task.step("slow", ask_model).map(|result| result.map(drop)).boxed();
+        let slow = async || {
+            tokio::time::sleep(Duration::from_millis(500)).await;
+            ask_model().await
+        };
+        let step = task.step("slow", slow).map(|result| result.map(drop)).boxed();
         let wait = task.sleep("deadline", Duration::from_millis(1)).boxed();
         let racing = if task.title() == "wait first" {
             [wait, step]
