@@ -66,7 +66,7 @@ impl Imports {
     /// Replaces the agent's dependencies with another checkout's, if only those match the `manifests` of `tree`.
     ///
     /// A landing's tree includes other branches' work, so its manifests may not be the ones in the agent's checkout.
-    /// This fails if nobody's match, and the agent's are known to be wrong.
+    /// This fails if the best ones are known to be wrong.
     fn choose_dependencies_for_landing(
         &mut self,
         checkout: &Checkout,
@@ -86,19 +86,19 @@ impl Imports {
             self.unmatched_manifests = checkout.git.changed_paths(base, tree)?;
             self.unmatched_manifests.retain(|path| manifests.contains(path));
         } else {
-            for dependency in &own_dependencies {
-                let uninstalled =
-                    list_uninstalled_manifests(checkout, classifier.relocator, dependency, manifests, base)?;
-                if !uninstalled.is_empty() {
-                    return Err(CheckError::WrongDependencies {
-                        path: dependency.path.clone(),
-                        manifests: uninstalled,
-                        advice: advise_setup(&checkout.root),
-                    });
-                }
-            }
             self.unmatched_manifests = find_unmatched_manifests(&own_dependencies, manifests, classifier.relocator);
             self.entries = own_dependencies;
+        }
+
+        for dependency in &self.entries {
+            let uninstalled = list_uninstalled_manifests(checkout, classifier.relocator, dependency, manifests, base)?;
+            if !uninstalled.is_empty() {
+                return Err(CheckError::WrongDependencies {
+                    path: dependency.path.clone(),
+                    manifests: uninstalled,
+                    advice: advise_setup(&checkout.root),
+                });
+            }
         }
 
         self.entries.extend(other_files);

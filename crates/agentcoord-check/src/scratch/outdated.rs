@@ -42,6 +42,11 @@ pub(super) fn list_uninstalled_manifests(
             continue;
         }
 
+        if manifest.file_name() == "package-lock.json" && !has_locked_packages(&dir, &before, &wanted) {
+            different.push(manifest.clone());
+            continue;
+        }
+
         let wanted = extract_dependencies(manifest, &wanted);
         if extract_dependencies(manifest, &read_manifest(&manifest.under(root))) != wanted {
             different.push(manifest.clone());
@@ -62,6 +67,8 @@ pub(super) fn list_uninstalled_manifests(
 fn is_installed_in(dependency: &IgnoredEntry, manifest: &RepoPath) -> bool {
     let project = manifest.parent().unwrap_or_default();
     let name = match Ecosystem::of_manifest(manifest) {
+        // A workspace's packages are mostly installed at its root, where its lockfile changes too.
+        Some(Ecosystem::Node) if manifest.file_name() == "package.json" && manifest.parent().is_some() => return false,
         Some(Ecosystem::Node) => "node_modules",
         Some(Ecosystem::Php) => "vendor",
         Some(Ecosystem::Ruby) => "vendor/bundle",
@@ -116,6 +123,29 @@ fn is_installed_since(dir: &Path, time: SystemTime) -> bool {
     let removals = site_packages(dir).into_iter().filter_map(|dir| read_modified(&dir));
     let installs = list_installed_files(dir).map(|(.., modified)| modified);
     removals.chain(installs).any(|modified| modified + delay >= time)
+}
+
+/// Returns whether `node_modules` reflects the changes between two versions of npm's lockfile. Times don't show that,
+/// because npm writes its receipt even with `--package-lock-only`.
+fn has_locked_packages(node_modules: &Path, before: &[u8], now: &[u8]) -> bool {
+    let parse = |content: &[u8]| serde_json::from_slice::<Value>(content).unwrap_or_default();
+    let [before, now] =
+        [before, now].map(|content| parse(content)["packages"].as_object().cloned().unwrap_or_default());
+
+    before.keys().chain(now.keys()).all(|key| {
+        let old = before.get(key).unwrap_or(&Value::Null);
+        let new = now.get(key).unwrap_or(&Value::Null);
+        let Some(name) = key.strip_prefix("node_modules/") else {
+            return true;
+        };
+        if old["version"] == new["version"] || new["link"] == true {
+            return true;
+        }
+
+        let installed = parse(&read_manifest(&node_modules.join(name).join("package.json")));
+        let may_be_absent = ["optional", "devOptional", "peer"].iter().any(|flag| new[flag] == true);
+        installed["version"] == new["version"] || (installed.is_null() && may_be_absent)
+    })
 }
 
 /// Returns whether a virtual environment has what a requirements file asks for, and nothing that it has stopped asking

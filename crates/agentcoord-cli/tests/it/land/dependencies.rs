@@ -126,7 +126,9 @@ fn check_uses_the_checkout_that_has_installed_the_trees_dependencies() {
     project.land("cid", 0).assert_mentions(&["may not match yarn.lock"]);
 
     // Ben's are for another lockfile, which is more than a suspicion.
-    project.land("ben", 5).assert_mentions(&["yarn.lock", "setup = "]);
+    project
+        .expect("ben", 5, "change x x; land")
+        .assert_mentions(&["yarn.lock", "setup = "]);
 }
 
 /// An npm project, in which Ann installed the dependencies long ago.
@@ -159,6 +161,17 @@ fn branch_whose_dependencies_nobody_has_installed_gets_no_verdict() {
         change package.json '{"dependencies": {}, "scripts": {}}'; land --no-task"#,
     );
     assert_eq!(project.show("package-lock.json"), "none");
+}
+
+#[test]
+fn update_of_only_the_lockfile_is_not_an_installation() {
+    let project = Project::new(NPM_PROJECT);
+    let lock = r#"change package-lock.json '{"packages": {"node_modules/jwt": {"version": "2"},
+        "node_modules/fsevents": {"version": "1", "optional": true}}}'"#;
+    let install = |version| format!(r#"put node_modules/jwt/package.json '{{"version": "{version}"}}'; land"#);
+
+    project.expect("ann", 5, &format!("{lock}; {}", install(1)));
+    project.expect("ann", 0, &install(2));
 }
 
 #[test]

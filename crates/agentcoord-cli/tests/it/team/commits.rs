@@ -15,9 +15,9 @@ fn check_sees_the_persons_ignored_files_but_not_the_agents() {
         "change .gitignore lib/ build/ '*.local'; touch own.local; team",
     );
 
-    assert!(prompt(&project, "One").contains("untracked before:\n\n> src/lib/util\n"));
+    assert!(prompt(&project, "One").contains("untracked before:\n\n> build/out, src/lib/util\n"));
     assert!(
-        output.stdout.contains("untracked before: notes.local"),
+        output.stdout.contains("untracked before: build/out, notes.local"),
         "{}",
         output.stdout
     );

@@ -44,7 +44,7 @@ fn run_stops_for_a_setup_command_instead_of_checking_on_the_wrong_dependencies()
     let files = "put .gitignore node_modules; put package.json {}; change package-lock.json none
         put node_modules/.package-lock.json; touch -t 202001010000 node_modules/.package-lock.json";
 
-    run(&project, 1, &format!("{files}; team")).assert_mentions(&[r#"setup = "npm ci"#]);
+    run(&project, 1, &format!("{files}; team")).assert_mentions(&["package-lock.json", "ci\"`"]);
     assert_eq!(landed(&project), "");
 
     run(&project, 0, "export AGENTCOORD_SETUP=true; team");
