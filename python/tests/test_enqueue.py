@@ -5,12 +5,14 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from datetime import datetime, timezone
 
 import pytest
 from agentcoord import CoordinationClient, Task, TempWorkspace, aio, define
 from agentcoord.testing import AsyncWorkflowTest, WorkflowTest
 from clients import PATIENCE, async_test
 from conftest import start_redis
+from operations import eventually
 from ports import free_port
 
 PRELUDE = """
@@ -198,6 +200,20 @@ def test_a_deploy_changes_a_schedule_and_a_test_has_none(coord):
         assert test.coord.schedules() == []
 
 
+def test_a_schedule_that_a_deploy_has_removed_stops_with_the_old_workers(coord, agentcoord):
+    run_python("-c", PRELUDE + SCHEDULING_WORKER)
+    eventually(lambda: coord.schedules()[0].next_run < datetime.now(timezone.utc))
+    [before] = coord.schedules()
+
+    coord.work(define(name="tick")(lambda task: None), until_empty=True)
+    assert coord.schedules() == [before]
+    agentcoord("tasks", "unschedule", "tick")
+
+
+SCHEDULING_WORKER = """
+with agentcoord.CoordinationClient.session("old") as coord:
+    coord.work(agentcoord.define(name="tick", schedule="* * * * * *")(lambda task: None), limit=1)
+"""
 JOBS = """
 from agentcoord import CoordinationClient, define
 
@@ -233,9 +249,10 @@ def test_a_task_is_not_run_by_another_modules_definition(coord, workspace, monke
     [
         "pathlib.Path('invoices.py').unlink()",
         "pathlib.Path('invoices.py').write_text('from documents import process')",
+        "pathlib.Path('invoices.py').write_text('def (')",
         "pathlib.Path('documents.py').write_text('from invoices import process')",
     ],
-    ids=["deleted", "imported", "under a running worker"],
+    ids=["deleted", "imported", "broken", "under a running worker"],
 )
 def test_a_definition_that_has_moved_keeps_its_tasks_and_keys(coord, workspace, deploy):
     for name in ["invoices.py", "documents.py"]:

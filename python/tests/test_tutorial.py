@@ -80,7 +80,7 @@ def follow(page, shell):
             expected, _, exit_code = expected.partition("[exit ")
             output = shell(command, int(exit_code.removesuffix("]\n") or 0))
 
-        if "tasks add" in command:
+        if "tasks add" in command or "enqueue" in command:
             wait_for_task("waiting")
             output += shell("true")
         for part in expected.split("...\n"):

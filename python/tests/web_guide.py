@@ -53,5 +53,11 @@ def find_command(program):
     return command
 
 
+def find_worker_command(module):
+    """`env` applies any variables that come before the command."""
+    [command] = [line for line in COMMANDS if f"agentcoord worker {module} " in line]
+    return ["env", *shlex.split(command)]
+
+
 def list_model_calls():
     return Path("calls").read_text().splitlines() if Path("calls").exists() else []

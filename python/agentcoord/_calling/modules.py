@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import functools
 import importlib.util
 import sys
 from pathlib import Path
@@ -27,9 +28,9 @@ def both_define(name: str, own: str | None, other: str) -> bool:
         return False
 
     # A deploy may have moved it out of the worker's module since that was imported.
-    if own_file and {name, None}.isdisjoint(_list_definitions(own_file)):
+    if own_file and {name, None}.isdisjoint(_list_definitions(own_file.read_bytes())):
         return False
-    return name in _list_definitions(other_file)
+    return name in _list_definitions(other_file.read_bytes())
 
 
 def _find_source(module: str) -> Path | None:
@@ -47,9 +48,14 @@ def _find_source(module: str) -> Path | None:
     return next((path for path in candidates if path.suffix == ".py" and path.is_file()), None)
 
 
-def _list_definitions(path: Path) -> set[object]:
-    """Returns the names of a file's definitions, with `None` for any that only running it would reveal."""
-    tree = ast.parse(path.read_bytes(), path)
+@functools.lru_cache(maxsize=32)
+def _list_definitions(source: bytes) -> set[object]:
+    """Returns the names of a file's definitions, with `None` for any that its source doesn't reveal."""
+    try:
+        tree = ast.parse(source)
+    except (SyntaxError, ValueError):
+        return {None}
+
     decorated = {
         decorator: node.name
         for node in ast.walk(tree)

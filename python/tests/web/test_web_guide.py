@@ -17,7 +17,7 @@ from agentcoord import CoordinationClient
 from clients import PATIENCE
 from operations import eventually
 from ports import free_port
-from web_guide import FILES, HOLD, find_command, list_model_calls, write_files
+from web_guide import FILES, HOLD, find_command, find_worker_command, list_model_calls, write_files
 from web_tools import count_threads, open_browser, open_tab, run_nginx, wait_for_server
 
 # Persistent connections are the hard case, because Django doesn't close them after each run.
@@ -142,7 +142,7 @@ def test_django_survives_a_restart_of_postgres_and_a_deploy(coord, postgres):
         settings.write(DJANGO_SETTINGS.format(port=postgres.port))
     Path("store/urls.py").write_text(DJANGO_URLS)
     Path("shop/models.py").write_text(DJANGO_MODELS)
-    write_files("shop/tasks.py", "shop/views.py", "shop/management/commands/worker.py", "shop/tests.py")
+    write_files("shop/tasks.py", "shop/views.py", "shop/tests.py")
     for command in ["makemigrations", "migrate"]:
         subprocess.run(["python", "manage.py", command], check=True)
 
@@ -151,7 +151,7 @@ def test_django_survives_a_restart_of_postgres_and_a_deploy(coord, postgres):
 
     port = free_port()
     with running(["gunicorn", "store.wsgi", "--preload", "--workers=2", f"--bind=127.0.0.1:{port}"], port):
-        with running(find_command("python")) as worker:
+        with running(find_worker_command("shop.tasks")) as worker:
             # Each slot has a connection by now, which the restart breaks.
             start_held_orders(coord, port, range(8))
             postgres.stop()
@@ -166,7 +166,7 @@ def test_django_survives_a_restart_of_postgres_and_a_deploy(coord, postgres):
 
         assert len(coord.tasks.list(status="pending")) == 8
         HOLD.unlink()
-        with running(find_command("python")) as worker:
+        with running(find_worker_command("shop.tasks")) as worker:
             assert not any(attempt.crashed for attempt in finish_tasks(coord, 16))
             shut_down(worker)
 
@@ -181,7 +181,7 @@ def test_flask_loses_no_write_and_no_thread(coord, postgres, monkeypatch):
     port = free_port()
     gunicorn = [*find_command("gunicorn"), f"--bind=127.0.0.1:{port}"]
     threads = int(gunicorn[gunicorn.index("--threads") + 1])
-    with running(gunicorn, port) as server, running(find_command("flask")) as worker:
+    with running(gunicorn, port) as server, running(find_worker_command("shop")) as worker:
         [_, order, *_] = start_held_orders(coord, port, range(100))
         path = f"/orders/{order}/stream"
         eventually(lambda: not postgres.query("select 1 from pg_stat_activity where state = 'idle in transaction'"))
@@ -197,7 +197,7 @@ def test_flask_loses_no_write_and_no_thread(coord, postgres, monkeypatch):
             HOLD.unlink()
             worker.wait(PATIENCE)
 
-            with running(find_command("flask")) as worker:
+            with running(find_worker_command("shop")) as worker:
                 lines = events.read().decode().splitlines()
                 reasons = {attempt.reason for attempt in finish_tasks(coord, 100)}
                 assert reasons == {"ConnectionError: the model is overloaded"}
