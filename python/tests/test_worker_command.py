@@ -102,6 +102,7 @@ def test_a_process_that_dies_is_restarted_and_backs_off_while_it_cannot_start(le
         write("jobs.py", JOBS)
         write("go")
         assert finish(lead, task) != pid
+    assert [attempt.crashed for attempt in lead.tasks.get(task).failed_attempts] == [True]
 
 
 def test_processes_and_concurrency_multiply(lead):
@@ -165,6 +166,7 @@ def test_only_leaves_the_other_tasks_alone(lead):
         (["invoices", "--only", "proces"], "--only proces isn't one of the definitions, which are: process"),
         (["invoices", "documents", "--only", "process"], "two definitions are called process, in documents and inv"),
         (["untyped"], "can't be evaluated"),
+        (["nightly"], "invalid cron `at night`"),
     ],
 )
 def test_mistakes_are_refused_without_a_traceback(arguments, message):
@@ -172,6 +174,7 @@ def test_mistakes_are_refused_without_a_traceback(arguments, message):
     define_in("documents.py", "process")
     write("views.py", "from invoices import process")
     write("untyped.py", "from agentcoord import define\n@define()\ndef bill(task, order: 'Missing'): pass")
+    write("nightly.py", "from agentcoord import define\n@define(schedule='at night')\nasync def bill(task): pass")
 
     code, log = refused(*arguments)
     assert (code, log.count("\n")) == (2, 1), log

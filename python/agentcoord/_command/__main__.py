@@ -10,7 +10,7 @@ import sys
 from typing import NoReturn
 
 from .._bridge.calls import logger
-from ..errors import AgentCoordError
+from ..errors import AgentCoordError, InvalidInput
 from .discovery import Refusal, load_definitions
 from .service import Options, Service
 
@@ -32,13 +32,16 @@ def main() -> None:
     except Refusal as error:
         _exit(2, error)
 
+    # `work` would log the errors that are printed here.
+    logger.addFilter(is_below_error := lambda record: record.levelno < logging.ERROR)
     _configure_logging(options.is_quiet)
     try:
         service = Service(served, options, lambda message: os.write(supervisor, f"{message}\n".encode()))
-    except TypeError as error:
+    except (TypeError, InvalidInput) as error:
         _exit(2, error)
     except AgentCoordError as error:
         _exit(1, error)
+    logger.removeFilter(is_below_error)
 
     if is_first and not options.is_quiet:
         names = ", ".join(sorted(definition.name for definition in served))

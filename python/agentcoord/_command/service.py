@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from .. import _native
 from .._bridge.calls import CHECK_INTERVAL, logger, run
-from .._sync.routing import build_routes
 from .._worker import sigterm
 from .._worker.exits import find_handled_task
 from ..blocking import CoordinationClient
@@ -49,12 +48,10 @@ class _BlockingWorker:
 
     def __init__(self, definitions: list[AnyDefinition]) -> None:
         self._definitions = definitions
-        self._check_definitions()
         self.client = CoordinationClient.session("worker")
+        # This claims nothing, but raises an error for any definition or schedule that can't be served.
+        self.work(limit=0)
         self.has_finished = False
-
-    def _check_definitions(self) -> None:
-        build_routes(self._definitions, [])
 
     def work(self, **options: Any) -> None:
         try:
@@ -70,11 +67,6 @@ class _AsyncWorker(_BlockingWorker):
     """Imports asyncio late, because a blocking application may have gevent patch `ssl` first."""
 
     _loop: AbstractEventLoop | None = None
-
-    def _check_definitions(self) -> None:
-        from .._async import routing
-
-        routing.build_routes(self._definitions, [])
 
     def work(self, **options: Any) -> None:
         import asyncio
@@ -114,7 +106,7 @@ class Service:
     """Has one worker for each kind of definition."""
 
     def __init__(self, definitions: list[AnyDefinition], options: Options, tell: Callable[[str], object]) -> None:
-        """Checks the definitions, and opens the sessions. `tell` sends the supervisor a message."""
+        """Opens the sessions, and checks the definitions. `tell` sends the supervisor a message."""
         self._options = options
         self._tell_supervisor = tell
         self._hung_tasks: set[str] = set()
