@@ -5,6 +5,7 @@
 #[diagnostic::on_unimplemented(note = "for a `&String`, pass `tag.as_str()`; for a slice, pass `tags.to_vec()`")]
 pub trait Tags {
     /// Returns the tags as a list.
+    #[doc(hidden)]
     fn into_list(self) -> Vec<String>;
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::task::TaskStatus;
-use agentcoord::{CoordinationClient, Error, Failure, NewTask, Noun, Result};
+use agentcoord::{Error, Failure, NewTask, Noun, Result};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use crate::support::cloning;
@@ -25,10 +25,6 @@ fn is_closed<T>(outcome: &Result<T>) -> bool {
             ..
         })
     )
-}
-
-async fn task_status(client: &CoordinationClient, id: &str) -> TaskStatus {
-    client.task(id).await.unwrap().task.status
 }
 
 async fn closing_a_session_ends_its_waits(env: &TestEnv) {
