@@ -141,7 +141,7 @@ fn only_deleting_rewording_or_setting_aside_withdraws_an_item() {
         ("# A\n", true),
         ("# A\n- [ ] Drop the views\n", true),
         ("# A\n- [-] Drop the tables\n", true),
-        ("# Out of scope\n- [ ] Drop the tables\n", true),
+        ("## Out of scope\n- [ ] Drop the tables\n", true),
         ("# A\n- [ ] Read\n- [ ] Drop the\n  tables\n", false),
         ("# A\n- [ ] Drop the tables\n  With care.\n", false),
         ("# C\n- [ ] Drop the tables\n", false),

@@ -368,7 +368,7 @@ fn item_that_comes_back_during_the_run_is_done() {
         T1) sed -i.old /T2/d $TOP/repo/PLAN.md;;
         T3) until person tasks show T2 | grep -q 'left the plan'; do sleep 0.05; done
             mv $TOP/repo/PLAN.md.old $TOP/repo/PLAN.md
-            while person tasks show T2 | grep -q 'left the plan'; do sleep 0.05; done;;
+            until [ -e $TOP/turns-T2 ]; do sleep 0.05; done;;
         esac; touch $task";
     let project = &project(&["T1", "T2 (depends on T1)", "T3 (depends on T1)"], agent);
 
