@@ -73,6 +73,17 @@ impl Import {
             }
         }
     }
+
+    /// Gives an open item a new task even if its last one was completed, provided that it has been pruned since.
+    #[must_use]
+    pub fn ignoring_pruned(mut self) -> Self {
+        match &mut self {
+            Self::Plan(plan) => plan.ignores_pruned = true,
+            Self::Issues(issues) => issues.ignores_pruned = true,
+            Self::JsonLines(_) => {}
+        }
+        self
+    }
 }
 
 /// Reads the formats that become a [`Plan`].

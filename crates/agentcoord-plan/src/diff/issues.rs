@@ -24,6 +24,7 @@ use crate::warning::{Mismatch, SkipReason, Warning};
 pub struct Issues {
     file: String,
     export: IssueExport,
+    pub(crate) ignores_pruned: bool,
 }
 
 /// An issue number can't refer to two repositories in one workspace.
@@ -51,7 +52,11 @@ impl Issues {
     pub const EXPORT_COMMAND: &str = "gh issue list --state all --limit 1000 --json number,title,body,labels,state,url";
 
     pub(crate) fn new(file: String, export: IssueExport) -> Self {
-        Self { file, export }
+        Self {
+            file,
+            export,
+            ignores_pruned: false,
+        }
     }
 
     /// Works out which tasks have to be created, updated or cancelled, and warns about differences that will remain.
@@ -82,7 +87,7 @@ impl Issues {
         let mut finished = Vec::new();
         for (index, pruned) in store.pruned_imports(&ids).await?.into_iter().enumerate() {
             let is_done = pruned.is_some_and(|task| task.title == issues[index].task.title);
-            if is_done && tasks[index].is_none() && items[index].is_open() {
+            if is_done && !self.ignores_pruned && tasks[index].is_none() && items[index].is_open() {
                 items[index].state = ItemState::Done;
                 finished.push(format!("#{}", numbers[index]));
             }

@@ -35,6 +35,7 @@ pub struct Plan {
     items: Vec<Item>,
     /// Whether an unrelated list may have been imported with the same key and the same ids.
     pub(crate) may_share_ids: bool,
+    pub(crate) ignores_pruned: bool,
 }
 
 impl Plan {
@@ -49,6 +50,7 @@ impl Plan {
             file,
             items,
             may_share_ids: false,
+            ignores_pruned: false,
         }
     }
 
@@ -100,7 +102,10 @@ impl Plan {
 
     /// Works out which tasks have to be created, updated or closed, and warns about differences that will remain.
     pub async fn diff(mut self, store: &Store, reporter: &dyn Reporter) -> Result<Diff, PlanError> {
-        let (matches, mut ids) = find_imported_tasks(store, &self.key, &self.items).await?;
+        let (mut matches, mut ids) = find_imported_tasks(store, &self.key, &self.items).await?;
+        for (item, task) in self.items.iter().zip(&mut matches.by_item) {
+            task.take_if(|task| self.ignores_pruned && task.is_pruned && item.is_open());
+        }
         let by_item = add_absent_items(store, &mut self.items, matches).await?;
         if self.may_share_ids {
             self.ensure_same_titles(&by_item)?;

@@ -150,7 +150,8 @@ async fn read_literally(context: &Context, args: &Args, reporter: &dyn Reporter)
     let store = context.store().await?;
 
     let import = Import::read(source, Some(&context.plan_path(file)), args.phases(), reporter)?;
-    Ok(match import {
+    // The run's own record says what's done, and what has to be done again.
+    Ok(match import.ignoring_pruned() {
         Import::Plan(plan) if plan.is_task_file() => Literal::Diff(plan.diff(&store, reporter).await?),
         Import::Plan(plan) => Literal::Items {
             is_structured: plan.is_structured(),

@@ -211,5 +211,10 @@ fn issues_and_json_lines_are_done_once() {
         run(&project, 5, "team --fresh").assert_mentions(&["store prune"]);
         run(&project, 0, &format!("{PRUNE}; team || test $? = 3"));
         assert_eq!(project.count_lines("turns-A"), 1);
+
+        if plan == issues {
+            run(&project, 0, &format!("{PRUNE}; team --fresh"));
+            assert_eq!(project.count_lines("turns-A"), 2);
+        }
     }
 }

@@ -19,7 +19,10 @@ fn recover(start: &str, trouble: &str, work: &str, fix: &str) -> Scene {
 
     assert_eq!(scene.sh("ann", "git branch --show-current"), branch);
     assert_eq!(scene.sh("ann", "git status --porcelain"), " M g\n?? h");
-    scene.sh("ann", "save h; agentcoord land --no-wait; land");
+    // On the first task's own branch, these commits could be more fixes for that.
+    let task = format!("--task {}", scene.id("two"));
+    let task = if start == "true" { task.as_str() } else { "" };
+    scene.sh("ann", &format!("save h; agentcoord land --no-wait {task}; land"));
     assert_eq!(scene.statuses(), ["completed", "completed"], "{start}");
 
     scene.sh("ann", "agentcoord agents deregister");
@@ -128,7 +131,7 @@ fn branch_that_was_reset_for_other_work_does_not_complete_the_failed_task() {
 
     scene.sh("ann", "git reset -q --hard main; change g g; land");
 
-    assert_eq!(scene.statuses(), ["claimed", "completed"]);
+    assert_eq!(scene.statuses(), ["claimed", "claimed"]);
 }
 
 #[test]
@@ -180,7 +183,10 @@ fn branch_completes_its_new_task_once_the_fix_for_its_earlier_one_has_landed() {
     scene.follow_steps(&scene.hear(), "ann", RESOLVE);
     scene.wait_for_workers();
 
-    scene.sh("ann", "agentcoord land --no-wait; land");
+    scene.sh(
+        "ann",
+        &format!("agentcoord land --no-wait --task {}; land", scene.id("two")),
+    );
 
     assert_eq!(scene.statuses(), ["completed", "completed"]);
 }
