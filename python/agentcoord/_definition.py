@@ -8,7 +8,7 @@ from inspect import Parameter
 from types import GenericAlias
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, Literal, Protocol, TypedDict, TypeVar, cast, overload
 
-from . import _json
+from . import _json, _native
 from ._bridge import parse
 from ._bridge.parse import Duration, Paths, Priority, Words
 from ._calling.builder import TaskBuilder, TaskHandle
@@ -106,6 +106,7 @@ class Definition(Generic[P, R, A]):
             raise TypeError(f"{self.name} sets a zone, but has no schedule; pass one")
         if schedule is not None and not self._parameters.are_optional():
             raise TypeError(f"{self.name} has a schedule, which passes no arguments; give its parameters defaults")
+        _native.check_tag(self.name)
         encode(NewTask(self.name, **defaults))
 
     def __repr__(self) -> str:

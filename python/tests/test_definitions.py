@@ -107,6 +107,7 @@ def unresolved(task, push: "Missing"):  # noqa: F821
         (lambda coord: define()(asynchronous).new(7), InvalidInput, "takes no payload"),
         (lambda coord: define(asynchronous), TypeError, "@define()"),
         (lambda coord: define(retries=3)(asynchronous), TypeError, "max_attempts"),
+        (lambda coord: define(name="bill ")(asynchronous), InvalidInput, "no leading or trailing spaces"),
         (lambda coord: define(timeout=0)(asynchronous), InvalidInput, "more than 0"),
         (lambda coord: define(cleanup_timeout=0)(asynchronous), InvalidInput, "cleanup_timeout must be more than 0"),
         (lambda coord: define(cleanup_attempts=0)(asynchronous), InvalidInput, "from 1 to 1000"),

@@ -70,6 +70,8 @@ mod _native {
     #[pymodule_export]
     use super::log::next_warning;
     #[pymodule_export]
+    use super::new_task::check_tag;
+    #[pymodule_export]
     use super::permit::Permit;
     #[pymodule_export]
     use super::schedule::{list_schedules, remove_schedule, start_schedule};

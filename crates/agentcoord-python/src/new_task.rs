@@ -8,6 +8,7 @@ use agentcoord::{Error, NewTask, Result};
 use pyo3::prelude::*;
 
 use crate::convert::{in_range, priority, seconds};
+use crate::error::raise;
 use crate::interpreter::from_list;
 
 /// A task as `python/agentcoord/_new_task.py` encodes it. Times are in seconds.
@@ -110,4 +111,11 @@ pub(crate) fn to_new_tasks(batch: Vec<TaskOptions>) -> Result<Vec<NewTask>> {
         CreateTasks::new(vec![without_paths]).validate()?;
     }
     Ok(tasks)
+}
+
+/// Raises `InvalidInput` unless a task can have this tag.
+#[pyfunction]
+pub(crate) fn check_tag(py: Python<'_>, tag: &str) -> PyResult<()> {
+    let request = CreateTasks::new(vec![NewTask::titled("Any task").tag(tag)]);
+    request.validate().map_err(|error| raise(py, error))
 }
