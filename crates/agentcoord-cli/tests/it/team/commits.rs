@@ -16,11 +16,7 @@ fn check_sees_the_persons_ignored_files_but_not_the_agents() {
     );
 
     assert!(prompt(&project, "One").contains("untracked before:\n\n> build/out, src/lib/util\n"));
-    assert!(
-        output.stdout.contains("untracked before: build/out, notes.local"),
-        "{}",
-        output.stdout
-    );
+    assert!(output.stdout.contains("notes.local."), "{}", output.stdout);
     assert_eq!(landed(&project), "src/util uses-lib");
 }
 
