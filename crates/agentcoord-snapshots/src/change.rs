@@ -86,7 +86,7 @@ pub struct FileChange {
     /// The commits that `before` and `replacement` were based on.
     pub(crate) head_before: Option<CommitId>,
     pub(crate) head_after: Option<CommitId>,
-    /// Whether it had no uncommitted changes, and went with a directory that had some. `head_before` has its content.
+    /// Whether it had no uncommitted changes, and was removed along with files that had some. `head_before` has its content.
     #[serde(default)]
     pub(crate) was_clean: bool,
     /// Whether it has been restored or dismissed.

@@ -179,14 +179,29 @@ impl Restore<'_> {
         let gone = change.files.iter().filter(|file| file.replacement.is_some());
         let gone: Vec<&FileChange> = gone.filter(|file| !file.path.under(self.root()).is_file()).collect();
         let head = gone.first().and_then(|file| file.head_after.as_ref());
+        let Some(head) = head.filter(|_| change.kind.is_loss()) else {
+            return Vec::new();
+        };
 
         // If git can't tell, the files come back under their old names.
-        let find = |head| Git::at(self.root()).renamed_since(head).ok();
-        let mut renames = head
-            .filter(|_| change.kind.is_loss())
-            .and_then(find)
-            .unwrap_or_default();
+        let git = Git::at(self.root());
+        let mut renames = git.renamed_since(head).unwrap_or_default();
         renames.retain(|[old, _]| gone.iter().any(|file| file.path == *old));
+
+        // Git doesn't see a plain `mv`, so an untracked file with exactly the same content counts too.
+        let untracked = git.command(["ls-files", "-z", "--others", "--exclude-standard"]);
+        for path in untracked.list_paths().unwrap_or_default() {
+            let size = path.under(self.root()).metadata().map_or(0, |found| found.len());
+            let is_same = |left: &Version| {
+                size > 0 && left.size == size && self.read(&path).is_ok_and(|(state, _)| state.version() == Some(left))
+            };
+            let mut sources = gone
+                .iter()
+                .filter(|file| file.replacement.as_ref().is_some_and(is_same));
+            if let (Some(source), None) = (sources.next(), sources.next()) {
+                renames.push([source.path.clone(), path.clone()]);
+            }
+        }
         renames
     }
 

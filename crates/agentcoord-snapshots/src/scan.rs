@@ -265,7 +265,7 @@ impl<'a> Scan<'a> {
         if matches!(listing.scope, Scope::Complete(_)) {
             let deleted = listing.files.iter().filter(|path| is_missing(path));
             self.inventory.deleted = deleted.take(MAX_CHECKOUT_FILES).cloned().collect();
-            self.record_removed_directories(root, &known);
+            self.record_clean_deletions(root, &known);
             self.inventory.deleted_from.clone_from(&self.head);
         }
 
@@ -292,16 +292,18 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// Records the clean files of each directory that a call has removed along with uncommitted work.
-    fn record_removed_directories(&mut self, root: &Path, known: &BTreeSet<RepoPath>) {
+    /// Records the clean files that a call has removed along with uncommitted work, by name or with their directory.
+    fn record_clean_deletions(&mut self, root: &Path, known: &BTreeSet<RepoPath>) {
         let departed: BTreeSet<&RepoPath> = self.departures.iter().map(|one| &one.entry.path).collect();
         let mut removed: BTreeSet<RepoPath> = departed.iter().flat_map(|path| path.parents()).collect();
         removed.retain(|dir| !dir.under(root).exists());
+        let may_be_renamed = self.arrivals.iter().any(|arrival| arrival.replaced.is_none());
 
         for path in self.inventory.deleted.difference(known) {
             let suspects = Suspects::find(self.calls, root, path);
             let is_inside = path.parents().any(|dir| removed.contains(&dir));
-            if is_inside && !departed.contains(path) && !suspects.calls.is_empty() {
+            let is_named = suspects.is_named && !departed.is_empty() && !may_be_renamed;
+            if (is_inside || is_named) && !departed.contains(path) && !suspects.calls.is_empty() {
                 let file = FileChange {
                     path: path.clone(),
                     before: State::Unsaved,

@@ -69,6 +69,30 @@ fn lost_work_follows_a_later_rename() {
 }
 
 #[test]
+fn lost_work_follows_a_rename_that_git_has_not_been_told_of() {
+    let scene = Scene::new();
+    scene.sh("echo 'fn parse() {}' >> a.rs");
+    scene.claude("one").run("git checkout a.rs");
+    scene.sh("mv a.rs z.rs; echo new > other.rs");
+
+    scene.restore_latest();
+    assert_eq!(
+        scene.sh("echo *.rs; cat z.rs"),
+        "b.rs other.rs z.rs\nold\nfn parse() {}\n"
+    );
+}
+
+#[test]
+fn committed_file_that_has_replaced_lost_work_gets_its_name_back() {
+    let scene = Scene::new();
+    scene.sh("echo 'fn parse() {}' >> a.rs");
+    scene.claude("one").run("mv b.rs a.rs");
+
+    scene.restore_latest();
+    assert_eq!(scene.sh("cat a.rs b.rs"), "old\nfn parse() {}\nold\n");
+}
+
+#[test]
 fn loss_leaves_alone_what_a_person_saved_during_the_call() {
     let scene = Scene::new();
     let agent = scene.claude("one");
