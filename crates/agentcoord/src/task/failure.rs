@@ -28,7 +28,6 @@ pub(crate) enum RetryPolicy {
     Fatal,
     PutBack,
     Snooze(Duration),
-    /// With the task's note, which can say more than a `Wait`.
     Wait(Box<Wait>),
 }
 

@@ -354,7 +354,7 @@ impl Worker {
     async fn run_traced(mut self, start: RawHandler) -> Result<WorkerSummary> {
         let callback = self.config.on_fate;
         self.config.on_fate = Box::new(move |task, fate| {
-            trace::report_fate(task, fate);
+            trace::report_fate(fate);
             callback(task, fate);
         });
 

@@ -15,11 +15,11 @@ pub(super) fn task_span(task: &Task) -> Span {
 }
 
 /// Reports what became of the task whose span is current.
-pub(super) fn report_fate(task: &Task, fate: &Fate) {
+pub(super) fn report_fate(fate: &Fate) {
     match fate {
         Fate::Completed => info!("task completed"),
         Fate::Released(delay) => info!(?delay, "task returned to the queue"),
-        Fate::Waiting(wait) => info!("task is {}", task.wait_note().unwrap_or_else(|| wait.to_string())),
+        Fate::Waiting(wait) => info!("task is {wait}"),
         Fate::Delegated => info!("task handed over to another session"),
         Fate::Retried(reason, within) => warn!(reason, ?within, "task failed, and will be retried"),
         Fate::Dead(reason) | Fate::Failed(reason) => warn!(reason, "task failed"),

@@ -340,8 +340,8 @@ impl<'a> IntoFuture for TaskApprovalBuilder<'a> {
             payload,
         } = self;
 
-        Box::pin(task.resolve(async move {
-            let call = task.open_in_rust(Method::Approval, &request.action_type)?;
+        let name = request.action_type.clone();
+        let ask = move |call: Call| async move {
             request.payload = payload.transpose().map_err(|error| call.fail_task(error))?;
 
             let outcome = call.watch(task.run_approval(&call, request, &[])).await?;
@@ -350,6 +350,7 @@ impl<'a> IntoFuture for TaskApprovalBuilder<'a> {
             }
             let source = FailureCause(Failure::fatal(&outcome).with_cause_ids(vec![outcome.id.clone()]));
             Err(WorkflowError::Denied { outcome, source })
-        }))
+        };
+        Box::pin(async move { task.call_in_rust(Method::Approval, &name, ask).await })
     }
 }

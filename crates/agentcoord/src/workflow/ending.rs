@@ -39,14 +39,6 @@ impl Task {
         self.run.get().is_some_and(|run| run.replay().is_handed_over)
     }
 
-    /// Describes the wait that has ended this run.
-    pub(crate) fn wait_note(&self) -> Option<String> {
-        match self.halt()?.policy() {
-            RetryPolicy::Wait(wait) => Some(wait.to_string()),
-            _ => None,
-        }
-    }
-
     /// Returns whether this run has been ended, so that the handler can run again without using an attempt.
     #[doc(hidden)]
     #[must_use]
@@ -124,7 +116,10 @@ impl Task {
 
         // Frameworks wrap and swallow errors, so a wait or a misuse counts whatever the handler has returned.
         let failure = match self.halt().map_or(returned, Err) {
-            Ok(result) => return self.conclude(Ok(result)).await,
+            Ok(result) => {
+                self.conclude_success().await;
+                return Ok(result);
+            }
             Err(failure) => failure,
         };
 
@@ -135,28 +130,19 @@ impl Task {
             let finished = run.wait_until(|replay| !replay.open.has_steps());
             drop(tokio::time::timeout(Duration::from_millis(limits::STEP_GRACE), finished).await);
         }
-        let outcome = self.conclude(Err(self.halt().unwrap_or(failure))).await;
+        let failure = self.conclude_failure(self.halt().unwrap_or(failure)).await;
         self.cache_steps();
-        outcome
+        Err(failure)
     }
 
-    /// Updates the call log just before the claim is released, and returns the outcome to record.
-    pub(crate) async fn conclude(&self, outcome: Outcome) -> Outcome {
-        match outcome {
-            Ok(result) => {
-                self.conclude_success().await;
-                Ok(result)
-            }
-            Err(failure) => Err(self.conclude_failure(failure).await),
-        }
-    }
-
+    /// Updates the call log just before the task is completed.
     pub(crate) async fn conclude_success(&self) {
         let Some(run) = self.run.get() else { return };
         run.replay().end_with_success();
         self.store_final_log().await;
     }
 
+    /// Updates the call log just before the claim is released, and returns the failure to record.
     #[boxed]
     pub(crate) async fn conclude_failure(&self, failure: Failure) -> Failure {
         // A run without any call only records where it failed, but its worker has to know whether any attempts are

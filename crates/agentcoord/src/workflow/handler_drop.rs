@@ -6,6 +6,8 @@ use agentcoord_core::{Error, boxed, limits};
 use tokio::time::timeout;
 
 use super::WorkflowError;
+use super::replay::Method;
+use super::run::Call;
 use crate::task::Task;
 
 impl Task {
@@ -26,13 +28,16 @@ impl Task {
         }
     }
 
-    /// Returns the outcome of a Rust call, which `call` opens and closes. Once the run has ended, an error is held back
-    /// for as long as a worker has the handler, so only a detached Tokio task lives to see it.
-    pub(super) async fn resolve<T>(
+    /// Opens a Rust call, and carries it out with `run`. Once the run has ended, an error is held back for as long as a
+    /// worker has the handler, so only a detached Tokio task lives to see it.
+    pub(super) async fn call_in_rust<T, F: Future<Output = Result<T, WorkflowError>>>(
         &self,
-        call: impl Future<Output = Result<T, WorkflowError>>,
+        method: Method,
+        name: &str,
+        run: impl FnOnce(Call) -> F,
     ) -> Result<T, WorkflowError> {
-        let error = match call.await {
+        let outcome = async { run(self.open_call(method, name, self.find_caller())?).await };
+        let error = match outcome.await {
             Ok(value) => return Ok(value),
             Err(error) => error,
         };
@@ -51,7 +56,8 @@ impl Task {
         self.must_drop_handler.send_replace(true);
         self.must_drop_handler.closed().await;
 
-        // If the handler's `JoinSet` has just aborted this task, that takes effect here.
+        // If the handler's `JoinSet` has just aborted this task, that takes effect here. It also keeps a loop that
+        // ignores errors from taking over its thread.
         tokio::task::yield_now().await;
     }
 }

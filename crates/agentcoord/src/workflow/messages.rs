@@ -220,10 +220,9 @@ impl<'a, T: DeserializeOwned + 'a> IntoFuture for ReceiveBuilder<'a, T> {
         let Self {
             task, name, timeout, ..
         } = self;
-        Box::pin(task.resolve(async move {
-            let call = task.open_in_rust(Method::Receive, &name)?;
+        let receive = move |call: Call| async move {
             let Some((json, _)) = call.watch(task.run_receive(&call, timeout)).await? else {
-                let failure = Failure::fatal(format!("no message arrived in time for `{name}`"));
+                let failure = Failure::fatal(format!("no message arrived in time for `{}`", call.name()));
                 let source = FailureCause(failure.with_cause_ids(vec![call.id().to_owned()]));
                 return Err(WorkflowError::NoMessage { source });
             };
@@ -233,6 +232,7 @@ impl<'a, T: DeserializeOwned + 'a> IntoFuture for ReceiveBuilder<'a, T> {
 
             let allowed = || format!("JSON that decodes as `{}`", std::any::type_name::<T>());
             Ok(message.map_err(|problem| Error::invalid("message", problem, allowed()))?)
-        }))
+        };
+        Box::pin(async move { task.call_in_rust(Method::Receive, &name, receive).await })
     }
 }

@@ -146,17 +146,11 @@ impl Task {
         &self,
         work: impl Future<Output = Result<T, WorkflowError>>,
     ) -> Result<T, WorkflowError> {
-        let outcome = tokio::select! {
+        tokio::select! {
             biased;
             () = self.client().lost() => Err(self.client().stale_session_error().into()),
             outcome = work => outcome,
-        };
-
-        // Once the claim is lost, every call can fail at once. The worker can only drop a handler that yields.
-        if matches!(outcome, Err(WorkflowError::Backend(_))) {
-            tokio::task::yield_now().await;
         }
-        outcome
     }
 
     /// Reads what earlier runs have saved, unless another call has.

@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use super::WorkflowError;
 use super::replay::Method;
 use super::results::allows_null;
+use super::run::Call;
 use super::step::ENCLOSING_SECTION;
 use crate::task::Task;
 
@@ -48,9 +49,7 @@ impl Task {
         T: Serialize + DeserializeOwned,
         E: From<WorkflowError>,
     {
-        let name = name.as_ref();
-        let section = pin!(async {
-            let call = self.open_in_rust(Method::Section, name)?;
+        let section = |call: Call| async move {
             let saved = call.run_cancellable(pin!(self.replay_in_rust(&call))).await?;
             if let Some(saved) = saved {
                 let json = saved.unwrap_or_else(|panic| resume_unwind(panic));
@@ -58,7 +57,7 @@ impl Task {
             }
 
             // If this part is dropped, the calls inside record that.
-            let running = ENCLOSING_SECTION.scope((self.token(), name.to_owned()), async { function().await });
+            let running = ENCLOSING_SECTION.scope((self.token(), call.name().to_owned()), async { function().await });
             let encoded = match running.await {
                 Ok(value) => json::encode("result", &value),
                 Err(error) => return Ok(Err(error)),
@@ -67,7 +66,7 @@ impl Task {
             let json = call.prepare_result(encoded, allows_null::<T>)?;
             call.run_cancellable(self.save_step(&call, json.clone())).await?;
             call.decode_result(&json).map(Ok)
-        });
-        self.resolve(section).await?
+        };
+        self.call_in_rust(Method::Section, name.as_ref(), section).await?
     }
 }

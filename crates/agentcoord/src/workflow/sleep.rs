@@ -32,12 +32,8 @@ impl Task {
     ///   stopped polling one of them, such as the pinned loser of a race, or a `buffered` step in the body of a loop.
     /// - `Backend` if the claim has been lost.
     pub async fn sleep(&self, name: impl AsRef<str>, duration: Duration) -> Result<(), WorkflowError> {
-        let name = name.as_ref();
-        self.resolve(async {
-            let call = self.open_in_rust(Method::Sleep, name)?;
-            call.watch(self.run_sleep(&call, duration)).await
-        })
-        .await
+        let sleep = |call: Call| async move { call.watch(self.run_sleep(&call, duration)).await };
+        self.call_in_rust(Method::Sleep, name.as_ref(), sleep).await
     }
 
     /// Carries out [`Task::sleep`].

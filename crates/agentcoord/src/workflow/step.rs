@@ -96,9 +96,7 @@ impl Task {
         T: Serialize + DeserializeOwned,
         E: Into<Failure>,
     {
-        let name = name.as_ref();
-        let step = pin!(async {
-            let call = self.open_in_rust(Method::Step, name)?;
+        let step = |call: Call| async move {
             let run = pin!(async {
                 if let Some(saved) = self.replay_in_rust(&call).await? {
                     return Ok(saved);
@@ -123,8 +121,8 @@ impl Task {
                 Ok(json) => call.decode_result(&json),
                 Err(panic) => resume_unwind(panic),
             }
-        });
-        self.resolve(step).await
+        };
+        self.call_in_rust(Method::Step, name.as_ref(), step).await
     }
 
     /// Returns the saved result or panic of this try of a step, if there is one.
@@ -307,10 +305,6 @@ impl Task {
     fn read_enclosing(&self, key: &'static LocalKey<(Token, String)>) -> Option<String> {
         let read = |(token, name): &(Token, String)| (*token == self.token()).then(|| name.clone());
         key.try_with(read).ok().flatten()
-    }
-
-    pub(super) fn open_in_rust(&self, method: Method, name: &str) -> Result<Call, WorkflowError> {
-        self.open_call(method, name, self.find_caller())
     }
 
     pub(super) fn find_caller(&self) -> Caller {

@@ -340,12 +340,12 @@ impl<'a, R: 'a> IntoFuture for SubtasksBuilder<'a, R> {
     type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        let task = self.task;
-        Box::pin(task.resolve(async move {
-            let call = task.open_in_rust(Method::Subtasks, &self.name)?;
-            let outcomes = call.watch(task.run_subtasks(&call, self.tasks, self.timeout)).await?;
+        let (task, name, tasks, timeout) = (self.task, self.name, self.tasks, self.timeout);
+        let fan_out = move |call: Call| async move {
+            let outcomes = call.watch(task.run_subtasks(&call, tasks, timeout)).await?;
             Ok(outcomes.into_iter().map(TaskOutcome::cast).collect())
-        }))
+        };
+        Box::pin(async move { task.call_in_rust(Method::Subtasks, &name, fan_out).await })
     }
 }
 

@@ -189,7 +189,6 @@ impl Call {
     }
 
     pub(in crate::workflow) fn record_fault(&self, fault: Fault, causes: &[String]) {
-        // The handler is about to get this failure. If the run has ended, its next call says so.
         self.record(Event::Failed { fault, causes });
     }
 
