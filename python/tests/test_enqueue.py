@@ -6,6 +6,9 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime, timezone
+from decimal import Decimal
+from typing import Any
+from uuid import UUID, uuid4
 
 import pytest
 from agentcoord import CoordinationClient, Task, TempWorkspace, aio, define
@@ -157,6 +160,64 @@ async def test_asyncio_handlers_enqueue_in_steps_too(home):
         handle = await start.aenqueue()
         await test.run()
         assert double.result(await test.coord.wait_task(await handle.aresult())) == 8
+
+
+@pytest.mark.parametrize("key", [None, "order/7"])
+def test_a_replay_does_not_enqueue_again(coord, key):
+    @define()
+    def check_out(task: Task):
+        bill.using(key=key).enqueue(7)
+        task.sleep("pause", 0.05)
+        bill.enqueue(8)
+
+    task_id = coord.create_task(check_out.new())
+    coord.work([check_out, bill], until_done=True)
+
+    task = coord.tasks.get(task_id)
+    assert task.status == "completed" if key else "enqueued bill outside a step" in task.error
+    assert len(coord.tasks.list()) == (3 if key else 2)
+
+
+def test_a_handler_cannot_wait_for_a_task_that_needs_its_slot(coord):
+    task_id = coord.create_task((wait := define(name="wait")(lambda task: bill.enqueue(7).result())).new())
+    assert coord.work([wait, bill], until_empty=True).completed == 1
+    assert "use `task.subtasks`" in coord.tasks.get(task_id).error
+
+
+def test_an_argument_arrives_as_it_was_or_is_refused(home):
+    @define()
+    def pay(
+        task, order, amount: Decimal = Decimal(0), extra: dict[str, Any] | None = None, note: str = "", **ids: UUID
+    ):
+        return repr([order, amount, extra, note, ids])
+
+    user = uuid4()
+    with WorkflowTest(pay) as test:
+        for arguments in [{"order": Decimal("1.10")}, {"order": user}, {"order": 7, "extra": {"at": datetime.now()}}]:
+            with pytest.raises(TypeError, match="annotate the parameter"):
+                pay.enqueue(**arguments)
+        handle = pay.enqueue((7, 8), Decimal("1.10"), {"a": 1}, user, user=user)
+        test.run()
+        assert handle.result() == repr([[7, 8], Decimal("1.10"), {"a": 1}, str(user), {"user": user}])
+
+
+def test_a_function_that_lacks_its_task_is_refused():
+    with pytest.raises(TypeError, match="would get its task as `order`"):
+
+        @define()
+        def refund(order: int, cents: int = 0): ...
+
+
+def test_a_decorator_that_hides_a_coroutine_only_fails_its_own_tasks(coord):
+    async def send(*arguments): ...
+
+    def hide(task, ended=None):
+        return send(task)
+
+    hidden = define(name="hidden", max_attempts=1, cleanup=hide, cleanup_attempts=1)(lambda task: hide(task))
+    coord.create_tasks([hidden.new(), bill.new(7)])
+    assert coord.work([hidden, bill], until_empty=True).completed == 1
+    assert ["returned a coroutine" in task.error for task in coord.tasks.list(status="dead")] == [True, True]
 
 
 def test_each_occurrence_of_a_schedule_runs_once_with_several_workers(coord):

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from .._awaiting import run
 from .._bridge import parse
 from .._calling.modules import both_define
+from .._calling.parameters import require_finished
 from .._definition import Definition
 from .._worker.asyncio_pool import Around, Handler, check_arguments, enter
 from ..errors import Fatal, InvalidInput
@@ -119,10 +120,10 @@ async def _call(definition: Definition[Any, Any], task: Task, tag: str) -> objec
         raise Fatal(f"{error}; make the type accept it and retry the task, or create a new one") from None
 
     if tag == definition.name or definition._call_cleanup is None:
-        return await definition.function(task, *payload, **arguments)
+        return require_finished(tag, await definition.function(task, *payload, **arguments))
 
     ended = await run(task._task.ended_task())
     if ended is None:
         raise Fatal("it has a cleanup's tag, but no task's ending has created it")
-    await definition._call_cleanup([task, *payload], arguments, ended)
+    require_finished(tag, await definition._call_cleanup([task, *payload], arguments, ended))
     return None

@@ -8,9 +8,12 @@ from typing import Any, Generic, ParamSpec, TypeVar, cast
 
 from .. import _native
 from .._bridge import parse
+from .._bridge.current_task import find_running_task
 from .._bridge.parse import Timeout
 from .._new_task import NewTask, encode, require_same_classes
+from .._workflow.steps import record_enqueued
 from .._workflow.telemetry import report_sending
+from ..errors import Fatal
 from ..records import TaskOutcome
 from .parameters import Parameters
 from .sessions import Request, find_lent_session, send, send_async, test_sessions
@@ -34,7 +37,7 @@ class TaskHandle(str, Generic[R]):
         """Waits for the task, and returns its result as the type that the handler declares.
 
         Raises `TaskFailed` if it doesn't complete, or `TimeoutError` after `timeout`. In a `WorkflowTest`, it doesn't
-        wait, so call the test's `run` first.
+        wait, so call the test's `run` first. A handler that would wait gets `Fatal`, and has to use `subtasks` instead.
         """
         return self._read_result(send(self._session, self._wait(timeout))[0])
 
@@ -43,7 +46,11 @@ class TaskHandle(str, Generic[R]):
         return self._read_result((await send_async(self._session, self._wait(timeout)))[0])
 
     def _wait(self, timeout: Timeout) -> Request[list[TaskOutcome]]:
-        seconds = 0 if self._session in test_sessions else parse.timeout("timeout", timeout)
+        seconds = parse.timeout("timeout", timeout)
+        if seconds != 0 and find_running_task() is not None:
+            raise Fatal(f"waiting for task {self.id} would hold a slot that it may need; use `task.subtasks` instead")
+        if self._session in test_sessions:
+            seconds = 0
         return lambda session: session.wait_tasks([self.id], timeout=seconds, any=False)
 
     def __reduce__(self) -> tuple[type[str], tuple[str]]:
@@ -65,7 +72,7 @@ class TaskBuilder(Generic[A, R]):
     def enqueue(self, /, *args: A.args, **kwargs: A.kwargs) -> TaskHandle[R]:
         """Like `Definition.enqueue`."""
         with report_sending("create task") as trace_context:
-            tasks = [encode(self.new(*args, **kwargs), trace_context)]
+            tasks = self._encode(args, kwargs, trace_context)
             ids, stored = send(find_lent_session(), lambda session: session.create_tasks(tasks))
         require_same_classes(tasks, ids, stored)
         return self._make_task_handle(ids[0])
@@ -73,10 +80,17 @@ class TaskBuilder(Generic[A, R]):
     async def aenqueue(self, /, *args: A.args, **kwargs: A.kwargs) -> TaskHandle[R]:
         """Like `Definition.aenqueue`."""
         with report_sending("create task") as trace_context:
-            tasks = [encode(self.new(*args, **kwargs), trace_context)]
+            tasks = self._encode(args, kwargs, trace_context)
             ids, stored = await send_async(find_lent_session(), lambda session: session.create_tasks(tasks))
         require_same_classes(tasks, ids, stored)
         return self._make_task_handle(ids[0])
+
+    def _encode(self, args: Any, kwargs: Any, trace_context: str | None) -> list[dict[str, object]]:
+        new = self.new(*args, **kwargs)
+        self._parameters.require_declared(new.payload, new._arguments or {})
+        if new.key is None and (task := find_running_task()):
+            record_enqueued(task, self._fields["_definition"])
+        return [encode(new, trace_context)]
 
     def _make_task_handle(self, task_id: str) -> TaskHandle[R]:
         handle = cast("TaskHandle[R]", TaskHandle(task_id))

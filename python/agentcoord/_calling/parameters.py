@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import functools
+import json
 from collections.abc import Callable
-from inspect import Parameter, Signature
+from inspect import Parameter, Signature, iscoroutine
 from typing import Any
 
 from .. import _json
 from .._typed.annotations import evaluate_annotation, read_signature
-from .._typed.plain import has_plain_type, is_plain_type
+from .._typed.plain import has_plain_type, is_plain_type, is_vague_type
 from ..errors import InvalidInput
 
 
@@ -28,6 +29,8 @@ class Parameters:
             each.kind is each.POSITIONAL_ONLY and each.default is each.empty for each in positional[2:]
         ):
             raise TypeError(f"{name} must take a task, and any parameters after its payload must accept keywords")
+        if positional[0].annotation in (int, str, "int", "str"):
+            raise TypeError(f"{name} would get its task as `{positional[0].name}`; put `task: Task` before it")
 
         self.first = positional[1] if len(positional) > 1 else None
         further = [each for each in declared if each not in positional[:2]]
@@ -60,6 +63,17 @@ class Parameters:
 
         self.read_arguments(_json.encode("arguments", arguments or None))
         return {"payload": payload, "_stores_none": stores_none, "_arguments": arguments or None}
+
+    def require_declared(self, payload: object, arguments: dict[str, object]) -> None:
+        """Refuses a value that would arrive as another type, such as a `Decimal` as a float, unless one is declared."""
+        for name, value in ({self.first.name: payload, **arguments} if self.first else arguments).items():
+            try:
+                json.dumps(value)
+            except TypeError as error:
+                cls = self._resolve_type(self._find_parameter(name))
+                if is_plain_type(cls) and is_vague_type(cls):
+                    message = f"`{name}` wouldn't reach {self._name} as it is: {error}"
+                    raise TypeError(f"{message}; annotate the parameter with its full type, or pass JSON") from None
 
     def are_optional(self) -> bool:
         return all(each.default is not each.empty for each in filter(None, [self.first, *self.named.values()]))
@@ -98,8 +112,7 @@ class Parameters:
 
         arguments = {}
         for name, member in _json.split_members(text).items():
-            parameter = self._rest.name if self._rest and name not in self.named else name
-            arguments[name] = self.read(parameter, f"the argument `{name}` of {self._name}", member)
+            arguments[name] = self.read(self._find_parameter(name), f"the argument `{name}` of {self._name}", member)
         return arguments
 
     def read(self, parameter: str, subject: str, text: str | None) -> Any:
@@ -124,6 +137,9 @@ class Parameters:
                 from .._typed.decoding import check_type
 
                 check_type(cls)
+
+    def _find_parameter(self, argument: str) -> str:
+        return self._rest.name if self._rest and argument not in self.signature.parameters else argument
 
     def _resolve_type(self, name: str) -> object:
         """Evaluates an annotation when it's first needed, since its class may be defined after the function."""
@@ -164,6 +180,14 @@ class Cleanup:
             return function(*leading, ended)
         shared = {name: arguments.get(name, default) for name, default in self._defaults.items()}
         return function(*leading, **shared, **{self._outcome: ended})
+
+
+def require_finished(name: str, result: object) -> object:
+    """Fails the attempt if a decorator has hidden an asyncio handler. The worker's other definitions are fine."""
+    if iscoroutine(result):
+        result.close()
+        raise TypeError(f"{name} has returned a coroutine; make its decorators `async def`, and have them await it")
+    return result
 
 
 def _list_filled_in(function: Callable[..., Any]) -> set[str]:

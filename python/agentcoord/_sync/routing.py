@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from .._waiting import run
 from .._bridge import parse
 from .._calling.modules import both_define
+from .._calling.parameters import require_finished
 from .._definition import Definition
 from .._worker.thread_pool import Around, Handler, check_arguments, enter
 from ..errors import Fatal, InvalidInput
@@ -120,10 +121,10 @@ def _call(definition: Definition[Any, Any], task: Task, tag: str) -> object:
         raise Fatal(f"{error}; make the type accept it and retry the task, or create a new one") from None
 
     if tag == definition.name or definition._call_cleanup is None:
-        return definition.function(task, *payload, **arguments)
+        return require_finished(tag, definition.function(task, *payload, **arguments))
 
     ended = run(task._task.ended_task())
     if ended is None:
         raise Fatal("it has a cleanup's tag, but no task's ending has created it")
-    definition._call_cleanup([task, *payload], arguments, ended)
+    require_finished(tag, definition._call_cleanup([task, *payload], arguments, ended))
     return None

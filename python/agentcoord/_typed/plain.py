@@ -18,6 +18,12 @@ def is_plain_type(cls: object) -> bool:
     return cls is Any or cls is object or (isinstance(cls, type) and cls in SCALARS)
 
 
+def is_vague_type(cls: object) -> bool:
+    """Returns whether a plain type leaves some part of a value undeclared, as `dict` does."""
+    arguments = get_args(cls)
+    return any(map(is_vague_type, arguments)) if arguments else cls not in SCALARS
+
+
 def has_plain_type(value: Any, cls: object) -> bool:
     """Returns whether decoded JSON has such a type."""
     origin, arguments = get_origin(cls) or cls, get_args(cls) or (Any,)

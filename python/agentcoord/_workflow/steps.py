@@ -8,6 +8,7 @@ from collections.abc import Generator
 from contextlib import closing, contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING
+from weakref import WeakKeyDictionary
 
 from .. import _native
 from .._bridge import parse
@@ -54,6 +55,13 @@ _step = _Enclosing("step")
 _section = _Enclosing("section")
 # A new asyncio task doesn't know which exception its creator is handling.
 _handled: ContextVar[BaseException | None] = ContextVar("agentcoord handled error", default=None)
+_enqueued: WeakKeyDictionary[_native.Task, str] = WeakKeyDictionary()
+
+
+def record_enqueued(task: _native.Task, definition: str) -> None:
+    """Remembers a task that a replay would create again. That's only a mistake if a step or a wait follows."""
+    if _step.get(task) is None and _section.get(task) is None:
+        _enqueued[task] = definition
 
 
 @contextmanager
@@ -76,6 +84,11 @@ def _begin_call(task: _native.Task, kind: str, name: str, fingerprint: Fingerpri
     name = parse.text("name", name)
     record_used(task, name)
     require_awaited(task)
+    if _enqueued and (definition := _enqueued.get(task)):
+        task.halt_fatally(
+            f"the handler has enqueued {definition} outside a step, and would do so again when it resumes at `{name}`; "
+            "enqueue it in a step, or give it a key"
+        )
 
     step = _native.Step(task, kind, name, _step.get(task), _section.get(task), fingerprint)
     for handled in (sys.exc_info()[1], _handled.get()):
