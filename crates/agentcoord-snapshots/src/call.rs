@@ -86,9 +86,9 @@ pub(crate) struct OpenCall {
     pub(crate) key: Option<String>,
     /// In milliseconds, on the file system's clock.
     pub(crate) started_at: u64,
-    /// Whether its tool has returned and left it in the background. It then only accounts for the files that it names
-    /// or discards.
-    pub(crate) is_detached: bool,
+    /// Whether its tool has returned and left it in the background.
+    #[serde(rename = "is_detached")]
+    pub(crate) is_in_background: bool,
     /// Whether its turn has ended. It may never have run, so it isn't taken for the author of anything.
     #[serde(default)]
     pub(crate) is_abandoned: bool,
@@ -105,7 +105,7 @@ impl OpenCall {
             key: Some(format!("{} {} {}", call.agent.conversation, call.id, now_millis())),
             call,
             started_at,
-            is_detached: false,
+            is_in_background: false,
             is_abandoned: false,
             copies: Vec::new(),
             losses: Vec::new(),
@@ -116,8 +116,13 @@ impl OpenCall {
         file_clock_now().saturating_sub(self.started_at) > MAX_CALL_TIME_MS
     }
 
+    /// Whether its agent has stopped waiting for it. It then only accounts for the files that it names or discards.
+    pub(crate) fn is_detached(&self) -> bool {
+        self.is_in_background || self.is_abandoned
+    }
+
     pub(crate) fn may_write_anything(&self) -> bool {
-        !self.call.is_edit && !self.is_detached
+        !self.call.is_edit && !self.is_detached()
     }
 
     pub(crate) fn discards(&self, root: &Path, path: &RepoPath) -> bool {
@@ -138,8 +143,10 @@ pub(crate) struct Suspects<'a> {
     pub(crate) is_named: bool,
     /// Whether a git command was predicted to discard the file's changes.
     pub(crate) is_discarded: bool,
-    /// Whether they're edits of particular lines, which an agent has chosen to change.
+    /// Whether they name this very file, and change it in place instead of replacing it.
     pub(crate) is_edited: bool,
+    /// Whether a command was running in the background of its checkout, which is too little to blame it.
+    pub(crate) has_background_work: bool,
 }
 
 impl<'a> Suspects<'a> {
@@ -148,13 +155,16 @@ impl<'a> Suspects<'a> {
             calls,
             |open| {
                 open.find_target(root).is_some_and(|target| target.names(path))
-                    || (open.is_detached && open.discards(root, path))
+                    || (open.is_detached() && open.discards(root, path))
             },
             |open| open.find_target(root).is_some(),
         );
         let mut targets = suspects.calls.iter().filter_map(|open| open.find_target(root));
-        let is_destroyed = targets.any(|target| target.destroys(path));
-        suspects.is_edited = suspects.is_named && !suspects.include_command() && !is_destroyed;
+        let edits_it = |target: &Target| target.named.contains(path) && !target.destroys(path);
+        suspects.is_edited = suspects.is_named && targets.all(edits_it);
+        suspects.has_background_work = calls
+            .iter()
+            .any(|open| open.is_in_background && open.find_target(root).is_some());
         suspects.is_discarded = suspects.calls.iter().any(|open| open.discards(root, path));
         suspects
     }

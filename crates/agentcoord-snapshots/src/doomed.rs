@@ -199,15 +199,10 @@ impl Doomed<'_> {
 
             if !found.is_dir() {
                 files.push(path);
-            } else if has_dot_git(&full_path) || path.file_name() == ".git" {
+            } else if has_dot_git(&full_path) {
                 let is_meant = self.target.destroyed.contains(&path)
                     || (self.target.destroys(&path) && self.nature_of(&path) == Nature::Work);
-                let root = if path.file_name() == ".git" {
-                    path.parent()
-                } else {
-                    Some(path)
-                };
-                repositories.extend(root.filter(|_| is_meant));
+                repositories.extend(is_meant.then_some(path));
             } else if self.nature_of(&path) != Nature::Disposable {
                 // A command can't remove what's in a directory that can't be read.
                 let entries = full_path.read_dir().into_iter().flatten().flatten();

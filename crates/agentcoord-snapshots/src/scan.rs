@@ -212,7 +212,7 @@ impl<'a> Scan<'a> {
         // Until a command reports back, it may be waiting for permission while a person goes on editing.
         let has_run = self
             .finished
-            .is_some_and(|open| !open.is_detached && open.discards(root, path));
+            .is_some_and(|open| !open.is_detached() && open.discards(root, path));
         suspects.is_discarded &= has_run || is_clean || state == State::Missing;
         if self.is_being_written(&suspects, &state) {
             return false;

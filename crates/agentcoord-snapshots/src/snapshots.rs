@@ -115,11 +115,11 @@ impl Snapshots {
                 continue;
             }
 
-            if open.call.is_edit || (open.is_detached && open.has_expired()) {
+            if open.call.is_edit || (open.is_in_background && open.has_expired()) {
                 self.forget_call(&open.call)?;
             } else {
-                let is_running = open.is_detached && may_have_background_work;
-                (open.is_detached, open.is_abandoned) = (true, true);
+                let is_running = open.is_in_background && may_have_background_work;
+                open.is_abandoned = true;
                 losses.extend(self.catch_up(open, is_running, agent.name.is_some())?.0);
             }
         }
@@ -168,7 +168,7 @@ impl Snapshots {
         }
 
         if is_running {
-            open.is_detached = true;
+            open.is_in_background = true;
             store.write_call(&open)?;
         } else {
             remove(&path)?;

@@ -131,7 +131,8 @@ impl Judge<'_> {
             .arrivals
             .iter()
             .any(|other| other.version.has_same_content(&entry.version));
-        let is_edited = suspects.is_edited && !departure.is_gone();
+        // An editing tool only changes the lines that an agent has chosen.
+        let is_edited = suspects.is_edited && !suspects.include_command() && !departure.is_gone();
         if (is_moved && entry.version.size > 0) || is_edited || is_temporary(&entry.path) {
             return Some(Verdict::Harmless);
         }
@@ -147,8 +148,11 @@ impl Judge<'_> {
             return (!matters).then_some(Verdict::Superseded);
         }
 
-        // A command may put an older version back, and so drop a few new lines from a long file.
-        let may_be_reverted = matters && suspects.include_command() && has_lost_words(&before, &after);
+        // A command may put an older version back, and so drop a few new lines from a long file. A substitution drops none.
+        let count_lines = |text: &[u8]| text.split(|byte| *byte == b'\n').count();
+        let is_substitution = suspects.is_edited && count_lines(&before) == count_lines(&after);
+        let may_be_reverted =
+            matters && suspects.include_command() && !is_substitution && has_lost_words(&before, &after);
         (!may_be_reverted).then_some(Verdict::Harmless)
     }
 
@@ -323,7 +327,7 @@ fn is_worth_reporting(steps: &[Step], departure: &Departure<'_>) -> bool {
     // This is probably a person's doing. They may rewrite or revert their own changes, and clean up after builds.
     if suspects.calls.is_empty() {
         return origins.any(|origin| match origin {
-            Origin::Unknown => departure.after == State::Missing,
+            Origin::Unknown => departure.after == State::Missing || suspects.has_background_work,
             Origin::Edit(_) | Origin::Command(_) => true,
             Origin::SideEffect(_) => false,
         });

@@ -177,8 +177,14 @@ pub(super) fn add_removed(names: &[&str], scope: &Scope<'_>, effects: &mut Effec
                 effects.files.extend(checkout_roots(git_dir));
             }
         }
-        effects.files.push(path.clone());
-        removed.push(path);
+        // Without its `.git`, a repository has lost its commits.
+        removed.push(
+            find_ruined_git_dir(&path)
+                .and_then(Path::parent)
+                .unwrap_or(&path)
+                .to_owned(),
+        );
+        effects.files.push(path);
     }
     removed
 }

@@ -101,12 +101,7 @@ fn commands_are_only_sent_with_details_and_prompts_never() {
 
     let detailed = Ntfy::start("127.0.0.1:0");
     let _detailed = terminal.start(&["notify", "--server", &detailed.url(), "--details"]);
-    assert!(
-        !detailed
-            .message("has finished its turn")
-            .to_string()
-            .contains("SECRET-1")
-    );
+    assert!(!detailed.message("its turn is over").to_string().contains("SECRET-1"));
     for secret in ["SECRET-2", "SECRET-3"] {
         detailed.message(secret);
     }

@@ -28,8 +28,8 @@ fn ignored_file_comes_back_from_the_printed_command() {
         "rm .env",
         "git clean -fdx -e .claude",
         "git clean -fX",
-        "Write",
         "apply_patch",
+        "Write",
     ] {
         scene.sh("echo KEY=first-secret > .env");
         let response = match way {

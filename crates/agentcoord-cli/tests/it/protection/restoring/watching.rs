@@ -43,7 +43,7 @@ fn denied_command_is_not_blamed_for_what_a_person_does() {
 
     scene.sh("echo KEY=2 > .env");
     assert_eq!(scene.list_losses(), [] as [Value; 0]);
-    assert!(shown(&agent.run("git restore .")).contains("a.rs was erased"));
+    assert!(shown(&agent.run("git restore a.rs")).contains("a.rs was erased"));
 }
 
 #[test]
@@ -65,6 +65,31 @@ fn command_that_is_moved_to_the_background_is_still_watched() {
     agent.answer(json!({"hook_event_name": "Stop", "cwd": PLACE, "background_tasks": [{"id": "b1"}]}));
     scene.sh("git restore a.rs");
     assert!(shown(&agent.fire("UserPromptSubmit")).contains("a.rs was erased"));
+}
+
+#[test]
+fn work_that_vanishes_beside_a_background_command_is_listed_without_an_alarm() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    scene.sh(WORK);
+
+    agent.run("true; sh -c true &");
+    scene.sh("echo generated > a.rs");
+    assert_eq!(shown(&agent.run("uniq a.rs")), "");
+    assert_eq!(scene.list_losses()[0]["files"], json!(["a.rs"]));
+}
+
+#[test]
+fn substitution_raises_no_alarm_unless_it_drops_lines() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    scene.sh("seq -f 'let v%g = 0;' 40 > a.rs; git commit -qam More; echo 'x = foo + foo' >> a.rs");
+
+    assert_eq!(
+        agent.run("perl -pi -e 's/foo/total/g; s/^x /result /' a.rs"),
+        Value::Null
+    );
+    assert!(shown(&agent.run("perl -ni -e 'print unless /total/' a.rs")).contains("a.rs was erased"));
 }
 
 #[test]
