@@ -87,14 +87,16 @@ fn is_installed_in(dependency: &IgnoredEntry, manifest: &RepoPath) -> bool {
 /// Reduces a manifest to what determines the packages, so that a change to a script or a linter's settings is no change.
 fn extract_dependencies(manifest: &RepoPath, content: &[u8]) -> Vec<Value> {
     let text = String::from_utf8_lossy(content);
+    // A checkout may have other line endings than git.
+    let list_lines = || text.lines().map(Value::from).collect::<Vec<_>>();
     let parsed = match manifest.file_name().as_str() {
         "package.json" | "composer.json" => serde_json::from_str(&text).ok(),
         "pyproject.toml" => toml::from_str(&text).ok(),
+        "package-lock.json" | "uv.lock" => return list_locked_packages(&text).unwrap_or_else(list_lines),
         // These are programs, or have a lockfile that changes with them.
         "setup.py" | "Gemfile" | "Podfile" | "pnpm-workspace.yaml" => None,
         name if name.ends_with(".gemspec") => None,
-        // A checkout may have other line endings than git.
-        _ => return text.lines().map(Value::from).collect(),
+        _ => return list_lines(),
     };
 
     let mut lists = Vec::new();
@@ -110,6 +112,24 @@ fn extract_dependencies(manifest: &RepoPath, content: &[u8]) -> Vec<Value> {
         }
     }
     lists
+}
+
+/// Lists the packages in a lockfile of npm or uv, apart from the project's own, whose versions change with each release.
+fn list_locked_packages(text: &str) -> Option<Vec<Value>> {
+    if let Ok(lock) = serde_json::from_str::<Value>(text) {
+        let mut packages = lock["packages"].as_object()?.clone();
+        packages.retain(|path, _| path.contains("node_modules/"));
+        return Some(vec![Value::Object(packages)]);
+    }
+
+    let lock: Value = toml::from_str(text).ok()?;
+    let mut packages = lock["package"].as_array()?.clone();
+    for package in &mut packages {
+        if package["source"]["editable"].is_string() || package["source"]["virtual"].is_string() {
+            package["version"] = Value::Null;
+        }
+    }
+    Some(packages)
 }
 
 fn is_installed_since(dir: &Path, time: SystemTime) -> bool {
@@ -204,5 +224,21 @@ mod tests {
         assert_eq!(extract("pyproject.toml", &project("mypy", "'attrs'")), old);
         assert_ne!(extract("pyproject.toml", &project("ruff", "")), old);
         assert!(extract("package.json", r#"{"version": "2", "scripts": {"dependencies": "x"}}"#).is_empty());
+    }
+
+    #[test]
+    fn a_projects_own_version_does_not_count_in_a_lockfile() {
+        let npm = r#"{"version": "OWN", "packages": {"": {"version": "OWN"}, "node_modules/a": {"version": "OTHER"}}}"#;
+        let uv = "[[package]]\nname = 'shop'\nversion = 'OWN'\nsource = { editable = '.' }\n\
+                  [[package]]\nname = 'a'\nversion = 'OTHER'";
+
+        for (path, text) in [("package-lock.json", npm), ("uv.lock", uv)] {
+            let extract = |changed: &str| {
+                let text = text.replace(changed, "2");
+                extract_dependencies(&RepoPath::new(path), text.as_bytes())
+            };
+            assert_eq!(extract("OWN"), extract("nothing"), "{path}");
+            assert_ne!(extract("OTHER"), extract("nothing"), "{path}");
+        }
     }
 }
