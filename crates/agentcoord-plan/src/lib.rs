@@ -28,6 +28,7 @@ mod item;
 mod matching;
 mod obstacle;
 mod order;
+mod origin;
 mod progress;
 mod report;
 mod reporter;

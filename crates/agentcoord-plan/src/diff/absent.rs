@@ -1,11 +1,14 @@
 //! Gives an item to each task that a plan has lost, or names without containing it, so that the schedule covers those.
 
+use std::collections::BTreeSet;
+
 use agentcoord::backend::Store;
 use agentcoord::core::table::Keyed;
-use agentcoord::core::task::{Task, TaskFilter};
+use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 
 use crate::item::{Item, ItemState};
-use crate::matching::{ImportedTask, Matches, Turnover};
+use crate::matching::{ImportedTask, Matches, Turnover, derive_task_id};
+use crate::origin::list_origins;
 use crate::title::TaskLabel;
 
 /// Appends those items, and resolves the unknown labels that they have. Returns the task of every item.
@@ -62,6 +65,34 @@ pub(super) async fn add_absent_items(
         }
     }
     Ok(tasks)
+}
+
+/// Appends an item for each queued task whose ID has left a tracker's file. Only a `plan_key` that's a path finds any,
+/// since a list from stdin may be the result of a search.
+pub(super) async fn add_deleted_entries(
+    store: &Store,
+    plan_key: &str,
+    items: &mut Vec<Item>,
+    tasks: &mut Vec<Option<ImportedTask>>,
+) -> agentcoord::Result<()> {
+    let known: BTreeSet<String> = tasks.iter().flatten().map(|task| task.record.key.clone()).collect();
+    let prefix = format!("{plan_key}: ");
+    let queued = vec![TaskStatus::Blocked, TaskStatus::Scheduled, TaskStatus::Pending];
+
+    for (Task { key, record, .. }, origin) in list_origins(store, queued).await? {
+        if let Some(id) = origin.strip_prefix(&prefix).and_then(|rest| rest.split(", ").next())
+            && derive_task_id(plan_key, id) == record.id
+            && !known.contains(&key)
+        {
+            items.push(Item {
+                id: Some(id.to_owned()),
+                state: ItemState::Deleted,
+                ..Item::titled(&record.title)
+            });
+            tasks.push(Some(Keyed { key, record }.into()));
+        }
+    }
+    Ok(())
 }
 
 async fn find_newest_task(store: &Store, label: &TaskLabel) -> agentcoord::Result<Option<Task>> {

@@ -16,4 +16,4 @@ mod schedule;
 pub use self::changes::Diff;
 pub use self::issues::Issues;
 pub use self::plan::Plan;
-pub(crate) use self::plan::{ORIGIN_PREFIX, describe_excerpt, desired_task};
+pub(crate) use self::plan::{describe_excerpt, desired_task};

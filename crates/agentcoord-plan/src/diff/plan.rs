@@ -6,7 +6,7 @@
 use agentcoord::backend::Store;
 use agentcoord::core::task::NewTask;
 
-use super::absent::add_absent_items;
+use super::absent::{add_absent_items, add_deleted_entries};
 use super::builder::DiffBuilder;
 use super::changes::{Diff, Edit};
 use super::queue::{Slot, load_slots};
@@ -16,13 +16,11 @@ use crate::formats::backlog;
 use crate::item::{Item, ItemState, UnknownLabel, Wording};
 use crate::matching::{ImportedTask, find_imported_tasks};
 use crate::order::sort_topologically;
+use crate::origin::ORIGIN_PREFIX;
 use crate::progress::Progress;
 use crate::reporter::Reporter;
 use crate::touches::find_touched_paths;
 use crate::warning::{Mismatch, SkipReason, Warning, excerpt};
-
-/// Starts the last line of a task's description, which says where its item is.
-pub(crate) const ORIGIN_PREFIX: &str = "From ";
 
 /// Tasks that a person or another tool maintains in a file.
 #[derive(Debug)]
@@ -106,7 +104,11 @@ impl Plan {
         for (item, task) in self.items.iter().zip(&mut matches.by_item) {
             task.take_if(|task| self.ignores_pruned && task.is_pruned && item.is_open());
         }
-        let by_item = add_absent_items(store, &mut self.items, matches).await?;
+        let may_be_tracker = self.is_structured() || self.items.is_empty();
+        let mut by_item = add_absent_items(store, &mut self.items, matches).await?;
+        if may_be_tracker {
+            add_deleted_entries(store, &self.key, &mut self.items, &mut by_item).await?;
+        }
         if self.may_share_ids {
             self.ensure_same_titles(&by_item)?;
         }

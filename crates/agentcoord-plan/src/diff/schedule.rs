@@ -124,6 +124,8 @@ impl Scheduler<'_> {
 
             let decision = match item.state {
                 ItemState::Done if is_queued || is_awaited => Decision::Complete,
+                // An id only ever has one task, so completing that would lose the item if it came back.
+                ItemState::Deleted if item.id.is_some() => Decision::Suspend(None),
                 // Its parent or the next phase can go ahead without it, but only a completed task releases them.
                 ItemState::Cancelled | ItemState::Deleted if is_awaited && !needed.contains(&index) => {
                     Decision::Complete

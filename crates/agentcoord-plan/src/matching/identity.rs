@@ -43,7 +43,7 @@ fn short_hash(text: &str) -> String {
 }
 
 /// Derives the task id for an item that has its own id.
-pub(super) fn derive_task_id(plan_key: &str, item_id: &str) -> Id {
+pub(crate) fn derive_task_id(plan_key: &str, item_id: &str) -> Id {
     let hash = sha256(format!("import/{plan_key}/{item_id}").as_bytes());
     // Any 32 hex digits are a valid id.
     hash[..32].parse().unwrap_or_default()

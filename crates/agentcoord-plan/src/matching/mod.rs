@@ -13,7 +13,7 @@ mod matcher;
 mod turnover;
 
 pub(crate) use self::certainty::{Certainty, MatchRater};
-pub(crate) use self::identity::derive_checkpoint_id;
+pub(crate) use self::identity::{derive_checkpoint_id, derive_task_id};
 pub(crate) use self::imported_task::ImportedTask;
 pub(crate) use self::lookup::find_imported_tasks;
 pub(crate) use self::matcher::Matches;

@@ -20,6 +20,27 @@ async fn a_deleted_item_cannot_be_claimed_until_it_is_back() {
 }
 
 #[tokio::test]
+async fn an_entry_that_has_left_a_trackers_file_cannot_be_claimed_until_it_is_back() {
+    let workspace = Workspace::new().await;
+    let short = r#"{"tasks": [{"id": 1, "title": "Read"}, {"id": 2, "title": "Ship", "subtasks": []}]}"#;
+    let full = short.replace("[]", r#"[{"id": 1, "title": "Back up"}]"#);
+    workspace.import(&full).await;
+
+    assert_eq!(workspace.import(short).await, [0, 0, 1, 2]);
+    assert_eq!(workspace.claimable().await, ["Read"]);
+    workspace.import("").await;
+    assert_eq!(workspace.claimable().await, [""; 0]);
+    workspace.import(&full).await;
+    assert_eq!(workspace.claimable().await, ["Read", "Back up"]);
+
+    // Neither another file nor a search says anything about the entries that it lacks.
+    for (path, text) in [(Some("other"), short), (None, full.as_str()), (None, short)] {
+        let report = workspace.import_from(path, text).await.expect("an import");
+        assert_eq!(report.closed, 0);
+    }
+}
+
+#[tokio::test]
 async fn rewording_moving_and_other_imports_cancel_nothing() {
     let workspace = Workspace::new().await;
     workspace.import("# A\n- [ ] Add a reader\n- [ ] Buy milk").await;

@@ -29,7 +29,7 @@ divided into phases, waves or steps, the task also waits for the tasks in earlie
 the dependencies of an existing task, so check them with --dry-run first.
 
 After changing a plan, import it again. New items become tasks. If you edited an item, its task is updated, and if you \
-checked it off, its task is closed. If you deleted a Markdown item, its task is cancelled until the item is back. Tasks \
+checked it off, its task is closed. If you deleted it from the file, its task is cancelled until it's back. Tasks \
 that an agent has started are left alone. AgentCoord uses a plan's path to match it with earlier imports. A plan read \
 from stdin has no path, so it only matches an earlier import if the text is identical or its items have IDs.
 
