@@ -33,9 +33,9 @@ pub(crate) struct Step {
     /// What it did to the file's entry in the index, if that's all it changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) staging: Option<Staging>,
-    /// Whether it was made between two turns of the agent that had last changed the file.
+    /// Whether it was made between two turns of the agent that had last changed the file, or before an agent moved it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) is_between_turns: bool,
+    pub(crate) is_inherited: bool,
 }
 
 /// A change that's only in the index.
@@ -88,7 +88,7 @@ impl Step {
             author: author.cloned(),
             state,
             staging: None,
-            is_between_turns: false,
+            is_inherited: false,
         }
     }
 }

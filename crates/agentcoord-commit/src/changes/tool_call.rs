@@ -166,7 +166,7 @@ impl Journal {
             }
 
             let mut step = Step::new(None, self.read_state(path));
-            step.is_between_turns = is_beginning;
+            step.is_inherited = is_beginning;
             if history.state() != Some(&step.state) {
                 steps.push((path.clone(), step));
             }
@@ -259,7 +259,11 @@ impl Journal {
                 .uncommitted()
                 .iter()
                 .filter(|step| step.state != FileState::Missing);
-            moved.extend(steps.map(|step| (destination.clone(), step.clone())));
+            let is_inherited = steps.clone().all(|step| step.author.is_none());
+            for mut step in steps.cloned() {
+                step.is_inherited |= is_inherited;
+                moved.push((destination.clone(), step));
+            }
         }
         Ok(moved)
     }

@@ -127,7 +127,7 @@ impl Committer {
         // A change that's only probably an agent's is recorded twice, at first without an author.
         let is_unseen =
             |pair: &[&Step]| pair[0].author.is_none() && (pair[0].state != pair[1].state || pair[1].staging.is_some());
-        steps[..=first].windows(2).any(is_unseen) || steps.iter().any(|step| step.is_between_turns)
+        steps[..=first].windows(2).any(is_unseen) || steps.iter().any(|step| step.is_inherited)
     }
 
     fn has_made(&self, step: &Step) -> bool {

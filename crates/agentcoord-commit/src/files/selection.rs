@@ -56,7 +56,7 @@ struct Partition<'a> {
     taken: Vec<(&'a RepoPath, &'a ChangedFile)>,
     /// The files that aren't taken, but that the agent should hear about.
     left_out: Vec<RepoPath>,
-    /// The files that are taken without being named, and probably have a person's changes too.
+    /// The files that are taken without `--include`, and probably have a person's changes too.
     inherited: Vec<RepoPath>,
 }
 
@@ -97,8 +97,10 @@ impl Choice {
             return Err(CommitError::Contested(contested));
         }
 
+        // Agents list their own files out of habit, which doesn't show that they know of the other changes.
+        let included = find_matches(checkout, &self.include, survey.files.keys())?;
         let is_inherited = |path: &RepoPath, file: &ChangedFile| {
-            file.has_inherited_changes && !file.is_removed && !named.contains(path)
+            file.has_inherited_changes && !file.is_removed && !included.contains(path)
         };
         let inherited = taken.iter().filter(|(path, file)| is_inherited(path, file));
         let inherited = inherited.map(|(path, _)| (*path).clone()).collect();
@@ -178,7 +180,7 @@ impl Selection {
         &self.left_out
     }
 
-    /// Fails if a commit would include changes that are probably a person's, in a file that hasn't been named.
+    /// Fails if a commit would include changes that are probably a person's, in a file that isn't in [`Choice::include`].
     pub fn ensure_nothing_inherited(&self) -> Result<()> {
         match self.inherited.as_slice() {
             [] => Ok(()),

@@ -77,6 +77,20 @@ fn persons_lines_are_only_committed_on_request() {
 }
 
 #[test]
+fn naming_or_moving_a_file_is_no_request_to_commit_a_persons_lines() {
+    let (checkout, ann, _) = with_two_agents();
+    checkout.sh("echo my-key | tee -a src/a top");
+    ann.edit("src/a");
+    ann.shell(5, "agentcoord commit -m work src");
+    let refusal = ann.shell(5, "agentcoord commit -m work src/a");
+    ann.shell(0, find_advice(&refusal, "meant to be committed"));
+    assert_eq!(checkout.last_commit(), "M src/a");
+
+    ann.shell(0, "mv top moved");
+    assert!(ann.shell(5, "agentcoord commit -m move").contains("--include moved"));
+}
+
+#[test]
 fn formatters_and_interruptions_do_not_stop_a_commit() {
     let (checkout, ann, _) = with_two_agents();
     ann.begin_edit("src/b").unwrap();
