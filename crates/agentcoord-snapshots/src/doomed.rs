@@ -4,18 +4,18 @@
 //! before the call, so that it's there even if no hook runs again. Other work that can't be copied is reported as a doomed
 //! [`Gap`], for which the call is refused.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::path::Path;
 use std::time::Instant;
 
 use agentcoord_git::{Git, GitError, RepoPath};
-use agentcoord_system::files::has_dot_git;
+use agentcoord_system::files::{has_dot_git, is_executable};
 
 use crate::call::{OpenCall, Origin, Suspects, Target};
 use crate::change::{Change, ChangeKind, FileChange};
 use crate::error::Result;
 use crate::gap::{Gap, GapReason};
-use crate::limits::{COPYING_TIMEOUT, MAX_CHECKOUT_BYTES, MAX_CHECKOUT_FILES};
+use crate::limits::{COPYING_TIMEOUT, MAX_CHECKOUT_BYTES, MAX_CHECKOUT_FILES, MAX_FILE_BYTES};
 use crate::listing::Listing;
 use crate::periods::Periods;
 use crate::place::Place;
@@ -79,18 +79,25 @@ pub(crate) fn prepare_for_destruction(
             }));
         };
 
+        let mut repositories = BTreeSet::new();
         for gap in unsaved {
             if matches!(gap.reason, GapReason::TooLarge | GapReason::TooMany) {
                 add_gap(gap.reason, doomed.select_persons_files(gap.files)?, true);
+            } else if gap.reason == GapReason::Repository {
+                // Git doesn't ignore these, so they count even among dependencies.
+                let is_removed = |path: &RepoPath| target.destroyed.iter().any(|dir| path.starts_with(dir));
+                repositories.extend(gap.files.into_iter().filter(is_removed));
             }
         }
 
-        let (files, mut repositories) = doomed.search(paths.clone());
+        let (files, found) = doomed.search(paths.clone());
+        repositories.extend(found);
         repositories.retain(|path| doomed.has_irreplaceable_work(path));
-        add_gap(GapReason::Repository, repositories, true);
+        add_gap(GapReason::Repository, Vec::from_iter(repositories), true);
 
-        if let Err(error) = doomed.copy_ignored_files(open, &files) {
-            add_gap(GapReason::Failed(error.to_string()), paths, false);
+        match doomed.copy_ignored_files(open, &files) {
+            Ok(too_large) => add_gap(GapReason::TooLarge, too_large, true),
+            Err(error) => add_gap(GapReason::Failed(error.to_string()), paths, false),
         }
     }
     Ok(())
@@ -234,9 +241,11 @@ impl Doomed<'_> {
         list_local_work(&root).map_or(!is_new, |files| !files.iter().all(is_agents))
     }
 
-    fn copy_ignored_files(&self, open: &mut OpenCall, files: &[RepoPath]) -> Result<()> {
+    /// Returns a person's files that the call names, but that are too large to copy.
+    fn copy_ignored_files(&self, open: &mut OpenCall, files: &[RepoPath]) -> Result<Vec<RepoPath>> {
+        let mut too_large = Vec::new();
         if files.is_empty() {
-            return Ok(());
+            return Ok(too_large);
         }
         let root = &self.place.root;
         let suspects = Suspects::select(std::slice::from_ref(&*open), |_| true, |_| true);
@@ -261,6 +270,14 @@ impl Doomed<'_> {
                 Nature::Work if !is_agents && !is_temporary(&path) && !path.as_bytes().ends_with(b".log") => &mut loss,
                 Nature::BuildOutput | Nature::Work => &mut others,
             };
+
+            // A program has been built, even if it isn't in a build's directory.
+            let is_named_work =
+                change.kind.is_loss() && self.target.destroyed.contains(&path) && !is_executable(&found);
+            if is_named_work && found.len() > MAX_FILE_BYTES {
+                too_large.push(path);
+                continue;
+            }
 
             // One file that's unreadable or too large is no reason to leave out the rest.
             let (before, content) = working_file::read(root, &path).unwrap_or_default();
@@ -288,7 +305,7 @@ impl Doomed<'_> {
             open.losses.extend(change.kind.is_loss().then(|| change.id.clone()));
             open.copies.push(change.id);
         }
-        Ok(())
+        Ok(too_large)
     }
 }
 

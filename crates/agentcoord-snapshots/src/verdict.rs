@@ -148,11 +148,11 @@ impl Judge<'_> {
             return (!matters).then_some(Verdict::Superseded);
         }
 
-        // A command may put an older version back, and so drop a few new lines from a long file. A substitution drops none.
+        // A call may put an older version back, and so drop a few new lines from a long file. A substitution drops none.
         let count_lines = |text: &[u8]| text.split(|byte| *byte == b'\n').count();
         let is_substitution = suspects.is_edited && count_lines(&before) == count_lines(&after);
         let may_be_reverted =
-            matters && suspects.include_command() && !is_substitution && has_lost_words(&before, &after);
+            matters && !suspects.calls.is_empty() && !is_substitution && has_lost_words(&before, &after);
         (!may_be_reverted).then_some(Verdict::Harmless)
     }
 

@@ -1,6 +1,8 @@
-//! Notices when `find` or `fd` changes the files that it finds. Which ones those are isn't predicted.
+//! Notices when `find` or `fd` changes the files that it finds. Which ones those are is only estimated, so
+//! that ignored files can be saved.
 
 use super::formatters::is_formatter;
+use super::git::find_untracked;
 use super::wrappers::find_call;
 use super::writers;
 use crate::effects::{Doubt, Effects};
@@ -25,8 +27,11 @@ const CACHE_NAMES: &[&str] = &[
 ];
 
 /// Raises a doubt if an action of `find` writes files.
-pub(super) fn check_actions(words: &[String], scope: &Scope<'_>) {
+pub(super) fn check_actions(words: &[String], scope: &Scope<'_>, effects: &mut Effects) {
     let finds_only_caches = finds_only_caches(words);
+    if !finds_only_caches && words.iter().any(|word| word == "-delete" || word == "rm") {
+        add_cleaned(words, scope, effects);
+    }
     if !finds_only_caches && words.iter().any(|word| word == "-delete") {
         scope.budget().raise_doubt(Doubt::UnknownTargets);
     }
@@ -40,6 +45,24 @@ pub(super) fn check_actions(words: &[String], scope: &Scope<'_>) {
         if !removes_cache {
             let command: Vec<String> = command.map(|word| word.replace("{}", &UNKNOWN.to_string())).collect();
             check_command(&command, scope);
+        }
+    }
+}
+
+/// Adds the untracked files with the names that `find` looks for, or else the directories that it starts from.
+fn add_cleaned(words: &[String], scope: &Scope<'_>, effects: &mut Effects) {
+    let is_negated = words
+        .windows(2)
+        .any(|pair| ["!", "-not"].contains(&pair[0].as_str()) && pair[1] == "-name");
+    let tests = words.windows(2).filter(|pair| pair[0] == "-name" && !is_negated);
+    let names = Vec::from_iter(tests.map(|pair| pair[1].as_str()));
+
+    let starts = words.iter().take_while(|word| !word.starts_with(['-', '!', '(']));
+    for dir in starts.filter_map(|start| scope.resolve_path(start)) {
+        if names.is_empty() {
+            effects.cleaned.push(dir);
+        } else {
+            effects.cleaned.extend(find_untracked(dir, &names, scope));
         }
     }
 }

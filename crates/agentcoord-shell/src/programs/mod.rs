@@ -28,7 +28,7 @@ pub(crate) fn add_effects(call: &Call, command: &Command, scope: &Scope<'_>, eff
         "apply_patch" => effects
             .files
             .extend(patching::predict_apply_patch(words, command, scope)),
-        "find" => find::check_actions(words, scope),
+        "find" => find::check_actions(words, scope, effects),
         "fd" | "fdfind" => find::check_fd_commands(words, scope),
         program => {
             scripts::add_mentioned_files(program, words, command, scope, effects);

@@ -7,6 +7,7 @@ mod queries;
 use std::path::{Path, PathBuf};
 
 use self::call::{GitCall, find_extent};
+use self::queries::Repository;
 use super::copying::Transfer;
 use super::patching::resolve_patched_files;
 use super::writers::add_removed;
@@ -157,6 +158,14 @@ fn add_removals(call: &GitCall<'_>, effects: &mut Effects) {
         ("clean", pathspecs) if !arguments.has("-n --dry-run") => add_cleaned(call, pathspecs, effects),
         _ => {}
     }
+}
+
+/// Lists the untracked files below a directory that have, or are in a directory that has, one of these `names`.
+pub(super) fn find_untracked(dir: PathBuf, names: &[&str], scope: &Scope<'_>) -> Vec<PathBuf> {
+    let mut options = vec!["--ignored"];
+    options.extend(names.iter().flat_map(|&name| ["--exclude", name]));
+    let budget = scope.budget();
+    Repository { dir, budget }.untracked_paths(&options, &[])
 }
 
 /// Adds what `git clean` removes besides ordinary untracked files.

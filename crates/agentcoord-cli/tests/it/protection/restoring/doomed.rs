@@ -26,6 +26,8 @@ fn ignored_file_comes_back_from_the_printed_command() {
         "cp .env.example .env",
         "echo PORT=1 > .env",
         "rm .env",
+        "find . -name '.en[v]' -delete",
+        "find . -type f -name .env -exec rm {} +",
         "git clean -fdx -e .claude",
         "git clean -fX",
         "apply_patch",
@@ -102,6 +104,9 @@ fn call_that_would_erase_what_cannot_be_copied_is_refused() {
         "git init -q spike; cd spike; echo idea > idea.py; git add .; {COMMIT}; git tag v1"
     ));
     scene.sh("git clone -q . fork.local; echo mine >> fork.local/a.rs");
+    scene.sh(&format!(
+        "git clone -q . vendor/fork; echo mine >> vendor/fork/a.rs; {LARGE} > db.local"
+    ));
     let agent = scene.claude("one");
     assert_eq!(agent.run("mv data/labels.csv data/moved.csv"), Value::Null);
 
@@ -114,6 +119,8 @@ fn call_that_would_erase_what_cannot_be_copied_is_refused() {
         ("rm -rf spike/.git", "spike"),
         ("git clean -ffd spike", "spike"),
         ("rm -rf fork.local", "fork.local"),
+        ("rm -rf vendor", "vendor/fork"),
+        ("rm -f db.local", "db.local"),
     ] {
         assert!(
             refused(&agent.shell("PreToolUse", command)).contains(victim),
@@ -135,9 +142,12 @@ fn harmless_removals_are_neither_refused_nor_reported() {
     scene.sh(&format!(
         "echo KEY=1 > .env; git clone -q . pushed; {LARGE} > big.bin; git add big.bin; {COMMIT}"
     ));
+    scene.sh(&format!("{LARGE} | tee app.local > huge.log; chmod +x app.local"));
     let agent = scene.claude("one");
 
     for command in [
+        "find . -name '*.orig' -delete",
+        "rm app.local huge.log",
         "rm -rf node_modules",
         "rm -rf build dist debug.log",
         "rm -rf pushed",

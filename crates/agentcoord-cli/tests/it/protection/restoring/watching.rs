@@ -156,3 +156,19 @@ fn edit_of_chosen_lines_raises_no_alarm_and_can_be_reverted() {
     scene.terminal.data(&["restore", &scene.find_other_call()]);
     assert_eq!(scene.read("draft.md"), "Use UTC everywhere\n");
 }
+
+#[test]
+fn write_that_drops_a_persons_lines_from_a_long_file_is_a_loss() {
+    let scene = Scene::new();
+    let agent = scene.claude("one");
+    scene.sh("seq -f 'let v%g = 0;' 40 > a.rs; git commit -qam More");
+    let stale = scene.read("a.rs");
+    scene.sh("echo '// All times are universal, whatever the server says.' >> a.rs");
+
+    let kept = scene.read("a.rs").replace("v1 ", "first ");
+    assert_eq!(agent.overwrite("a.rs", &kept), Some(Value::Null));
+
+    let response = agent.overwrite("a.rs", &stale.replace("v1 ", "first ")).unwrap();
+    scene.terminal.data(&["restore", last_word(shown(&response))]);
+    assert_eq!(scene.read("a.rs"), kept);
+}
