@@ -78,7 +78,8 @@ pub use agentcoord_core::{
 /// task before that, as after an early `?`, a panic or a cancellation, the attempt fails in the background. To keep the
 /// claim instead, call [`Task::detach`].
 ///
-/// It's safe to retry a call that was refused or got no response. Once the claim is over, calls return `Stale`.
+/// A call that ends the claim waits out an outage, unless the task is detached. It's safe to retry a call that was
+/// refused or got no response. Once the claim is over, calls return `Stale`.
 pub struct Task {
     client: CoordinationClient,
     claim: ClaimRef,
@@ -327,7 +328,12 @@ impl Task {
 
     /// Like [`Task::update`], for a request that ends the claim.
     async fn end<V: Verb<Reply = TaskChanged>>(&self, request: V) -> Result<TaskStatus> {
-        let status = self.update(request).await?;
+        // If this gave up, the caller's `?` would drop the task, and record a failed attempt instead of its outcome.
+        let status = if self.fails_on_drop.load(Ordering::Relaxed) {
+            self.client.retrying_forever().run(request).await?.status
+        } else {
+            self.update(request).await?
+        };
         self.remember_release();
         Ok(status)
     }

@@ -1,13 +1,15 @@
-//! A step's result has been paid for, so it's saved even if a shared Redis is full or down when it arrives.
+//! A result has been paid for, so it's saved even if a shared Redis is full or down when it arrives.
 
 use std::time::Duration;
 
 use agentcoord::internal::is_out_of_memory;
+use agentcoord::task::TaskStatus;
 use agentcoord::{CoordinationClient, Error, Failure, Task};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use crate::log::Log;
+use crate::support::show_task;
 use crate::test_env::TestEnv;
 
 async fn claim_new_task(client: &CoordinationClient) -> Task {
@@ -69,4 +71,28 @@ async fn saving_a_step_waits_out_an_outage() {
     let (result, _server) = wait::for_future("the step", async { tokio::join!(step, outage) }).await;
     assert_eq!(result.unwrap(), 7);
     assert_eq!(read_saved_values(&coord, &task).await, ["7"]);
+}
+
+#[tokio::test]
+async fn ending_a_claim_waits_out_an_outage() {
+    let mut server = RedisServer::start_with("redis-server", &["--appendonly", "yes", "--appendfsync", "always"]);
+    let env = TestEnv::shared_at(&server.url());
+    let mut log = Log::open();
+    let impatient = env.session("writer").patience(Duration::from_millis(300));
+    let coord = impatient.detection(TEST_TIMEOUT).ttl(TEST_TIMEOUT).await.unwrap();
+    let (done, hopeless) = (claim_new_task(&coord).await, claim_new_task(&coord).await);
+
+    server.kill9();
+    let outage = async {
+        log.wait_for_line("still waiting").await;
+        // An ordinary call gives up, even though it started later.
+        coord.create_task("meanwhile").await.unwrap_err();
+        server.restart();
+    };
+    let ending = async { tokio::join!(done.complete(7), hopeless.fail(Failure::fatal("no")), outage) };
+
+    let (completed, failed, ()) = wait::for_future("the outcomes", ending).await;
+    completed.unwrap();
+    assert_eq!(failed.unwrap(), TaskStatus::Failed);
+    assert_eq!(show_task(&coord, done.id()).await.task.status, TaskStatus::Completed);
 }
