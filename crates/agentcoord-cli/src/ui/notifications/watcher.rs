@@ -290,7 +290,7 @@ fn compose_notice(
     Message::new(&title, &body, details_hint(kind, &view.id))
 }
 
-/// A stand-in for descriptions that may quote a prompt, a command or an error, since those can contain secrets.
+/// A stand-in for descriptions that may quote a command or an error, since those can contain secrets.
 fn redacted_description(kind: NeedKind) -> Option<&'static str> {
     match kind {
         NeedKind::Prompt => Some("is waiting for your answer in its terminal"),
