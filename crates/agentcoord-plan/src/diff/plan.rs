@@ -104,7 +104,7 @@ impl Plan {
         for (item, task) in self.items.iter().zip(&mut matches.by_item) {
             task.take_if(|task| self.ignores_pruned && task.is_pruned && item.is_open());
         }
-        let may_be_tracker = self.is_structured() || self.items.is_empty();
+        let may_be_tracker = self.is_structured() || self.items.iter().all(Item::is_group);
         let mut by_item = add_absent_items(store, &mut self.items, matches).await?;
         if may_be_tracker {
             add_deleted_entries(store, &self.key, &mut self.items, &mut by_item).await?;
