@@ -284,6 +284,28 @@ impl NewTask {
     }
 }
 
+impl TaskInput {
+    /// Copies a new task's input.
+    #[must_use]
+    pub fn of(task: &NewTask) -> Self {
+        Self {
+            payload: task.payload.clone(),
+            arguments: task.arguments.clone(),
+        }
+    }
+
+    /// Returns whether a task has this input, apart from the order of its keys and any new fields with defaults.
+    #[must_use]
+    pub fn is_repeated_by(&self, task: &NewTask) -> bool {
+        let is_same = |old: &Option<String>, new: &Option<String>, defaults: &[String]| match (old, new) {
+            (Some(old), Some(new)) => json::is_same_apart_from(old, new, defaults),
+            _ => old == new,
+        };
+        is_same(&self.payload, &task.payload, &task.options.payload_defaults)
+            && is_same(&self.arguments, &task.arguments, &task.options.argument_defaults)
+    }
+}
+
 impl From<NewTask> for TaskRecord {
     fn from(new: NewTask) -> Self {
         // Requests are validated before they're sent, so every path parses.

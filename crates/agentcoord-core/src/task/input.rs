@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::de::IgnoredAny;
 
-use super::NewTask;
 use crate::error::{Error, Result};
-use crate::{check, json};
+use crate::check;
 
 /// Follows the stored payload of a task that has arguments. It isn't JSON, so a release that would overlook them can't
 /// read the payload either, and fails the attempt instead of running the task without them.
@@ -23,15 +22,6 @@ pub struct TaskInput {
 }
 
 impl TaskInput {
-    /// Copies a new task's input.
-    #[must_use]
-    pub fn of(task: &NewTask) -> Self {
-        Self {
-            payload: task.payload.clone(),
-            arguments: task.arguments.clone(),
-        }
-    }
-
     /// Takes the texts of the blobs called `payload` and `arguments`.
     pub(crate) fn from_stored(payload: Option<String>, arguments: Option<String>) -> Self {
         let payload = match payload.as_deref().and_then(|text| text.strip_suffix(ARGUMENTS_GUARD)) {
@@ -48,17 +38,6 @@ impl TaskInput {
             self.payload.get_or_insert_default().push_str(ARGUMENTS_GUARD);
         }
         [self.payload, self.arguments]
-    }
-
-    /// Returns whether a task has this input, apart from the order of its keys and any new fields with defaults.
-    #[must_use]
-    pub fn is_repeated_by(&self, task: &NewTask) -> bool {
-        let is_same = |old: &Option<String>, new: &Option<String>, defaults: &[String]| match (old, new) {
-            (Some(old), Some(new)) => json::is_same_apart_from(old, new, defaults),
-            _ => old == new,
-        };
-        is_same(&self.payload, &task.payload, &task.options.payload_defaults)
-            && is_same(&self.arguments, &task.arguments, &task.options.argument_defaults)
     }
 }
 
