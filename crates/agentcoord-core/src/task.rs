@@ -65,9 +65,9 @@ pub use ready::{ReadyQueue, ReadyTask};
 #[doc(hidden)]
 pub use reason::TaskReason;
 pub use record::{FailedAttemptRecord, TaskRecord, TaskTicketRecord};
+pub use result_type::{DecodesAs, Untyped};
 pub use retry::{FailTask, RedriveTask};
 use serde::{Deserialize, Serialize};
-pub use result_type::{DecodesAs, Untyped};
 pub use settle::SettleTask;
 pub use status::TaskStatus;
 pub use turn::{EndTask, NextTasks, TurnTasks, Turned};

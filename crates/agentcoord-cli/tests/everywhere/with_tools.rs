@@ -97,7 +97,8 @@ fn file_that_an_edit_has_replaced_can_be_restored() {
         ("claude-PreToolUse-Edit.json", "src/a.rs")
     };
     let repository = Repository::new();
-    let event = repository.recorded_event(event);
+    // Only a tool that replaces a file whole can cause a loss, and there's no recording of one on Windows.
+    let event = repository.recorded_event(event).replace(r#""Edit""#, r#""Write""#);
     let hook = |event: &str| run_with_input(repository.agent("").args(["hook", "claude-code"]), event);
 
     hook(&event);

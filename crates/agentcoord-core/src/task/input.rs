@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::de::IgnoredAny;
 
-use crate::error::{Error, Result};
 use crate::check;
+use crate::error::{Error, Result};
 
 /// Follows the stored payload of a task that has arguments. It isn't JSON, so a release that would overlook them can't
 /// read the payload either, and fails the attempt instead of running the task without them.
