@@ -236,8 +236,9 @@ impl ScriptLocks {
 
     /// Returns which of a session's `paths` the calling script mustn't release, because another one is using them. It
     /// gives up its own share of those, so that the last reader releases them. A person's shell may release anything.
+    /// Locks that were taken before `own_until` count as the caller's.
     #[must_use]
-    pub fn spare(&self, session: &Actor, paths: &[LockPath]) -> Vec<LockPath> {
+    pub fn spare(&self, session: &Actor, paths: &[LockPath], own_until: WallMs) -> Vec<LockPath> {
         if !self.0.path().exists() {
             return Vec::new();
         }
@@ -245,7 +246,7 @@ impl ScriptLocks {
 
         self.0.update(|entries| {
             let in_session = entries.iter_mut().filter(|entry| is_of(entry, session));
-            let (foreign, own): (Vec<_>, Vec<_>) = in_session.partition(|entry| entry.is_foreign());
+            let (foreign, own): (Vec<_>, Vec<_>) = in_session.partition(|entry| entry.since > own_until && entry.is_foreign());
 
             let is_in_use = |path: &&LockPath| foreign.iter().any(|entry| entry.paths.contains(path)) && *is_script;
             let spared: Vec<LockPath> = paths.iter().filter(is_in_use).cloned().collect();

@@ -1,11 +1,13 @@
 //! Lists and releases an agent's own locks.
 
 use std::collections::BTreeSet;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use agentcoord::core::boxed;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockPath, ReleaseLock};
 use agentcoord::core::owner::Owner;
+use agentcoord::core::time::{WallMs, millis};
 use agentcoord::internal::Spelling;
 use agentcoord::{Error, Noun};
 use agentcoord_caller::{Invocation, LockOwner, ScriptLocks};
@@ -20,12 +22,21 @@ use crate::error::Result;
 pub struct AgentLocks<'a> {
     invocation: &'a Invocation,
     owner: &'a LockOwner,
+    own_until: WallMs,
 }
 
 impl<'a> AgentLocks<'a> {
     /// The locks that `owner` has in the checkout where `invocation` runs. Each method reads them afresh.
     pub fn new(invocation: &'a Invocation, owner: &'a LockOwner) -> Self {
-        Self { invocation, owner }
+        Self { invocation, owner, own_until: 0 }
+    }
+
+    /// Acts for a command that ran at this time. A background process can't tell from its ancestors which script that
+    /// command belonged to.
+    #[must_use]
+    pub fn for_command_at(self, time: SystemTime) -> Self {
+        let own_until = millis(time.duration_since(UNIX_EPOCH).unwrap_or_default());
+        Self { own_until, ..self }
     }
 
     /// Lists what it has locked.
@@ -80,7 +91,7 @@ impl<'a> AgentLocks<'a> {
             let mut paths: Vec<LockPath> = lock.paths.iter().filter(|path| matches(path)).cloned().collect();
             let is_explicit = !is_automatic(&lock);
             if is_explicit {
-                let in_use = scripts.spare(&actor, &paths);
+                let in_use = scripts.spare(&actor, &paths, self.own_until);
                 paths.retain(|path| !in_use.contains(path));
             }
             if paths.is_empty() || self.invocation.runs_under(lock.number) {

@@ -168,7 +168,7 @@ async fn release_locks(
         ) => return Ok(()),
         Err(error) => return Err(error.into()),
     };
-    let locks = AgentLocks::new(context.invocation, &owner);
+    let locks = AgentLocks::new(context.invocation, &owner).for_command_at(submission.queued_at);
     if locks.paths().await?.is_empty() {
         return Ok(());
     }

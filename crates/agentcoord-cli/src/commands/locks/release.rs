@@ -118,7 +118,7 @@ fn spare_locks_in_use(context: &Context, locks: &mut Vec<SelectedLock>, scripts:
         let spared = if context.invocation().runs_under(selected.number) {
             selected.paths.clone()
         } else {
-            scripts.spare(&selected.actor, &selected.paths)
+            scripts.spare(&selected.actor, &selected.paths, 0)
         };
 
         in_use.extend(spared.iter().map(ToString::to_string));
