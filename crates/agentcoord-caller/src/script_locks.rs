@@ -246,7 +246,8 @@ impl ScriptLocks {
 
         self.0.update(|entries| {
             let in_session = entries.iter_mut().filter(|entry| is_of(entry, session));
-            let (foreign, own): (Vec<_>, Vec<_>) = in_session.partition(|entry| entry.since > own_until && entry.is_foreign());
+            let (foreign, own): (Vec<_>, Vec<_>) =
+                in_session.partition(|entry| entry.since > own_until && entry.is_foreign());
 
             let is_in_use = |path: &&LockPath| foreign.iter().any(|entry| entry.paths.contains(path)) && *is_script;
             let spared: Vec<LockPath> = paths.iter().filter(is_in_use).cloned().collect();

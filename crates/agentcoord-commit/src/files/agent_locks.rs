@@ -28,7 +28,11 @@ pub struct AgentLocks<'a> {
 impl<'a> AgentLocks<'a> {
     /// The locks that `owner` has in the checkout where `invocation` runs. Each method reads them afresh.
     pub fn new(invocation: &'a Invocation, owner: &'a LockOwner) -> Self {
-        Self { invocation, owner, own_until: 0 }
+        Self {
+            invocation,
+            owner,
+            own_until: 0,
+        }
     }
 
     /// Acts for a command that ran at this time. A background process can't tell from its ancestors which script that

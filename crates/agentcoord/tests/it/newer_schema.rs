@@ -55,6 +55,8 @@ fn raise_redis(server: &RedisServer, namespace: &Namespace, schema: u32) {
 async fn complete_after(worker: &CoordinationClient, raise: impl FnOnce()) -> Result<()> {
     let created = worker.create_task(NewTask::titled("index")).await.unwrap();
     let task = worker.claim_task_by_id(created.id()).await.unwrap();
+    // Otherwise it would wait for a shared Redis to admit it again, as it does in an outage.
+    task.detach();
 
     raise();
     task.complete(&"done").await
