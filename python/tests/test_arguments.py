@@ -103,7 +103,8 @@ class Api:
         arguments[parameter] = value
         positional = [key for key, each in parameters.items() if key == "paths" or each.kind is each.POSITIONAL_ONLY]
         values = [arguments.pop(key) for key in positional]
-        return method(*values, **arguments)
+        result = method(*values, **arguments)
+        return asyncio.run(result) if inspect.iscoroutine(result) else result
 
     def _instance(self, cls, held):
         coord = self.coord
@@ -113,6 +114,10 @@ class Api:
             held.append(coord.claim_task_by_id(coord.create_task("claimed")))
         elif cls == "Definition":
             return agentcoord.define(name="any")(lambda task, payload: None)
+        elif cls == "TaskHandle":
+            handle = agentcoord.define(name="any")(lambda task: None)._make_task_handle(self.task_id)
+            handle._session = coord._session
+            return handle
         elif cls == "TaskOutcome":
             return coord.wait_task(self.task_id)
         elif cls in {"Limiter", "Reservation"}:

@@ -29,7 +29,8 @@ def test_repr_is_short_and_hides_the_password(home, redis):
             values = [coord, coord.agents, coord.tasks, coord.board, coord.approvals, coord.audit, coord.events()]
             values += [semaphore, lock, permit, temporary, coord.claim_task(), coord.inbox()[0]]
             values += [coord.request_approval("deploy", "Ship it"), agentcoord.NewTask("Work"), coord.stream(task_id)]
-            values += [limiter, limiter.take(), agentcoord.define(name="work")(lambda task: None)]
+            work = agentcoord.define(name="work")(lambda task: None)
+            values += [limiter, limiter.take(), work, work.using(key="work"), work._make_task_handle(task_id)]
 
     for value in values:
         assert PASSWORD not in repr(value) + repr(getattr(value, "__dict__", None))
