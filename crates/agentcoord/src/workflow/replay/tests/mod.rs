@@ -176,6 +176,7 @@ const OTHER_ROWS: &[&str] = &[
     "A `key` is repeated",
     "The task has finished or",
     "A replay lists the same subtasks",
+    "A step or a wait follows an `enqueue`",
     "A replay changes the titles",
     "A saved Python step",
     "A new Python step",
