@@ -1,4 +1,5 @@
-# Runs what `cargo xtask ci --all` adds, one job for each stage; see "Build and test" in CONTRIBUTING.md.
+# Runs what `cargo xtask ci --all` adds, one job for each stage; see "Build and test" in CONTRIBUTING.md. It also checks
+# the dependencies for security advisories.
 name: full
 
 on:
@@ -43,3 +44,11 @@ jobs:
       - if: contains(fromJSON('["old-git", "python-versions", "support-page", "web", "rolling-upgrade", "local-model"]'), matrix.stage)
         uses: mamba-org/setup-micromamba@v2
       - run: cargo xtask ci setup ${{ matrix.stage }}
+
+  # This isn't a stage, because its result depends on the day's advisories rather than on the commit.
+  advisories:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v5
+      - run: cargo install --locked cargo-audit
+      - run: cargo audit --deny unsound
