@@ -41,7 +41,8 @@ mod writer;
 
 use pyo3::prelude::*;
 
-#[pymodule]
+// The bindings have only been tested with the GIL, and PyO3 would otherwise declare that they work without it.
+#[pymodule(gil_used = true)]
 mod _native {
     use pyo3::prelude::*;
 
