@@ -33,7 +33,7 @@ function workers.add_to_workforce(member)
     end
 end
 
--- Records a new session. Release 11 would take a process without a record for an outdated one.
+-- Records a new session. The previous release would take a process without a record for an outdated one.
 function workers.register(key, kind)
     if kind == 'process' then
         key_table.put(key_kinds.Worker, key, {}, limits.NEVER)

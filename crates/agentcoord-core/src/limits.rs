@@ -2,6 +2,7 @@
 //!
 //! `cargo xtask docs` generates `docs/reference/limits.md` from this file. A `//` line above a group of constants
 //! becomes a table's heading, each constant's doc comment becomes a row, and its trailing comment gives the unit.
+//! The page leaves out the last group, whose constants only matter to the implementation.
 
 // Agents
 
@@ -13,24 +14,6 @@ pub const SHELL_SESSION_TTL: u64 = 3_600_000; // ms
 pub const HUNG_THRESHOLD: u64 = 300_000; // ms
 /// How long `hung` lists a process after its session has expired.
 pub const EXPIRED_LISTING: u64 = 3_600_000; // ms
-/// How many recent runs, and how many recent worker crashes, are kept for each tag.
-pub const RECENT_RUNS: usize = 20;
-/// After a worker's session has ended, its runs are kept for at least this long, and at most twice as long.
-pub const RUNS_PERIOD: u64 = 7 * 24 * 3_600_000; // ms
-/// Crashes that are noticed within this time count as one.
-pub const CRASH_GAP: u64 = 250; // ms
-/// How long a tag's last worker is remembered after it has exited.
-pub const LAST_WORKER_TTL: u64 = 400 * 24 * 3_600_000; // ms
-/// Minimum time between samples of the queue's length, which show whether a backlog is growing.
-pub const BACKLOG_SAMPLING: u64 = 30_000; // ms
-
-// Waiting
-
-/// Time allowed for a waiting agent to accept a lock or task before it's offered to the next agent in line.
-pub const OFFER: u64 = 2_000; // ms
-/// Time allowed for clients to reconnect after a change of backend, or after Redis may have lost data. Offers don't
-/// expire during this time.
-pub const RECONNECT: u64 = 10_000; // ms
 
 // Tasks
 
@@ -68,22 +51,10 @@ pub const CAPABILITIES: usize = 32;
 pub const REPLACED_TASKS: usize = 64;
 /// Maximum time that other tasks wait for a cancelled or timed-out run to stop.
 pub const STOP_TIMEOUT: u64 = 10_000; // ms
-/// Maximum tasks that start as soon as a cancelled run has stopped. Any others wait until its time is up.
-pub const RUN_FOLLOWERS: usize = 8;
-/// If a worker sent a heartbeat this shortly before its lease expired, that counts as a timeout instead of a crash.
-pub const TIMEOUT_WINDOW: u64 = 2_000; // ms
 /// Maximum tasks created per request.
 pub const CREATE_CHUNK: usize = 100;
-/// Maximum tasks that a worker can finish in one batch. It can claim up to the same number in that batch.
-pub const TURN: usize = 64;
 /// Maximum dependencies across all the tasks in a request.
 pub const DEPENDENCIES: usize = 256;
-/// Maximum tasks of definitions that a claim without tags skips in one transaction. It continues in the next.
-pub const SKIPPED_TASKS: usize = 256;
-/// How long later claims remember which tasks it has skipped.
-pub const SKIPPED_TTL: u64 = 60_000; // ms
-/// Tasks scanned per page of a filtered listing.
-pub const TASKS_PER_LOOK: usize = 10_000;
 
 // Workflows
 
@@ -112,12 +83,8 @@ pub const SUBTASKS: usize = 10_000;
 pub const RECHECK_FIRST: u64 = 30_000; // ms
 /// Maximum time between those rechecks.
 pub const RECHECK_MOST: u64 = 3_600_000; // ms
-/// A recheck may run this much earlier than planned, so that many waits can be checked together.
-pub const RECHECK_BATCH: u64 = 10_000; // ms
 /// A snooze or a retry delay up to this long is paused while the backend is down. A longer one keeps running.
 pub const SHORT_DELAY: u64 = 60_000; // ms
-/// Time until a task tries a wait again, if Redis was too full to store it.
-pub const FULL_SNOOZE: u64 = 30_000; // ms
 
 // Approvals
 
@@ -147,14 +114,6 @@ pub const EVENT_WINDOW: u64 = 100_000;
 pub const RETENTION: u64 = 7 * 24 * 3_600_000; // ms
 /// Maximum finished records kept of each kind (`retained` setting).
 pub const RETAINED: u64 = 100_000;
-/// How long pruning remembers which failed tasks it has passed over, instead of reading them again.
-pub const SPARED_TTL: u64 = 3_600_000; // ms
-/// Time window for detecting a repeated event, such as the same edit being blocked again.
-pub const OUTCOME_TTL: u64 = 3_600_000; // ms
-/// Maximum consecutive identical refusals that are logged. Further repeats are dropped.
-pub const OUTCOME_REPEATS: u32 = 20;
-/// Maximum size of a note in the event log, such as one about a blocked edit or a landing.
-pub const OUTCOME_BYTES: usize = 32_768; // bytes
 
 // Redis
 
@@ -163,39 +122,11 @@ pub const DETECTION: u64 = 1_000; // ms
 /// How long Redis must stay healthy before the workspace switches back to it (`return_after` setting).
 pub const RETURN_AFTER: u64 = 10_000; // ms
 
-// Work per transaction
-
-/// Maximum records changed in one transaction. It also checks at most this many
-/// waiting agents. Any remaining work is left for later transactions.
-pub const WORK_PER_STEP: usize = 64;
-/// Maximum expired items, such as locks, that a transaction cleans up before doing its own work.
-pub const REAP_PER_STEP: usize = 8;
-/// Maximum combinations of required capabilities that one transaction tries when matching tasks to agents.
-pub const SEEKS_PER_STEP: usize = 1_024;
-/// Maximum tasks examined in one pruning transaction, including the tasks that depend on them.
-pub const PRUNE_READS: usize = 512;
-/// Maximum subtasks examined at once, to wake or cancel their parent. The same limit applies to the dependencies that
-/// are searched to find out whether one subtask can still run.
-pub const WAIT_READS: usize = 512;
-/// Maximum ready tasks that a claim considers, looking for one whose files aren't in use.
-pub const TASKS_COMPARED: usize = 16;
-/// Maximum tasks in progress that a claim checks for overlapping files.
-pub const CLAIMS_COMPARED: usize = 64;
-/// Maximum locks that a claim checks for overlapping files, per task considered.
-pub const LOCKS_COMPARED: usize = 256;
-
-// Internal
-
-/// Number of audit entries whose seals (the hashes that reveal tampering) are stored together in one record.
-pub const SEAL_RUN: u64 = 256;
-
 // Locks
 
 /// Maximum nesting depth of lock owners. For example, a lock can belong to a command, which belongs to a claimed task,
 /// which belongs to a worker's session.
 pub const OWNER_DEPTH: usize = 16;
-/// Maximum lock holders and waiting agents examined when checking for a deadlock.
-pub const LOCK_EDGES: usize = 4_096;
 /// Maximum held or requested locks that a new request is checked against.
 pub const LOCK_ENTRIES: usize = 65_536;
 /// Maximum path length.
@@ -226,9 +157,74 @@ pub const DURATION: u64 = 10 * 365 * 24 * 3_600_000; // ms
 pub const ADDRESSEES: usize = 16;
 /// Maximum participants per thread.
 pub const AUDIENCE: usize = 32;
-/// Threads scanned per page of a search or filtered listing.
-pub const THREADS_PER_LOOK: usize = 2_000;
 /// Maximum unanswered questions listed in the inbox. Older ones are shown only as a count.
 pub const QUESTIONS: usize = 1_000;
+
+// Internal
+
+/// How many recent runs, and how many recent worker crashes, are kept for each tag.
+pub const RECENT_RUNS: usize = 20;
+/// After a worker's session has ended, its runs are kept for at least this long, and at most twice as long.
+pub const RUNS_PERIOD: u64 = 7 * 24 * 3_600_000; // ms
+/// Crashes that are noticed within this time count as one.
+pub const CRASH_GAP: u64 = 250; // ms
+/// How long a tag's last worker is remembered after it has exited.
+pub const LAST_WORKER_TTL: u64 = 400 * 24 * 3_600_000; // ms
+/// Minimum time between samples of the queue's length, which show whether a backlog is growing.
+pub const BACKLOG_SAMPLING: u64 = 30_000; // ms
+/// Time allowed for a waiting agent to accept a lock or task before it's offered to the next agent in line.
+pub const OFFER: u64 = 2_000; // ms
+/// Time allowed for clients to reconnect after a change of backend, or after Redis may have lost data. Offers don't
+/// expire during this time.
+pub const RECONNECT: u64 = 10_000; // ms
+/// Maximum tasks that start as soon as a cancelled run has stopped. Any others wait until its time is up.
+pub const RUN_FOLLOWERS: usize = 8;
+/// An expired claim counts as a timeout, rather than a crash, if its worker was still sending heartbeats this close to
+/// the deadline.
+pub const TIMEOUT_WINDOW: u64 = 2_000; // ms
+/// Maximum tasks that a worker can finish in one batch. It can claim up to the same number in that batch.
+pub const TURN: usize = 64;
+/// Maximum tasks of definitions that a claim without tags skips in one transaction. It continues in the next.
+pub const SKIPPED_TASKS: usize = 256;
+/// How long later claims remember which tasks it has skipped.
+pub const SKIPPED_TTL: u64 = 60_000; // ms
+/// Tasks scanned per page of a filtered listing.
+pub const TASKS_PER_LOOK: usize = 10_000;
+/// A recheck may run this much earlier than planned, so that many waits can be checked together.
+pub const RECHECK_BATCH: u64 = 10_000; // ms
+/// Time until a task tries a wait again, if Redis was too full to store it.
+pub const FULL_SNOOZE: u64 = 30_000; // ms
+/// How long pruning remembers which failed tasks it has passed over, instead of reading them again.
+pub const SPARED_TTL: u64 = 3_600_000; // ms
+/// Time window for detecting a repeated event, such as the same edit being blocked again.
+pub const OUTCOME_TTL: u64 = 3_600_000; // ms
+/// Maximum consecutive identical refusals that are logged. Further repeats are dropped.
+pub const OUTCOME_REPEATS: u32 = 20;
+/// Maximum size of a note in the event log, such as one about a blocked edit or a landing.
+pub const OUTCOME_BYTES: usize = 32_768; // bytes
+/// Maximum lock holders and waiting agents examined when checking for a deadlock.
+pub const LOCK_EDGES: usize = 4_096;
+/// Threads scanned per page of a search or filtered listing.
+pub const THREADS_PER_LOOK: usize = 2_000;
 /// Messages scanned per page of a search.
 pub const MESSAGES_PER_LOOK: usize = 1_000;
+/// Number of audit entries whose seals (the hashes that reveal tampering) are stored together in one record.
+pub const SEAL_RUN: u64 = 256;
+/// Maximum records changed in one transaction. It also checks at most this many
+/// waiting agents. Any remaining work is left for later transactions.
+pub const WORK_PER_STEP: usize = 64;
+/// Maximum expired items, such as locks, that a transaction cleans up before doing its own work.
+pub const REAP_PER_STEP: usize = 8;
+/// Maximum combinations of required capabilities that one transaction tries when matching tasks to agents.
+pub const SEEKS_PER_STEP: usize = 1_024;
+/// Maximum tasks examined in one pruning transaction, including the tasks that depend on them.
+pub const PRUNE_READS: usize = 512;
+/// Maximum subtasks examined at once, to wake or cancel their parent. The same limit applies to the dependencies that
+/// are searched to find out whether one subtask can still run.
+pub const WAIT_READS: usize = 512;
+/// Maximum ready tasks that a claim considers, looking for one whose files aren't in use.
+pub const TASKS_COMPARED: usize = 16;
+/// Maximum tasks in progress that a claim checks for overlapping files.
+pub const CLAIMS_COMPARED: usize = 64;
+/// Maximum locks that a claim checks for overlapping files, per task considered.
+pub const LOCKS_COMPARED: usize = 256;

@@ -1,10 +1,10 @@
 //! The Lua implementation of the rules, with one script per verb. The `agentcoord-redis` crate runs them.
 //!
 //! Together, the scripts form one library of Redis functions: the shared code once, then each `<noun>/<verb>.lua` as a
-//! function body. A library is compiled, and its shared functions created, when it's loaded. With EVALSHA they were
-//! recreated on every call, which took a third of the call's time or more. The library's name includes a digest of its
-//! source, so several versions can run side by side. Each function receives the keys meta, hot, index, events and root,
-//! and its arguments in the order given at the top of the prelude.
+//! function body. A library is compiled, and its shared functions created, when it's loaded, which saves a third of
+//! each call's time. The library's name includes a digest of its source, so several versions can run side by side.
+//! Each function receives the keys meta, hot, index, events and root, and its arguments in the order given at the top
+//! of the prelude.
 
 mod constants;
 mod shapes;

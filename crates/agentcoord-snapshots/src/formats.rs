@@ -13,7 +13,7 @@ pub(crate) fn has_legacy_copies(places: &Places) -> bool {
     refs.is_ok_and(|refs| !refs.is_empty())
 }
 
-/// Moves each submodule's changes to its checkout, because release 10 recorded them apart.
+/// Moves each submodule's changes to its checkout, because release 0e3c8a75 recorded them apart.
 pub(crate) fn upgrade_changes(changes: &mut [Change], places: &Places) {
     for change in changes.iter_mut().filter(|change| change.root() != places.home) {
         change.place.parent = places.locate(&change.place).and_then(|place| place.parent);

@@ -12,7 +12,8 @@
 //!
 //! Before a call that removes or replaces files whole, `doomed` also copies the ignored ones, and finds what can't be copied.
 //!
-//! Whatever the verdict, `restore` can revert any call, and records that as another change.
+//! The verdict is a guess, so it only determines who's notified and what a restore does by default. Files are saved
+//! whoever changed them, and `restore` can revert any call, which it records as another change.
 //!
 //! Every call blocks.
 

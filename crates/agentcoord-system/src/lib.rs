@@ -15,7 +15,7 @@
 //! - [`terminal`]: reading keys, and detecting a closed pipe.
 //!
 //! `unix/` covers Linux and macOS, with a separate file for each where they differ. The differences on Windows are
-//! described in `docs/guides/windows.md`.
+//! described in `docs/getting-started/installation.md`.
 
 #[cfg(unix)]
 #[path = "unix/mod.rs"]

@@ -2,6 +2,7 @@
 
 Every JSON parser skips that, so other languages and earlier releases read the same value as before. And since the two
 are one text, whatever stores, copies or deletes the value does the same to its shape, without knowing about shapes.
+So pass a user's JSON on as text, and don't trim it.
 """
 
 from __future__ import annotations

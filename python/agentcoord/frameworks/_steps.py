@@ -2,6 +2,9 @@
 
 A replay runs today's agent against yesterday's replies, so a deploy can send it down another path. If the run was
 over, the adapter then gives the handler its saved result or error. If it wasn't, the task fails before the agent acts.
+
+Even a finished agent is replayed rather than skipped, because programs rely on its hooks, and a framework's result
+can't be rebuilt completely.
 """
 
 from __future__ import annotations

@@ -32,27 +32,16 @@ const LIMITS: &str = "
 -snapshots/src/limits.rs MAX_HISTORY_BYTES; // bytes
 /// Maximum recorded changes that `agentcoord restore` can revert.
 -snapshots/src/limits.rs MAX_CHANGES;
-/// How long a snapshot waits for `git status`.
--snapshots/src/limits.rs LISTING_TIMEOUT; // ms
 /// How long a hook waits for the backend.
 -hooks/src/pipeline/handle.rs STORE_TIMEOUT; // ms
-/// How long a hook waits for a blocked edit to be logged.
--hooks/src/context/outcomes.rs RECORDING_TIMEOUT; // ms
 /// Maximum characters of an agent's command that other agents and people can see.
 -core/src/redact/command.rs MAX_COMMAND_CHARS;
 /// Maximum characters of an agent's prompt that `status` shows to you.
 -core/src/redact/prose.rs MAX_PROSE_CHARS;
-/// Minimum interval between checks for merge conflicts between the same two worktrees.
--hooks/src/guard/trial_merge.rs MERGE_INTERVAL_MS; // ms
-/// How long hooks keep a conversation's state after its last event.
--hooks/src/state/cleanup.rs CONVERSATION_RETENTION; // ms
 /// Maximum age of unmerged changes that are checked for conflicts with other worktrees.
 -hooks/src/state/cleanup.rs EDIT_RETENTION; // ms
 /// Number of recent commits that `agentcoord log` can attribute to an agent.
 -commit/src/credits.rs MAX_CREDITS;
-/// Maximum individual file locks per directory for a shell command. If the command changes more files than this, the
-/// whole directory is locked instead.
--shell/src/summary.rs MAX_FILES_PER_DIR;
 /// Maximum files checked per shell command.
 -shell/src/summary.rs MAX_FILES;
 /// Maximum nesting depth of substitutions, groups and loops analyzed in a shell command.
@@ -61,23 +50,10 @@ const LIMITS: &str = "
 -shell/src/expansion/env.rs MAX_WORK; // bytes
 /// How long a hook spends working out what a shell command will change.
 -hooks/src/pipeline/handle.rs PREDICTION_TIMEOUT; // ms
-/// Maximum subdirectories searched when a command is about to delete a directory. The search looks for git checkouts
-/// that might contain locked files.
--hooks/src/event/nested_checkouts.rs MAX_SEARCHED_DIRS;
 /// Maximum time an MCP tool waits, in seconds.
 -mcp/src/tools/arguments.rs WAIT;
 /// Maximum characters of task results in an MCP tool's response or a command's text output.
 -cli/src/commands/tasks/outcome_view.rs RESULT_TEXT_CHARS;
-
-// Reports and the timeline
-/// Minimum number of earlier events that a report reads, to find work that was already under way when its period began.
--history/src/history.rs LEAD_IN;
-/// How long a coding agent can go without an edit or a command before the timeline treats it as interrupted.
--history/src/timeline/sessions.rs MAX_TURN_SILENCE; // ms
-/// Number of recent events copied from SQLite when a workspace switches back to Redis.
-/src/backend/failover/failback/mod.rs COPIED_EVENTS;
-/// Maximum rows per section in the text output of `report`.
--cli/src/commands/report/layout.rs MAX_ROWS;
 
 // Python
 /// Maximum concurrent handlers per worker.
@@ -90,20 +66,12 @@ const LIMITS: &str = "
 -build-queue/src/capacity.rs MEMORY_BYTES_PER_BUILD; // bytes
 /// Maximum time a hook waits for a build slot.
 -build-queue/src/keeper/client.rs MAX_HOOK_WAIT; // ms
-/// Time allowed for a command to start before it loses its build slot.
--build-queue/src/keeper/watch.rs START_GRACE_PERIOD; // ms
 /// How long an agent's command can be idle before it gives up its slot.
 -build-queue/src/keeper/idle.rs IDLE_PERIOD; // ms
 /// How long an idle command keeps its build slot while waiting for a build daemon.
 -build-queue/src/keeper/idle.rs DAEMON_CLIENT_IDLE_PERIOD; // ms
 /// Maximum branches that the merge queue checks and lands together.
 -land/src/queue/estimate.rs MAX_BATCH;
-/// Number of recent checks that are used to estimate the wait in the merge queue.
--land/src/queue/estimate.rs MAX_SAMPLES;
-/// Maximum stored reminders to reinstall dependencies, per checkout. Each landing adds at most one.
--land/src/reinstall/pending.rs MAX_CHANGES;
-/// How long agents keep seeing a reminder to reinstall dependencies after it's first shown.
--land/src/reinstall/pending.rs AGENT_NOTICE_PERIOD_MS; // ms
 /// Maximum time a check waits for a build slot before running without one.
 -build-queue/src/in_process.rs MAX_CHECK_WAIT; // ms
 /// Maximum time a landing waits for the merge queue's lock.
@@ -116,16 +84,10 @@ const LIMITS: &str = "
 -land/src/custody.rs HOLDER_TTL; // ms
 /// How long a team's task stays claimed if the process that's landing it is killed.
 -land/src/custody.rs TEAM_HOLDER_TTL; // ms
-/// How long a task waits for its next try if the target fails the check and its agent has left.
--land/src/custody.rs BROKEN_TARGET_DELAY; // ms
 /// How long a branch that keeps conflicting reserves the conflicted files.
 -land/src/submission/record.rs RESERVATION_PERIOD; // ms
-/// Maximum number of times that the same work can reserve its conflicted files.
--land/src/submission/record.rs MAX_RESERVATIONS;
 /// Number of recent landings that a branch is compared with, to see whether it undoes one.
 -land/src/history/undone.rs MAX_LANDINGS;
-/// Number of finished submissions that the merge queue remembers.
--land/src/queue/store.rs MAX_FINISHED;
 /// How long the merge queue remembers a failure that nobody deals with.
 -land/src/queue/store.rs MAX_FAILURE_AGE; // ms
 
@@ -136,53 +98,26 @@ const LIMITS: &str = "
 -plan/src/source/mod.rs MAX_TEXT_BYTES; // bytes
 /// Maximum nesting depth of a plan's items.
 -plan/src/order/nesting.rs MAX_DEPTH;
-/// Default number of tasks that `tasks graph` shows.
--cli/src/commands/tasks/graph.rs DEFAULT_LIMIT;
 /// Maximum items in a plan range such as `T001-T020`.
 -plan/src/formats/prose/reference.rs MAX_RANGE_LABELS;
-/// Maximum pages of results fetched by one `tasks` command.
--cli/src/commands/tasks/listing.rs MAX_PAGES;
-/// Maximum pages of results fetched by one `board search` command.
--cli/src/commands/board/search.rs MAX_PAGES;
-/// Maximum audit entries sealed by one run of `audit list` or `audit log`. Sealing adds an entry to the tamper-evident
-/// hash chain.
--cli/src/commands/audit/view.rs MAX_SEAL_BATCH;
 /// Maximum failed tasks listed one by one in the inbox. Older ones are only counted, unless they block other tasks.
 /src/monitoring/attention/tasks.rs MAX_FAILED_TASKS;
-/// Maximum recent failures that the inbox groups by cause.
-/src/monitoring/attention/failures.rs MAX_READ;
-/// How often old records are deleted in the background.
-/src/session/leader/history.rs MAX_PRUNE_INTERVAL; // ms
-/// How often hooks and servers seal new audit entries, if no other process is doing so.
-/src/session/leader/history.rs UPKEEP_INTERVAL; // ms
 
 // HTTP servers
 /// Minimum token length for `serve` and `mcp --http`.
 -http/src/token.rs MIN_TOKEN_LENGTH; // bytes
-/// Maximum idle connections per server. Beyond that, the one that has been idle the longest is closed.
--http/src/server.rs MAX_IDLE_CONNECTIONS;
 /// Time allowed for a client to start a request, send its body or read the response before it's disconnected.
 -http/src/server.rs IDLE_TIMEOUT; // ms
 /// Maximum request body size for `mcp --http`.
 -mcp/src/http.rs MAX_REQUEST_BYTES; // bytes
 /// Maximum request body size for `serve`.
 -cli/src/ui/dashboard/server/routes.rs MAX_BODY_BYTES; // bytes
-/// Maximum agents in the dashboard's timeline. The most recently active ones are shown.
--cli/src/ui/dashboard/timeline/chart.rs MAX_LANES;
-/// Maximum items drawn on the dashboard's timeline. If there are more, brief activities are grouped together.
--cli/src/ui/dashboard/timeline/chart.rs MAX_MARKS;
-/// Maximum tasks in the dashboard's task graph.
--cli/src/ui/dashboard/html/graph.rs MAX_CARDS;
-/// Maximum recent landings listed in the dashboard's merge queue. The same limit applies to failed landings.
--cli/src/ui/dashboard/merge_queue.rs MAX_FINISHED_ROWS;
 
 // Backends
 /// How long a call waits for an unavailable backend, unless a Rust program sets `patience`.
 /src/backend/config.rs DEFAULT_PATIENCE; // ms
 /// How long a call waits for a busy SQLite database.
 -fs/src/sqlite/connection.rs BUSY_TIMEOUT; // ms
-/// Maximum time counted toward deadlines when the backend's clock jumps forward but the client's clock doesn't.
--core/src/time.rs WALL_STEP_LIMIT; // ms
 /// Largest SQLite database that a short-lived command will automatically copy to Redis after an outage.
 /src/backend/failover/failback/timing.rs MAX_COMMAND_COPY_BYTES; // bytes
 /// Maximum length of a namespace name.

@@ -36,9 +36,6 @@ const HOSTS: [&str; 6] = [
     concat!("archive.ubuntu", ".com"),
 ];
 
-/// The only page of the manual that may name a release's commit.
-const UPGRADING: &str = "docs/getting-started/upgrading.md";
-
 /// Finds files and directories that don't belong in the root.
 pub(super) fn root(tree: &Tree) -> Result<Vec<String>> {
     let stray = tree.files().filter(|f| match f.path.split_once('/') {
@@ -80,14 +77,13 @@ pub(super) fn no_release_hashes(tree: &Tree) -> Result<Vec<String>> {
     let releases = list_releases()?;
     let pages = tree
         .files()
-        .filter(|file| file.path == "README.md" || file.path.starts_with("docs/"))
-        .filter(|file| file.path != UPGRADING);
+        .filter(|file| file.path == "README.md" || file.path.starts_with("docs/"));
 
     let mut problems = Vec::new();
     for page in pages {
         for (number, line) in page.text.lines().enumerate() {
             if let Some(hash) = releases.iter().find(|hash| line.contains(hash.as_str())) {
-                problems.push(format!("{}:{}: {hash} belongs in {UPGRADING}", page.path, number + 1));
+                problems.push(format!("{}:{}: {hash} belongs in CHANGELOG.md", page.path, number + 1));
             }
         }
     }
@@ -146,12 +142,11 @@ mod tests {
     }
 
     #[test]
-    fn only_the_page_on_upgrading_names_a_release() {
+    fn the_manual_names_no_release() {
         holds(no_release_hashes);
         let files = [
             ("README.md", "Since 16cd14c2"),
             ("docs/guides/tasks.md", "Since 16cd14c\n3223e425  ready"),
-            (UPGRADING, "Since 16cd14c2"),
             ("CHANGELOG.md", "Since 16cd14c2"),
         ];
         assert_eq!(finds(no_release_hashes, &files), 2);

@@ -103,7 +103,7 @@ mod tests {
     #[test]
     fn tests_that_tables_name_exist() {
         let tree = Tree::read().expect("the repository");
-        for path in ["ARCHITECTURE.md", "docs/internals/security-tests.md"] {
+        for path in ["ARCHITECTURE.md", "crates/agentcoord/tests/security.md"] {
             let page = tree.files().find(|f| f.path == path).expect(path);
             let rows = page.text.lines().filter(|l| l.starts_with("| ") && l.ends_with("` |"));
             let cells = rows.filter_map(|l| l.trim_end_matches(" |").rsplit(" | ").next());

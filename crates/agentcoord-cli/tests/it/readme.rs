@@ -526,7 +526,7 @@ fn redis_acl_from_the_guide_allows_every_command() {
 #[test]
 fn every_documented_tampering_has_a_test() {
     let tests = read_file("crates/agentcoord/tests/it/tampering.rs");
-    let guide = read_file("docs/internals/security-tests.md");
+    let guide = read_file("crates/agentcoord/tests/security.md");
     let (_, table) = guide.split_once("| `audit verify` says | Test |").unwrap();
 
     let rows: Vec<&str> = table

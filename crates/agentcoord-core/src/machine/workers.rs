@@ -11,8 +11,8 @@ use crate::request::KeyRecord;
 use crate::task::BacklogSamples;
 use crate::time::NEVER;
 
-/// Records a new session. Release 11 would take a process without a record for an outdated one, and stop reporting
-/// overdue tasks.
+/// Records a new session. The previous release would take a process without a record for an outdated one, and stop
+/// reporting overdue tasks.
 pub(super) fn register(txn: &mut Transaction<'_>, key: &str, session: &SessionRecord) -> TransactionResult<()> {
     if session.kind == SessionKind::Process {
         txn.put_typed(key, &WorkerRecord::default(), NEVER)

@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use crate::integrations::{HookCall, Integration, JsonHookConfig, ResponseFormat};
 
-/// The line that release 2 wrote in git's pre-commit hook.
+/// The line that release 1863788 wrote in git's pre-commit hook.
 pub(super) const LEGACY_PRE_COMMIT_LINE: &str =
     "if command -v agentcoord >/dev/null 2>&1; then agentcoord commit --check || [ $? -ne 4 ] || exit 1; fi\n";
 

@@ -172,7 +172,7 @@ pub struct Submission {
     pub(crate) slot_tokens: Vec<Token>,
     /// The checks that failed with this submission at the top of the batch.
     pub(crate) failures: Vec<FailedCheck>,
-    /// Only written for release 11, which can't read the queue without it.
+    /// Only written for the previous release, which can't read the queue without it.
     #[serde(default)]
     pub(crate) was_target_broken: bool,
     /// How many times it and the submissions that it replaces have conflicted.

@@ -14,7 +14,7 @@ const TURN: &str = "--- turn --- ";
 const PROMPT: &str = "--- prompt ---";
 const OUTPUT: &str = "--- output ---";
 
-/// What a reader of the log has to know about a turn on a task. Logs from release 6 and before have none.
+/// What a reader of the log has to know about a turn on a task. Releases up to 868d0451 didn't write it.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct TurnHeader {

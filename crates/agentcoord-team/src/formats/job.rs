@@ -1,4 +1,4 @@
-//! Reads the files of jobs. Release 5 stored no `progress` in them.
+//! Reads the files of jobs. Release 27a4bb2c stored no `progress` in them.
 
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};

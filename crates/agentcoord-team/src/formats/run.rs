@@ -1,4 +1,4 @@
-//! Reconstructs the record of a run that was started by release 5, which kept no records.
+//! Reconstructs the record of a run that was started by release 27a4bb2c, which kept no records.
 //!
 //! That release marked a task's work with `<task ID> <digest of its title and description>`. Those old marks are in the
 //! files of unfinished jobs and in the trailers of landed commits, and can be computed for the tasks in the queue. The

@@ -10,7 +10,7 @@ pub(crate) fn parse_review_title(thread: &Thread) -> Option<&str> {
 }
 
 impl Mark {
-    /// Release 5 only linked a question to its task. Such a task's ID is also its mark.
+    /// Release 27a4bb2c only linked a question to its task. Such a task's ID is also its mark.
     pub(crate) fn owns_untagged_question(&self, thread: &Thread) -> bool {
         thread.record.link.as_deref() == Some(self.as_str())
     }

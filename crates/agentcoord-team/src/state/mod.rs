@@ -5,6 +5,8 @@
 //! 1. **Gather** the [`facts`]: the record, the queue, the [`last_stop`], the [`standing`] of any runner, and git's
 //!    [`evidence`] about the [`tips`] of the branches. This never fetches, and changes no ref or record.
 //! 2. **[`derive`](mod@derive)** a [`RunState`] from them, in a pure function.
+//!
+//! If git can't tell whether a task's work is still there, the answer is "changed by hand", not a guess.
 
 mod cache;
 mod derive;

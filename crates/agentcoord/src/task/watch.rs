@@ -1,4 +1,7 @@
 //! Follows one task until it finishes.
+//!
+//! A client's watchers share one follower of the event log. A program may stop polling a watcher at any time, so the
+//! follower drops one that falls behind, which then reads the log for itself.
 
 use std::collections::VecDeque;
 use std::pin::Pin;

@@ -3,6 +3,9 @@
 //!
 //! A broken command looks just like a queue full of bad tasks. So the worker starts one task after each pause, and once
 //! it has paused for long enough, it blames the tasks and returns to full speed.
+//!
+//! A library's worker never pauses, because it can't tell an outage from one customer's bad key. There, a failure only
+//! delays its own task.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

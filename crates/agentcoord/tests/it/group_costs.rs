@@ -43,7 +43,7 @@ async fn listing_and_cancelling_a_group_read_no_other_task() {
     );
 }
 
-/// Release 10 created and finished tasks without listing them, and recorded no start of the history.
+/// Release 0e3c8a75 created and finished tasks without listing them, and recorded no start of the history.
 #[tokio::test]
 async fn tasks_that_an_earlier_release_has_finished_are_listed_too() {
     let server = RedisServer::start();

@@ -151,7 +151,7 @@ fn relocate_paths(file: &Path, root: &Path) {
     fs::write(file, text).unwrap();
 }
 
-/// Returns the name of the file in which release 3 keeps a repository's approvals. Users already have files with these
+/// Returns the name of the file in which 45eb191e keeps a repository's approvals. Users already have files with these
 /// names, so don't update this to follow the program.
 fn approval_name(root: &Path) -> String {
     let mut hash = Sha256::new();

@@ -1,4 +1,7 @@
 //! Frees a key for a rerun, or merges the rerun into the key's task. Mirrors `lua/reruns.lua`.
+//!
+//! A long text never changes, so a merged task records the ID that its new payload is stored under. Read a payload
+//! through the store, never by its blob's name.
 
 use std::collections::BTreeSet;
 

@@ -3,6 +3,8 @@
 //! Most of these come from the task's [`TaskReason`]. Its parent, group, target and run are in its key and tags, which the
 //! rules and the index use. Each submodule defines the texts for one subject. The previous release reads those, so they
 //! can't be reworded.
+//!
+//! Always read these through `task.facts()`, and never parse them out of a note or an error.
 
 pub mod cleanup;
 pub mod dropped;

@@ -1,4 +1,4 @@
-//! Imports the queue's first format, as written by release 3.
+//! Imports the queue's first format, as written by release 45eb191e.
 //!
 //! It had at most one landing for each worktree. A shared state file listed the landings in progress, and each worker
 //! left its outcome in a file in its own worktree's git directory.

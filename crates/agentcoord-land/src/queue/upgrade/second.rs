@@ -1,4 +1,4 @@
-//! Imports the queue's second format, as written by release 4.
+//! Imports the queue's second format, as written by release a40972fd.
 //!
 //! It had one entry for each branch. For each `land --no-wait`, a second file had a handoff, which recorded the task
 //! that the agent had left with the queue. Today a submission holds both.

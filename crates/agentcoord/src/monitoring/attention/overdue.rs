@@ -1,7 +1,8 @@
 //! Finds the ready tasks that no worker is about to take, and the likely cause.
 //!
 //! This goes by the symptom. A task is overdue once it has been ready for too long, unless a worker that could take it
-//! is making progress, or nobody expects a worker to take it now.
+//! is making progress, or nobody expects a worker to take it now. The rules only record facts, and a reader samples the
+//! front of each queue. So a stall is found whatever its cause, at the same cost however long the queue is.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};

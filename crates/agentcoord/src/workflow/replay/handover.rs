@@ -1,6 +1,7 @@
 //! Decides when a stopping worker hands its task over: at the next new call, once the running steps have been saved.
 //!
-//! A handover ends the run without halting it, so the running steps can still make calls of their own.
+//! A handover ends the run without halting it, so the running steps can still make calls of their own. A new call is
+//! held rather than refused, because an error would make the handler cancel those steps.
 
 use super::open_calls::Method;
 use super::{Replay, WorkflowError};

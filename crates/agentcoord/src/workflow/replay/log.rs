@@ -121,7 +121,7 @@ pub(super) struct FailedTry {
     pub(super) saved_before: usize,
     /// Whether the handler had been making calls side by side.
     pub(super) is_concurrent: bool,
-    /// Only written for release 11, which can't read an entry without it.
+    /// Only written for the previous release, which can't read an entry without it.
     #[serde(default)]
     pub(super) is_side_branch: bool,
     pub(super) fault: Fault,

@@ -39,7 +39,7 @@ use crate::workflow::replay::{Caller, Context, Event, Fault, History, Method, Po
 #[derive(Default)]
 pub(super) struct Player {
     is_in_worker: bool,
-    /// Whether to store things as release 9 did, until the word `upgrade`.
+    /// Whether to store things as release 16cd14c2 did, until the word `upgrade`.
     is_older: bool,
     poller: Poller,
     /// The IDs of the calls whose exceptions are being handled.
