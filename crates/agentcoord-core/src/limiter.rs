@@ -47,7 +47,7 @@ pub(crate) struct LimiterRecord {
 /// # Behavior
 /// - `corrections_move_later_calls_but_leave_no_credit`.
 /// - `the_longest_pause_holds_despite_refunds`.
-/// - `a_pause_can_be_ended_early`.
+/// - `resuming_ends_a_pause_and_clears_the_debt`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct AdjustQuota {
@@ -71,6 +71,18 @@ impl AdjustQuota {
         Self {
             name: name.into(),
             ..Self::default()
+        }
+    }
+
+    /// Creates a request that ends a limiter's pause, and clears its debt.
+    #[must_use]
+    pub fn resume(name: impl Into<String>) -> Self {
+        let refund = -MAX_PRICE.cast_signed();
+        Self {
+            requests: refund,
+            tokens: refund,
+            replaces_pause: true,
+            ..Self::new(name)
         }
     }
 }

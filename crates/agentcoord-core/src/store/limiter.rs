@@ -46,13 +46,14 @@ impl Store {
         Ok((limiters, is_partial))
     }
 
-    /// Returns whether a limiter is paused.
+    /// Returns whether a limiter is paused, or has yet to earn back what has been spent.
     #[boxed]
-    pub async fn is_limiter_paused(&self, name: &str) -> Result<bool> {
+    pub async fn can_resume_limiter(&self, name: &str) -> Result<bool> {
         let key = KeyKind::Limiter.key(name);
         let (stored, state) = try_join(self.get(&key), self.state()).await?;
 
         let limiter = typed::decode::<LimiterRecord>(&key, stored, state.clock.now)?;
-        Ok(limiter.is_some_and(|limiter| limiter.paused_until > state.clock.now))
+        let usage = limiter.map(|limiter| LimiterUsage::new(name, &limiter, &state.clock));
+        Ok(usage.is_some_and(|usage| usage.paused_until.is_some() || usage.requests_refill_in + usage.tokens_refill_in > 0))
     }
 }

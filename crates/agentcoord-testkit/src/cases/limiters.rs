@@ -180,13 +180,12 @@ pub async fn corrections_move_later_calls_but_leave_no_credit(scene: Scene) {
     assert_eq!(admit(&ada, new_call(0, 1_000), 1).await, (0, 5_000));
 }
 
-/// Checks that calls can start as soon as a pause has been replaced with none.
-pub async fn a_pause_can_be_ended_early(scene: Scene) {
+/// Checks that calls can start as soon as a limiter has been resumed.
+pub async fn resuming_ends_a_pause_and_clears_the_debt(scene: Scene) {
     let ada = scene.agent("ada").await;
-    adjust(&ada, 0, 5_000).await;
+    adjust(&ada, 1_000_000_000, 5_000).await;
 
-    let mut request = AdjustQuota::new("model");
-    request.replaces_pause = true;
+    let request = AdjustQuota::resume("model");
     assert_eq!(ada.run(request).await.expect("valid").paused_for, 0);
     assert_eq!(admit(&ada, new_call(1_000, 0), 1).await, (1, 0));
 }
@@ -202,7 +201,7 @@ pub async fn the_longest_pause_holds_despite_refunds(scene: Scene) {
     for (step, is_paused) in [(4_999, true), (1, false)] {
         scene.advance(step).await;
         assert_eq!(
-            scene.store().is_limiter_paused("model").await.expect("readable"),
+            scene.store().can_resume_limiter("model").await.expect("readable"),
             is_paused
         );
     }

@@ -17,7 +17,7 @@ use crate::output::{Page, Render, Tone, logging};
 pub(crate) struct Args {
     #[command(flatten)]
     scope: ScopeArgs,
-    /// End this rate limiter's pause instead
+    /// End this rate limiter's pause instead, and clear its debt
     #[arg(long, value_name = "NAME", conflicts_with_all = ["tag", "group"])]
     limiter: Option<String>,
 }
@@ -65,11 +65,9 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
 
     logging::start(context.options().verbose);
     let (subject, changed) = if let Some(name) = args.limiter {
-        let was_paused = context.store().await?.is_limiter_paused(&name).await?;
-        let mut request = AdjustQuota::new(&name);
-        request.replaces_pause = true;
-        connection.run(&actor, request).await?;
-        (format!("the limiter {name}"), was_paused)
+        let was_held = context.store().await?.can_resume_limiter(&name).await?;
+        connection.run(&actor, AdjustQuota::resume(&name)).await?;
+        (format!("the limiter {name}"), was_held)
     } else {
         (scope.to_string(), connection.resume_tasks(&actor, &scope).await?)
     };
