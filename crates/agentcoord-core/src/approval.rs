@@ -192,7 +192,7 @@ impl Verb for RequestApproval {
             return Err(Error::invalid("digest", &self.digest, "a sealed request"));
         }
 
-        check::blob("payload", self.payload.as_deref().map(str::as_bytes))?;
+        check::json("payload", self.payload.as_deref())?;
         check::blob("diff", self.diff.as_deref().map(str::as_bytes))
     }
 

@@ -112,11 +112,40 @@ pub(crate) fn blob(field: &'static str, bytes: Option<&[u8]>) -> Result<()> {
     }
 }
 
-/// Checks the size of the result of a task or a step.
-pub(crate) fn result(json: Option<&str>) -> Result<()> {
+/// Checks the size and the depth of a payload, or of a similar value.
+pub(crate) fn json(field: &'static str, json: Option<&str>) -> Result<()> {
+    blob(field, json.map(str::as_bytes))?;
+    depth(field, json.unwrap_or_default())
+}
+
+/// Checks that JSON isn't nested too deeply for a language that reads it recursively, as Python does.
+fn depth(field: &'static str, json: &str) -> Result<()> {
+    let mut depth = 0_usize;
+    let mut is_in_string = false;
+    let mut bytes = json.bytes();
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_in_string = !is_in_string,
+            b'[' | b'{' if !is_in_string => depth += 1,
+            b']' | b'}' if !is_in_string => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+
+        if depth > limits::JSON_DEPTH {
+            let allowed = format!("at most {} levels of arrays and objects", limits::JSON_DEPTH);
+            return Err(Error::invalid(field, "deeply nested JSON", allowed));
+        }
+    }
+    Ok(())
+}
+
+/// Checks the size and the depth of the result of a task or a step.
+#[doc(hidden)]
+pub fn result(json: Option<&str>) -> Result<()> {
     match json.map(str::len) {
         Some(bytes) if bytes > limits::STEP_BYTES => Err(oversized_result(format!("{bytes} bytes"))),
-        _ => Ok(()),
+        _ => depth("result", json.unwrap_or_default()),
     }
 }
 

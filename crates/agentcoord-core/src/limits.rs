@@ -146,6 +146,8 @@ pub const NAME_BYTES: usize = 128; // bytes
 pub const NOTE_BYTES: usize = 4_096; // bytes
 /// Maximum size of a payload, task description, message, diff or audit entry.
 pub const BLOB_BYTES: usize = 1 << 20; // bytes
+/// Maximum nesting depth of the JSON in a payload, a result or a task's message.
+pub const JSON_DEPTH: usize = 256;
 /// Maximum length of an idempotency key.
 pub const KEY_BYTES: usize = 256; // bytes
 /// Maximum duration.

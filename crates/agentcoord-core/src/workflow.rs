@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::approval::{ApprovalRef, RequestApproval};
 #[doc(hidden)]
-pub use crate::check::{lost_result, oversized_result};
+pub use crate::check::{lost_result, oversized_result, result as check_result};
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix, Token};
 use crate::op::{Blob, Verb};

@@ -244,7 +244,7 @@ impl NewTask {
         check_own_key(self.key.as_deref(), &self.requires)?;
         check::blob("description", self.description.as_deref().map(str::as_bytes))?;
         check_arguments(self.arguments.as_deref())?;
-        check::blob("payload", self.payload.as_deref().map(str::as_bytes))
+        check::json("payload", self.payload.as_deref())
     }
 
     pub(crate) fn blobs(&self) -> Vec<Blob> {

@@ -48,7 +48,7 @@ pub(super) fn count_arguments(json: &str) -> Option<usize> {
 }
 
 pub(super) fn check_arguments(arguments: Option<&str>) -> Result<()> {
-    check::blob("arguments", arguments.map(str::as_bytes))?;
+    check::json("arguments", arguments)?;
     match arguments {
         Some(json) if count_arguments(json).is_none() => {
             let start = String::from_iter(json.chars().take(40));

@@ -62,7 +62,7 @@ impl Verb for SendToTask {
     fn validate(&self) -> Result<()> {
         check::nonblank_text_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
         check::nonblank_text_opt("trace_context", self.trace_context.as_deref(), limits::NOTE_BYTES)?;
-        check::blob("message", self.message.as_deref().map(str::as_bytes))
+        check::json("message", self.message.as_deref())
     }
 
     fn blobs(&self) -> Vec<Blob> {

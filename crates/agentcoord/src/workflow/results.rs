@@ -2,8 +2,8 @@
 //!
 //! By then the call has happened, so the step is saved all the same, as *lost*.
 
-use agentcoord_core::workflow::oversized_result;
-use agentcoord_core::{Result, json, limits};
+use agentcoord_core::workflow::check_result;
+use agentcoord_core::{Result, json};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -26,12 +26,9 @@ enum StandIn {
 const STAND_IN_PREFIX: &str = r#"{"$agentcoord.type":"(lost)""#;
 
 impl Call {
-    /// Fails if a result is too large to save.
+    /// Fails if a result is too large or too deeply nested to save.
     pub fn check_size(json: &str) -> Result<()> {
-        if json.len() > limits::STEP_BYTES {
-            return Err(oversized_result(format!("{} bytes", json.len())));
-        }
-        Ok(())
+        check_result(Some(json))
     }
 
     /// Returns the JSON to save instead of a result. `was_optional` says whether the step's type allows null.
