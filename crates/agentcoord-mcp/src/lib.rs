@@ -6,6 +6,7 @@ mod command;
 mod http;
 mod tools;
 
+use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -18,6 +19,7 @@ use rmcp::model::{
 use rmcp::service::RequestContext;
 use rmcp::{ErrorData, RoleServer, ServerHandler, ServiceExt};
 use serde_json::Value;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, DuplexStream, Stdin};
 
 pub use crate::command::Command;
 pub use crate::http::serve_http;
@@ -34,6 +36,10 @@ const CODEX_METADATA_KEY: &str = "x-codex-turn-metadata";
 
 /// The metadata field in which Claude Code identifies a call.
 const CLAUDE_CALL_KEY: &str = "claudecode/toolUseId";
+
+/// A line of this length ends the server.
+const MAX_LINE_BYTES: u64 = 32 << 20;
+const PIPE_BYTES: usize = 64 << 10;
 
 /// How a client identifies the calling agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,32 +97,53 @@ pub struct Output {
 /// # Errors
 /// Fails if the client doesn't follow the protocol.
 pub async fn serve(runner: impl Runner) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    serve_stdio(Arc::new(runner)).await
+    serve_stdio(Some(Arc::new(runner))).await
 }
 
 #[boxed]
-async fn serve_stdio(runner: Arc<dyn DynRunner>) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    let server = Server {
-        runner: Some(Arc::clone(&runner)),
-    }
-    .serve(rmcp::transport::stdio())
-    .await?;
-    let ended = server.waiting().await;
+async fn serve_stdio(runner: Option<Arc<dyn DynRunner>>) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    let (stdin, stdout) = rmcp::transport::stdio();
+    let (input, pipe) = tokio::io::duplex(PIPE_BYTES);
+    let server = Server { runner: runner.clone() };
+    let serve = async {
+        server.serve((input, stdout)).await?.waiting().await?;
+        Ok::<(), Box<dyn std::error::Error + Send + Sync>>(())
+    };
+
+    let ended = tokio::select! {
+        biased;
+        ended = serve => ended,
+        Err(error) = forward_lines(stdin, pipe) => Err(error.into()),
+    };
     // Clean up even after an error. The agent is gone either way, so its locks must be released.
-    runner.end().await;
-    ended?;
-    Ok(())
+    if let Some(runner) = runner {
+        runner.end().await;
+    }
+    ended
+}
+
+/// Fails at a line that may never end. `rmcp` only refuses a long one once it has seen its end.
+async fn forward_lines(stdin: Stdin, mut pipe: DuplexStream) -> io::Result<()> {
+    let mut stdin = BufReader::new(stdin);
+    loop {
+        let mut line = Vec::new();
+        match (&mut stdin).take(MAX_LINE_BYTES).read_until(b'\n', &mut line).await? as u64 {
+            0 => return Ok(()),
+            MAX_LINE_BYTES => {
+                let message = format!("a line of its input is longer than {} MiB", MAX_LINE_BYTES >> 20);
+                return Err(io::Error::other(message));
+            }
+            _ => pipe.write_all(&line).await?,
+        }
+    }
 }
 
 /// Like [`serve`], but offers no tools and gives no instructions. A server that exited instead would show up as an error.
 ///
 /// # Errors
 /// Fails if the client doesn't follow the protocol.
-#[boxed]
 pub async fn serve_nothing() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    let server = Server { runner: None }.serve(rmcp::transport::stdio()).await?;
-    server.waiting().await?;
-    Ok(())
+    serve_stdio(None).await
 }
 
 struct Server {

@@ -51,7 +51,7 @@ impl Source {
             if !source.starts_with_task_line()? {
                 return Err(too_large(name));
             }
-            source.append(reader).map_err(|cause| unreadable(name, cause))?;
+            source.append_lines(reader).map_err(|cause| unreadable(name, cause))?;
         }
         Ok(source)
     }
@@ -68,6 +68,19 @@ impl Source {
     fn append(&mut self, mut reader: impl Read) -> io::Result<u64> {
         self.file.seek(SeekFrom::End(0))?;
         io::copy(&mut reader, &mut self.file)
+    }
+
+    /// Stops in a line that's too long, because it may never end. Validation reports that line.
+    fn append_lines(&mut self, mut reader: impl Read) -> io::Result<()> {
+        loop {
+            let mut chunk = Vec::new();
+            reader.by_ref().take(MAX_LINE_BYTES as u64 + 1).read_to_end(&mut chunk)?;
+            self.append(chunk.as_slice())?;
+
+            if chunk.len() <= MAX_LINE_BYTES || !(chunk.contains(&b'\n') || chunk.contains(&b'\r')) {
+                return Ok(());
+            }
+        }
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -159,5 +172,14 @@ mod tests {
 
         let lines = Source::from_reader("stdin", pipe(r#"{"title": "a"}"#)).expect("a source");
         assert_eq!(lines.size(), size);
+    }
+
+    #[test]
+    fn an_endless_line_is_not_read_to_its_end() {
+        let start = b"{\"title\": \"a\"}\n".as_slice();
+        let pipe = start.chain(io::repeat(b'a')).take(2 * MAX_TEXT_BYTES);
+
+        let source = Source::from_reader("stdin", pipe).expect("a source");
+        assert!(source.size() < MAX_TEXT_BYTES + 2 * MAX_LINE_BYTES as u64);
     }
 }
