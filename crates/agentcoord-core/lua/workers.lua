@@ -92,11 +92,12 @@ function workers.record_runs(key, runs)
 end
 
 function workers.get_runs(tag)
-    return key_table.get(key_kinds.Runs, 'tag/' .. tag) or {tag = tag, runs = {}, crashes = {}, crash_heartbeat = 0}
+    return key_table.get(key_kinds.Runs, 'tag/' .. tag)
+        or {tag = tag, runs = {}, crashes = {}, run_crashes = {}, crash_heartbeat = 0}
 end
 
 function workers.put_runs(stored)
-    for _, list in ipairs({stored.runs, stored.crashes}) do
+    for _, list in ipairs({stored.runs, stored.crashes, stored.run_crashes}) do
         while #list > limits.RECENT_RUNS do
             table.remove(list, 1)
         end
@@ -139,30 +140,55 @@ function workers.keep_runs(key)
 end
 
 -- Counts a crash, if this worker has started since the last one. Otherwise, they were probably lost together.
-function workers.count_crash(session, vacancy)
-    local stored = workers.get_runs(vacancy.tag)
-    local last = stored.crashes[#stored.crashes]
-    local is_too_soon = last and wall < last + limits.CRASH_GAP
-    if session.evicted or is_too_soon or session.started_at < stored.crash_heartbeat then
+function workers.count_crash(session, vacancy, was_running)
+    if session.evicted then
         return
     end
 
-    table.insert(stored.crashes, wall)
-    stored.crashed_worker = vacancy.worker
-    stored.crash_reason = vacancy.reason
-    stored.crash_heartbeat = vacancy.since
+    local stored = workers.get_runs(vacancy.tag)
+    local last = stored.crashes[#stored.crashes]
+    local is_too_soon = last and wall < last + limits.CRASH_GAP
+    if not is_too_soon and session.started_at >= stored.crash_heartbeat then
+        last = wall
+        table.insert(stored.crashes, wall)
+        stored.crashed_worker = vacancy.worker
+        stored.crash_reason = vacancy.reason
+        stored.crash_heartbeat = vacancy.since
+    end
+
+    if was_running and stored.run_crashes[#stored.run_crashes] ~= last then
+        table.insert(stored.run_crashes, last)
+    end
     workers.put_runs(stored)
+end
+
+-- Returns the set of tags, out of a worker's `tags`, whose tasks it was running.
+function workers.list_running_tags(key, tags)
+    local running = {}
+    for _, entry in ipairs(#tags > 0 and scan_under(limits.WORK_PER_STEP, 'own', key, 'task') or {}) do
+        local record = get('task', entry[4])
+        if record and task.may_be_to_blame(record) then
+            local index = 1
+            while tags[index] and not contains(record.tags or {}, tags[index]) do
+                index = index + 1
+            end
+            running[tags[index] or ''] = true
+        end
+    end
+    return running
 end
 
 -- Leaves a vacancy for each tag of a session that has ended without retiring.
 function workers.open_vacancies(key, session)
-    for _, tag in ipairs(workers.take_record(key).tags) do
+    local tags = workers.take_record(key).tags
+    local running = workers.list_running_tags(key, tags)
+    for _, tag in ipairs(tags) do
         local silence = math.max(0, now - last_heartbeat(key))
         local vacancy = {
             tag = tag, capabilities = session.capabilities, worker = session.name, host = session.host,
             reason = session.reason, since = math.max(0, wall - silence),
         }
         key_table.put(key_kinds.Vacancy, workers.folder(session) .. '/' .. tag, vacancy, limits.NEVER)
-        workers.count_crash(session, vacancy)
+        workers.count_crash(session, vacancy, running[tag])
     end
 end

@@ -9,7 +9,6 @@ use agentcoord_core::mode::{ModeRow, ModeWord};
 use agentcoord_core::record::Event;
 use agentcoord_core::snapshot::Snapshot;
 
-use crate::error::Fault;
 use crate::ipc::fair_file_lock::FairFileLock;
 use crate::ipc::mode_word::ModeFile;
 use crate::layout::{self, Files};
@@ -229,7 +228,7 @@ impl Namespace {
         self.write_snapshot(Snapshot::default())
     }
 
-    /// Waits for the write lock as a writer would, without writing anything.
+    /// Checks that the database is free for writers, without writing anything.
     ///
     /// # Errors
     /// `Unavailable` if another process doesn't let go of it.
@@ -239,11 +238,9 @@ impl Namespace {
             return Ok(());
         }
 
-        match self.database().lock_writes() {
-            Err(fault @ Fault::Stuck { .. }) => Err(fault.into()),
-            // Someone who may only read the workspace can't take the lock, which says nothing about its writers.
-            Ok(_) | Err(_) => Ok(()),
-        }
+        self.database()
+            .find_blockage()
+            .map_or(Ok(()), |fault| Err(fault.into()))
     }
 
     pub(crate) fn files(&self) -> &Files {

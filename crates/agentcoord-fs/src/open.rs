@@ -6,6 +6,7 @@
 use std::fs::{File, OpenOptions};
 use std::io::{Error, ErrorKind, Read, Result as IoResult};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use agentcoord_core::ids::Id;
 use agentcoord_system::files::{self, FileId};
@@ -191,6 +192,12 @@ fn open_fault(path: &Path, error: Error) -> Fault {
     } else {
         Fault::io("open", path)(error)
     }
+}
+
+/// Returns whether a file exists, and hasn't been written for `duration`.
+pub(crate) fn is_untouched_for(path: &Path, duration: Duration) -> bool {
+    let modified = path.symlink_metadata().and_then(|metadata| metadata.modified());
+    modified.is_ok_and(|at| at.elapsed().unwrap_or_default() >= duration)
 }
 
 #[cfg(test)]

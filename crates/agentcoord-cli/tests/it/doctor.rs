@@ -392,6 +392,9 @@ fn suspended_writer_is_named_until_it_is_resumed() {
         });
         writer.signal(Signal::STOP);
         drop(database);
+        // Make it look as if that was long ago.
+        let file = std::fs::File::options().write(true).open(&lock_file).unwrap();
+        file.set_modified(std::time::UNIX_EPOCH).unwrap();
 
         let line = check_backend();
         writer.signal(Signal::CONT);

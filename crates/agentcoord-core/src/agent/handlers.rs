@@ -21,6 +21,7 @@ use crate::{check, limits};
 /// - `a_clean_exit_says_whether_the_worker_was_a_service`; `workers_sample_the_backlog_when_it_changes`.
 /// - `worker_says_what_holds_it_back`.
 /// - `a_tags_runs_outlast_its_workers`; `workers_that_are_lost_together_count_as_one_crash`.
+/// - `a_crash_is_only_charged_to_the_tags_that_were_running`.
 /// - `another_crash_only_counts_once_a_worker_has_restarted_the_task`, if it has said that it marks restarts.
 /// - `losing_a_worker_that_was_stopping_is_not_a_crash`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

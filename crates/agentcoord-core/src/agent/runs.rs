@@ -89,6 +89,8 @@ pub struct TagRuns {
 
     /// When its workers' last few crashes were noticed. Only the stored record has these.
     pub crashes: Vec<WallMs>,
+    /// Those of the crashes that cut one of its runs short.
+    pub run_crashes: Vec<WallMs>,
     /// The name of the last one to crash, why its session ended, and its last heartbeat.
     pub crashed_worker: String,
     pub crash_reason: String,
@@ -126,7 +128,8 @@ impl TagRuns {
     /// Drops all but the last few runs and crashes.
     pub fn trim(&mut self) {
         self.runs.drain(..self.runs.len().saturating_sub(limits::RECENT_RUNS));
-        self.crashes
-            .drain(..self.crashes.len().saturating_sub(limits::RECENT_RUNS));
+        for crashes in [&mut self.crashes, &mut self.run_crashes] {
+            crashes.drain(..crashes.len().saturating_sub(limits::RECENT_RUNS));
+        }
     }
 }

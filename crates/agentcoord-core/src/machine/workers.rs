@@ -5,9 +5,11 @@ use crate::agent::{
 };
 use crate::key_table::KeyKind;
 use crate::limits;
+use crate::machine::task;
 use crate::machine::transaction::{Transaction, TransactionResult};
-use crate::record::SessionRecord;
+use crate::record::{SessionRecord, TaskRecord};
 use crate::request::KeyRecord;
+use crate::table::{Table, index};
 use crate::task::BacklogSamples;
 use crate::time::NEVER;
 
@@ -119,21 +121,50 @@ pub(super) fn keep_runs(txn: &mut Transaction<'_>, key: &str) -> TransactionResu
 }
 
 /// Counts a crash, if this worker has started since the last one. Otherwise, they were probably lost together.
-fn count_crash(txn: &mut Transaction<'_>, session: &SessionRecord, vacancy: &Vacancy) -> TransactionResult<()> {
+fn count_crash(
+    txn: &mut Transaction<'_>,
+    session: &SessionRecord,
+    vacancy: &Vacancy,
+    was_running: bool,
+) -> TransactionResult<()> {
+    if session.evicted == Some(true) {
+        return Ok(());
+    }
+
     let mut stored = get_runs(txn, &vacancy.tag)?;
     let is_too_soon = stored
         .crashes
         .last()
         .is_some_and(|at| txn.wall < at + limits::CRASH_GAP);
-    if session.evicted == Some(true) || is_too_soon || session.started_at < stored.crash_heartbeat {
-        return Ok(());
+    if !is_too_soon && session.started_at >= stored.crash_heartbeat {
+        stored.crashes.push(txn.wall);
+        stored.crashed_worker.clone_from(&vacancy.worker);
+        stored.crash_reason.clone_from(&vacancy.reason);
+        stored.crash_heartbeat = vacancy.since;
     }
 
-    stored.crashes.push(txn.wall);
-    stored.crashed_worker.clone_from(&vacancy.worker);
-    stored.crash_reason.clone_from(&vacancy.reason);
-    stored.crash_heartbeat = vacancy.since;
+    if was_running && stored.run_crashes.last() != stored.crashes.last() {
+        stored.run_crashes.extend(stored.crashes.last());
+    }
     put_runs(txn, stored)
+}
+
+/// Lists the tags, out of a worker's `tags`, whose tasks it was running.
+fn list_running_tags(txn: &mut Transaction<'_>, key: &str, tags: &[String]) -> TransactionResult<Vec<String>> {
+    let mut running = Vec::new();
+    if tags.is_empty() {
+        return Ok(running);
+    }
+
+    for entry in txn.scan(&index::owned_in(key, Table::Task), limits::WORK_PER_STEP)? {
+        if let Some(record) = txn.get::<TaskRecord>(entry.key())?
+            && task::may_be_to_blame(txn, &record)?
+        {
+            let tag = tags.iter().find(|tag| record.tags.contains(tag));
+            running.push(tag.map_or(ANY_TAG, String::as_str).to_owned());
+        }
+    }
+    Ok(running)
 }
 
 fn get_runs(txn: &mut Transaction<'_>, tag: &str) -> TransactionResult<TagRuns> {
@@ -151,7 +182,9 @@ fn put_runs(txn: &mut Transaction<'_>, mut runs: TagRuns) -> TransactionResult<(
 
 /// Leaves a vacancy for each tag of a session that has ended without retiring.
 pub(super) fn open_vacancies(txn: &mut Transaction<'_>, key: &str, session: &SessionRecord) -> TransactionResult<()> {
-    for tag in take_record(txn, key)?.tags {
+    let tags = take_record(txn, key)?.tags;
+    let running = list_running_tags(txn, key, &tags)?;
+    for tag in tags {
         let silence = txn.now.saturating_sub(txn.last_heartbeat(key)?);
         let name = format!("{}/{tag}", folder(session));
         let vacancy = Vacancy {
@@ -163,7 +196,7 @@ pub(super) fn open_vacancies(txn: &mut Transaction<'_>, key: &str, session: &Ses
             since: txn.wall.saturating_sub(silence),
         };
         txn.put_typed(&name, &vacancy, NEVER)?;
-        count_crash(txn, session, &vacancy)?;
+        count_crash(txn, session, &vacancy, running.contains(&vacancy.tag))?;
     }
     Ok(())
 }

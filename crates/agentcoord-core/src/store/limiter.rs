@@ -54,6 +54,7 @@ impl Store {
 
         let limiter = typed::decode::<LimiterRecord>(&key, stored, state.clock.now)?;
         let usage = limiter.map(|limiter| LimiterUsage::new(name, &limiter, &state.clock));
-        Ok(usage.is_some_and(|usage| usage.paused_until.is_some() || usage.requests_refill_in + usage.tokens_refill_in > 0))
+        Ok(usage
+            .is_some_and(|usage| usage.paused_until.is_some() || usage.requests_refill_in + usage.tokens_refill_in > 0))
     }
 }

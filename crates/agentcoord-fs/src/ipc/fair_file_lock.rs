@@ -208,8 +208,8 @@ impl FairFileLock {
 
     /// Returns an error that names the process holding the last locked file.
     fn timeout_fault(&self) -> Fault {
-        let held = self.paths.iter().rev().find(|path| is_locked(path) == Some(true));
-        let pid = held
+        let pid = self
+            .find_held_file()
             .and_then(|path| open::read_text(path).ok()?)
             .and_then(|text| text.trim().parse().ok());
 
@@ -218,6 +218,16 @@ impl FairFileLock {
             pid,
             waited: self.timeout,
         }
+    }
+
+    /// Returns the error that a caller would get, if one process has already held the lock for `duration`.
+    pub(crate) fn find_long_hold(&self, duration: Duration) -> Option<Fault> {
+        // Each holder writes its PID to the file.
+        open::is_untouched_for(self.find_held_file()?, duration).then(|| self.timeout_fault())
+    }
+
+    fn find_held_file(&self) -> Option<&PathBuf> {
+        self.paths.iter().rev().find(|path| is_locked(path) == Some(true))
     }
 }
 

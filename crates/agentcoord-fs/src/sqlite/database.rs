@@ -8,9 +8,9 @@ use std::time::Duration;
 use agentcoord_core::Result;
 use agentcoord_system::files::{FileId, id};
 use parking_lot::{Mutex, MutexGuard};
-use rusqlite::{Connection, Transaction, TransactionBehavior};
+use rusqlite::{Connection, ErrorCode, Transaction, TransactionBehavior};
 
-use super::connection::{self, Durability, OPEN_ACTION};
+use super::connection::{self, BUSY_TIMEOUT, Durability, OPEN_ACTION};
 use super::log_size::track_log_size;
 use super::reads::Reader;
 use super::{copies, schema};
@@ -18,12 +18,14 @@ use crate::error::{Fault, add_disk_hint};
 use crate::file_owner::transfer_to_sudo_caller;
 use crate::ipc::fair_file_lock::{FairFileLock, Guard};
 use crate::layout::Files;
-use crate::open::is_replaced;
+use crate::open::{is_replaced, is_untouched_for};
 
 /// The write-ahead log is checkpointed once it has this many pages.
 const CHECKPOINT_PAGES: i32 = 1000;
 /// How long emptying the log waits for readers. Nobody can write in the meantime.
 const READER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a probe waits for SQLite's own lock.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The database. It doesn't exist on disk until a backend has been chosen.
 #[derive(Debug)]
@@ -273,6 +275,27 @@ impl Database {
     /// Takes the write lock, unless another process is holding it or waiting for it.
     pub(crate) fn try_lock_writes(&self) -> Option<Guard<'_>> {
         self.write_lock.try_lock().filter(|_| self.check_not_replaced().is_ok())
+    }
+
+    /// Returns what has been keeping writers out for longer than they wait, if anything has.
+    pub(crate) fn find_blockage(&self) -> Option<Fault> {
+        // A writer that's waiting for another program holds our lock too, but not for this long.
+        if let Some(fault) = self.write_lock.find_long_hold(BUSY_TIMEOUT + 2 * PROBE_TIMEOUT) {
+            return Some(fault);
+        }
+
+        // The probe doesn't queue, so it would lose against a stream of healthy commits.
+        let is_quiet = || is_untouched_for(self.log_path(), BUSY_TIMEOUT);
+        if !is_quiet() {
+            return None;
+        }
+
+        // Other errors say nothing about the writers. For example, this user may only be allowed to read.
+        let conn = self.connect_reader().ok()?.conn;
+        conn.busy_timeout(PROBE_TIMEOUT).ok()?;
+        let error = conn.execute_batch("BEGIN IMMEDIATE; ROLLBACK").err()?;
+        let is_busy = error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy);
+        (is_busy && is_quiet()).then(|| Fault::sqlite("start a transaction")(error))
     }
 
     /// Applies a change in one transaction. Nothing is written on error.

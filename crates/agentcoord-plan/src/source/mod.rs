@@ -74,7 +74,10 @@ impl Source {
     fn append_lines(&mut self, mut reader: impl Read) -> io::Result<()> {
         loop {
             let mut chunk = Vec::new();
-            reader.by_ref().take(MAX_LINE_BYTES as u64 + 1).read_to_end(&mut chunk)?;
+            reader
+                .by_ref()
+                .take(MAX_LINE_BYTES as u64 + 1)
+                .read_to_end(&mut chunk)?;
             self.append(chunk.as_slice())?;
 
             if chunk.len() <= MAX_LINE_BYTES || !(chunk.contains(&b'\n') || chunk.contains(&b'\r')) {

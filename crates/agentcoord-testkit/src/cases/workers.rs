@@ -328,3 +328,32 @@ pub async fn workers_that_are_lost_together_count_as_one_crash(scene: Scene) {
     scene.settle().await;
     assert_eq!(count_crashes().await, 2);
 }
+
+/// Checks that this holds even if an idle worker's crash is noticed first, and that it's charged only once.
+pub async fn a_crash_is_only_charged_to_the_tags_that_were_running(scene: Scene) {
+    let mut fleet = Vec::new();
+    for name in ["idle", "first", "second"] {
+        let worker = start_worker(&scene, name, "billing", &[]).await;
+        let mut request = Heartbeat::default();
+        request.tags = strings(&["mail"]);
+        worker.run(request).await.expect("live");
+        fleet.push(worker);
+    }
+    for worker in &fleet[1..] {
+        worker.create(NewTask::titled("work").tag("mail")).await;
+        expect_claimed(worker.try_claim(&["mail"]).await);
+    }
+
+    for worker in &fleet {
+        scene.advance(1_000).await;
+        let reason = Some("it panicked".to_owned());
+        worker.run(Deregister { reason }).await.expect("live");
+    }
+
+    let stored = scene.store().stored_runs().await.expect("readable");
+    let count = |tag: &str| {
+        let runs = stored.iter().find(|runs| runs.tag == tag).expect("stored");
+        (runs.crashes.len(), runs.run_crashes.len())
+    };
+    assert_eq!([count("billing"), count("mail")], [(1, 0), (1, 1)]);
+}

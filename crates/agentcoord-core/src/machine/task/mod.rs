@@ -57,7 +57,7 @@ pub(super) use pausing::{pause, resume, sweep, sweep_tag};
 pub(super) use placement::enqueue;
 use placement::leave_line;
 pub(super) use rerun::{delete_texts, supersede_if_failed};
-pub(super) use retry::{delay_task, handle_crash, redrive, requeue};
+pub(super) use retry::{delay_task, handle_crash, may_be_to_blame, redrive, requeue};
 pub(super) use stopping::outdate_run;
 pub(super) use successor::has_unfinished_predecessor;
 pub(super) use unsafe_retry::{find_undone, require_latest};

@@ -97,7 +97,7 @@ pub(in crate::machine) fn handle_crash(
 /// An offer that hasn't been confirmed never runs, and a stopping worker is killed when its platform runs out of patience.
 /// A worker may also claim a task that has crashed before only to put it back until it can run alone, so it says when it
 /// really starts one.
-fn may_be_to_blame(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<bool> {
+pub(in crate::machine) fn may_be_to_blame(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<bool> {
     let pulse = match &task.session {
         _ if task.offer.is_some() => return Ok(false),
         Some(session) => txn.get::<PulseRecord>(session.as_str())?,

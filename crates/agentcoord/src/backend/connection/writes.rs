@@ -15,7 +15,7 @@ impl Connection {
     /// Checks that no process is blocking SQLite's writers. Reads keep working if one is.
     ///
     /// # Errors
-    /// `Unavailable`, with the ID of that process.
+    /// `Unavailable`, with the ID of that process if it's known.
     pub async fn probe_write_lock(&self) -> Result<()> {
         let namespace = self.host().namespace().clone();
         let probed = tokio::task::spawn_blocking(move || namespace.probe_write_lock()).await;

@@ -1,9 +1,11 @@
 //! Finds the problems that affect a whole queue or workspace.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use agentcoord_core::agent::{ANY_TAG, LiveWorker, TagRuns, UnservedTasks};
+use agentcoord_core::engine::EngineKind;
 use agentcoord_core::schedule::Schedule;
 use agentcoord_core::task::{ParkedTask, ReadyQueue};
 use agentcoord_core::time::WallMs;
@@ -15,6 +17,7 @@ use super::overdue::{OverdueTasks, find_overdue};
 use super::schedules::find_obstacle;
 use super::tags::{SEVERAL, Setback, TagHealth, read_tags};
 use crate::backend::connection::Connection;
+use crate::backend::host::error_reason;
 use crate::monitoring::task_state::TaskState;
 
 /// How long lost data, or a tag's last failure, remains an incident.
@@ -82,6 +85,10 @@ pub enum Incident {
     },
     /// These tasks have the same tag, and are parked for a person. The first has waited longest.
     ParkedTasks(Vec<ParkedTask>),
+    /// Nothing can be written, because the disk that has this state directory is full.
+    DiskFull(PathBuf),
+    /// Nothing can be written, because a process doesn't let go of the SQLite database. The text says which one.
+    DatabaseLocked(String),
 }
 
 /// What's wrong with a workspace, and how each of its tags is doing.
@@ -176,6 +183,17 @@ async fn check_backend(connection: &Connection, store: &Store, now: WallMs) -> R
         health.is_frozen = !opened.serving.degraded;
     }
 
+    if !opened.serving.is_redis_only() && !connection.has_space() {
+        let directory = connection.host().state_dir().path();
+        health.incidents.push(Incident::DiskFull(directory.to_owned()));
+        health.is_frozen = true;
+    } else if opened.serving.engine == EngineKind::Sqlite
+        && let Err(error) = connection.probe_write_lock().await
+    {
+        health.incidents.push(Incident::DatabaseLocked(error_reason(&error)));
+        health.is_frozen = true;
+    }
+
     if may_be_evicted {
         health.incidents.push(Incident::RedisEvicts);
     }
@@ -220,6 +238,12 @@ fn find_crash_loops(tags: &[TagHealth], now: WallMs, threshold: u64) -> Vec<Inci
         by_crashes.entry(crashes).or_default().push(recent);
     }
     by_crashes.retain(|crashes, _| crashes.len() >= SEVERAL);
+
+    // Only name the tags that were running, unless the workers were idle.
+    let was_running = |runs: &&TagRuns| runs.run_crashes.last() >= Some(&since);
+    for all in by_crashes.values_mut().filter(|all| all.iter().any(was_running)) {
+        all.retain(was_running);
+    }
 
     let describe = |(crashes, all): (_, Vec<&TagRuns>)| Incident::CrashLoop {
         tags: all.iter().map(|runs| runs.tag.clone()).collect(),

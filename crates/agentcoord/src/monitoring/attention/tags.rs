@@ -51,9 +51,9 @@ pub struct Setback {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Concern {
-    /// Its workers have crashed more than once.
+    /// Its workers have crashed more than once while they were running its tasks.
     Crashing,
-    /// At least a third of its recent runs have failed, timed out or been cancelled.
+    /// At least a third of its recent runs have failed or timed out, or they all keep getting cancelled.
     Unsuccessful,
     /// All the latest runs of the worker with this name have failed.
     FailingWorker(String),
@@ -80,7 +80,6 @@ pub(super) async fn read_tags(
     for tag in workers.iter().flat_map(|worker| &worker.tags) {
         by_tag.entry(tag.clone()).or_default().tag.clone_from(tag);
     }
-    by_tag.retain(|tag, _| !is_plan_tag(tag));
 
     let judge = Judge {
         workers,
@@ -90,7 +89,12 @@ pub(super) async fn read_tags(
         recent_since: now.saturating_sub(threshold.saturating_mul(RECENT_WINDOWS)),
     };
     let tags = by_tag.into_values().map(|stored| judge.assess(store, stored));
-    futures_util::future::try_join_all(tags).await
+    let mut tags = futures_util::future::try_join_all(tags).await?;
+
+    // A team's runs are never tracked, so a tag that has any is a user's, whatever it's called.
+    let has_run = |runs: &TagRuns| !runs.runs.is_empty() || runs.advanced_at.is_some() || runs.running_for.is_some();
+    tags.retain(|health| !is_plan_tag(&health.recent.tag) || has_run(&health.recent));
+    Ok(tags)
 }
 
 struct Judge<'a> {
@@ -127,13 +131,15 @@ impl Judge<'_> {
         recent.reported_at = self.find_oldest_report(&tag);
         recent.runs.sort_by_key(|run| run.at);
         recent.crashes.retain(|at| *at >= self.recent_since);
+        recent.run_crashes.retain(|at| *at >= self.recent_since);
 
         // A failing worker runs far fewer tasks than the others, so look for its setback before trimming.
-        let latest = recent
-            .runs
-            .iter()
-            .rfind(|run| run.ending != RunEnding::Completed)
-            .cloned();
+        let is_setback = |run: &&EndedRun| match run.ending {
+            RunEnding::Completed => false,
+            RunEnding::Cancelled => self.is_always_cancelled(&recent),
+            _ => true,
+        };
+        let latest = recent.runs.iter().rfind(is_setback).cloned();
         let failing_since = find_failing_since(&recent, self.threshold);
         recent.trim();
 
@@ -158,7 +164,7 @@ impl Judge<'_> {
     }
 
     fn find_concern(&self, recent: &TagRuns) -> Option<Concern> {
-        if recent.crashes.len() > 1 {
+        if recent.run_crashes.len() > 1 {
             return Some(Concern::Crashing);
         }
 
@@ -171,11 +177,11 @@ impl Judge<'_> {
             return Some(Concern::FailingWorker(worker.name.clone()));
         }
 
-        let is_bad = |run: &&EndedRun| run.ending.is_failure() || run.ending == RunEnding::Cancelled;
+        let is_bad = |run: &&EndedRun| run.ending.is_failure();
         let bad = recent.runs.iter().filter(is_bad).count();
         let mut latest = recent.runs.iter().rev().take(STREAK);
         let is_ongoing = latest.any(|run| is_bad(&run) && run.at >= self.recent_since);
-        if is_ongoing && bad >= SEVERAL && bad * 3 >= recent.runs.len() {
+        if (is_ongoing && bad >= SEVERAL && bad * 3 >= recent.runs.len()) || self.is_always_cancelled(recent) {
             return Some(Concern::Unsuccessful);
         }
 
@@ -199,6 +205,18 @@ impl Judge<'_> {
         let ready_since = self.find_longest_wait(&recent.tag)?;
         let has_run = has_advanced || recent.runs.last().is_some_and(|run| !is_old(run.at));
         (is_old(ready_since) && !has_run).then_some(Concern::Starving(ready_since))
+    }
+
+    /// Returns whether nothing completes, because each run is cancelled in its turn. Otherwise, a cancellation is just
+    /// what somebody has asked for, even if it ends many runs at once.
+    fn is_always_cancelled(&self, recent: &TagRuns) -> bool {
+        let Some([first, .., last]) = recent.runs.last_chunk::<LONG_STREAK>() else {
+            return false;
+        };
+
+        let has_started_since = last.at.saturating_sub(last.took) > first.at;
+        let has_completed = recent.completed_at > Some(last.at.saturating_sub(self.threshold));
+        has_started_since && !has_completed && self.ends_with(recent, LONG_STREAK, |end| end == RunEnding::Cancelled)
     }
 
     /// Returns whether the last `count` runs are recent, and have all ended in the same way.
