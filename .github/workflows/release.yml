@@ -1,5 +1,5 @@
 # Builds the packages for every platform, tries them on each, and collects them in a draft release. Each job's steps are
-# in a script, so that they can also run locally; see "Publishing a version" in CONTRIBUTING.md.
+# in a script, so that they can also run locally; see packaging/README.md.
 name: release
 
 on:
