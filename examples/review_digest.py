@@ -1,21 +1,18 @@
-"""A team of agents that turns product reviews into a digest: `python review_digest.py`.
+"""Turns product reviews into a digest. Start `agentcoord worker review_digest`, and run `python review_digest.py`.
 
-The planner starts three worker processes and creates one task per review. The workers rate the reviews with a
-stand-in model that sometimes responds with 429. A join task combines the ratings, and a person approves the digest.
-It still finishes if you kill a worker or Redis along the way.
+Each review gets a task, which rates it with a stand-in model that sometimes responds with 429. Another task combines
+the ratings, and a person approves the digest. It still finishes if you kill a worker or Redis along the way.
 """
 
 from __future__ import annotations
 
 import asyncio
 import random
-import subprocess
 import sys
 from collections import Counter
 
 from agentcoord import Denied, Snooze, TaskFailed, aio, define
 
-WORKERS = 3
 MODEL_CAPACITY = 4
 PRODUCTS = ["kettle", "lamp", "toaster"]
 OPINIONS = ["I love it", "it broke in a week", "great value", "great design", "I love the color", "too noisy"]
@@ -36,7 +33,7 @@ async def ask_model(review: str) -> str:
     return "positive" if "love" in review or "great" in review else "negative"
 
 
-@define(timeout=60)
+@define()
 async def rate(task: aio.Task, review: dict[str, str]) -> dict[str, str]:
     """Rates one review."""
     try:
@@ -60,33 +57,13 @@ async def combine(task: aio.Task) -> dict[str, str]:
     return {product: f"{positive[product]} of {count} positive" for product, count in total.items()}
 
 
-async def run_worker(name: str) -> None:
-    """Works on ratings and digests until the process is stopped."""
-    async with aio.CoordinationClient.session(name, role="worker") as coord:
-        await coord.work([rate, combine], concurrency=2)
+async def publish_digest() -> None:
+    """Has the workers make the digest, and publishes it once a person agrees."""
+    ratings = [await rate.aenqueue(review) for review in REVIEWS]
+    combined = await combine.using(depends_on=ratings).aenqueue()
+    digest = await combined.aresult()
 
-
-async def make_digest(coord: aio.CoordinationClient) -> dict[str, str]:
-    """Fans the reviews out to the workers, and waits for the combined result."""
-    ratings = await coord.create_tasks(
-        rate.new(review, title=f"Rate a review of the {review['product']}") for review in REVIEWS
-    )
-    digest = await coord.create_task(combine.new(title="Write the digest", depends_on=ratings))
-    return combine.result(await coord.wait_task(digest, timeout=600))
-
-
-async def run_planner() -> None:
-    """Starts the workers, has them make the digest, and publishes it once a person agrees."""
-    async with aio.CoordinationClient.session("planner", role="planner") as coord:
-        workers = [subprocess.Popen([sys.executable, __file__, f"worker-{n + 1}"]) for n in range(WORKERS)]
-        print("Worker processes:", *(worker.pid for worker in workers), flush=True)
-        try:
-            digest = await make_digest(coord)
-        finally:
-            for worker in workers:
-                worker.terminate()
-                worker.wait()
-
+    async with aio.CoordinationClient.session("planner") as coord:
         approval = await coord.request_approval("publish", "Publish the review digest", payload=digest)
         print(f"To publish the digest, run: agentcoord approve {approval.id}", flush=True)
         await approval.wait()
@@ -98,6 +75,6 @@ async def run_planner() -> None:
 
 if __name__ == "__main__":
     try:
-        asyncio.run(run_worker(sys.argv[1]) if len(sys.argv) > 1 else run_planner())
+        asyncio.run(publish_digest())
     except (Denied, TaskFailed) as error:
         sys.exit(f"The digest wasn't published: {error}")

@@ -1,12 +1,12 @@
 """A handler that lets Claude call a tool, and asks a person before each refund.
 
-Pass `support_agent` to `work`, and `new_ticket(question)` to `create_task`. For a local model, set ANTHROPIC_BASE_URL.
+Start `agentcoord worker tool_loop`, and call `support_agent.enqueue`. For a local model, set ANTHROPIC_BASE_URL.
 """
 
 import os
 
 import anthropic
-from agentcoord import Denied, Fatal, NewTask, Snooze, Task
+from agentcoord import Denied, Fatal, Snooze, Task, define
 from anthropic.types import Message, MessageParam, ToolParam, ToolResultBlockParam, ToolUseBlock
 
 if "ANTHROPIC_BASE_URL" in os.environ:
@@ -15,10 +15,6 @@ if "ANTHROPIC_BASE_URL" in os.environ:
 
 claude = anthropic.Anthropic(timeout=60)
 REFUND: ToolParam = {"name": "refund", "input_schema": {"type": "object", "properties": {"order": {"type": "string"}}}}
-
-
-def new_ticket(question: str) -> NewTask:
-    return NewTask("Support ticket", payload=question)
 
 
 def think(messages: list[MessageParam]) -> Message:
@@ -46,8 +42,9 @@ def use_tool(task: Task, name: str, call: ToolUseBlock) -> ToolResultBlockParam:
     return {"type": "tool_result", "tool_use_id": call.id, "content": output}
 
 
-def support_agent(task: Task) -> str:
-    messages: list[MessageParam] = [{"role": "user", "content": task.payload}]
+@define()
+def support_agent(task: Task, question: str) -> str:
+    messages: list[MessageParam] = [{"role": "user", "content": question}]
     for turn in range(20):
         blocks = task.step(f"think-{turn}", think, messages).content
         calls = [block for block in blocks if block.type == "tool_use"]

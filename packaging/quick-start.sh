@@ -4,7 +4,7 @@
 #     quick-start.sh                          runs the CLI's quick start, and has `team` land a small plan
 #     quick-start.sh COMMAND...               runs a library's quick start, and checks that it completed its task
 #     quick-start.sh --workflow COMMAND...    runs a workflow with an approval, and checks that it survives a kill
-#     quick-start.sh --service COMMAND...     does the same for the example service, which runs until it's stopped
+#     quick-start.sh --service DIRECTORY      does the same for the example service, which runs until it's stopped
 #
 # They all need `agentcoord` on the PATH.
 set -eu
@@ -88,7 +88,7 @@ serve_task() {
     # A task that doesn't complete is reported later, once the service has stopped.
     as_new_user agentcoord tasks wait "$task" --timeout 2m || true
     kill "$program"
-    wait "$program" || [ $? -eq 143 ]
+    wait "$program"
 }
 
 enter_new_repository() {
@@ -114,10 +114,10 @@ elif [ "$1" = --workflow ]; then
     as_new_user "$@"
     check_resumed
 elif [ "$1" = --service ]; then
-    shift
-    as_new_user agentcoord tasks add pricing --tag review
-    kill_and_approve "$@"
-    serve_task "$@"
+    cp "$2/jobs.py" .
+    as_new_user python -c 'from jobs import publish; publish.enqueue("pricing", needs_review=True)'
+    kill_and_approve agentcoord worker jobs
+    serve_task agentcoord worker jobs
     check_resumed
 else
     as_new_user "$@"

@@ -46,8 +46,7 @@ try_python_package() {
 
     PATH=$venv/bin:$PATH
     "$checkout/packaging/quick-start.sh"
-    "$checkout/packaging/quick-start.sh" --workflow python "$checkout/examples/quick_start.py"
-    "$checkout/packaging/quick-start.sh" --service python "$checkout/examples/service/worker.py"
+    "$checkout/packaging/quick-start.sh" --service "$checkout/examples/service"
 }
 
 cargo package --quiet --workspace --exclude xtask --exclude agentcoord-testkit --exclude agentcoord-python \

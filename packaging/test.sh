@@ -58,8 +58,7 @@ at_home 'python3 -m venv .
     grep -q "^libsqlite3-sys " lib/*/site-packages/agentcoord-*.dist-info/licenses/THIRD-PARTY-NOTICES.txt
     bin/agentcoord demo
     PATH=$HOME/bin:$PATH "$QUICK_START"
-    PATH=$HOME/bin:$PATH "$QUICK_START" --workflow python "$EXAMPLES/quick_start.py"
-    PATH=$HOME/bin:$PATH "$QUICK_START" --service python "$EXAMPLES/service/worker.py"'
+    PATH=$HOME/bin:$PATH "$QUICK_START" --service "$EXAMPLES/service"'
 
 echo "third-party notices in the archives"
 for archive in *.tar.gz; do

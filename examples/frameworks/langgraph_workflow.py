@@ -1,16 +1,15 @@
-"""A durable graph that revises a post until you approve it: `python langgraph_workflow.py TOPIC`.
+"""A durable graph that revises a post until you approve it.
 
-Review each draft with `agentcoord approve`. You can kill the program and start it again without losing a draft.
+Start `agentcoord worker langgraph_workflow`, call `write_post.enqueue` with a topic, and review each draft with
+`agentcoord approve`. You can kill the worker and start it again without losing a draft.
 It needs no checkpointer, because the graph runs again from the start, and saved steps return at once.
 """
 
-import asyncio
 import os
-import sys
 from dataclasses import dataclass, replace
 
-from agentcoord import Denied
-from agentcoord.aio import CoordinationClient, Task
+from agentcoord import Denied, define
+from agentcoord.aio import Task
 from langchain_openai import ChatOpenAI
 from langgraph.graph import END, START, StateGraph
 from langgraph.runtime import Runtime
@@ -62,17 +61,7 @@ builder.add_conditional_edges("review", lambda state: END if state.is_approved e
 graph = builder.compile()
 
 
-async def write_post(task: Task) -> str:
-    post = await graph.ainvoke(Post(f"Write a post about {task.title}"), context=Context(task))
+@define()
+async def write_post(task: Task, topic: str) -> str:
+    post = await graph.ainvoke(Post(f"Write a post about {topic}"), context=Context(task))
     return str(post["draft"])
-
-
-async def main(topic: str) -> None:
-    async with CoordinationClient.session("writer") as coord:
-        post = await coord.create_task(topic, tags="post", key=topic)
-        await coord.work(write_post, "post", until_done=True)
-        print((await coord.wait_task(post)).result())
-
-
-if __name__ == "__main__":
-    asyncio.run(main(sys.argv[1]))

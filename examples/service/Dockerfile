@@ -17,7 +17,7 @@ FROM python:3.13-slim-bookworm
 COPY --from=build /wheels /wheels
 RUN pip install --no-cache-dir /wheels/*.whl
 WORKDIR /app
-COPY examples/service/worker.py .
+COPY examples/service/jobs.py .
 USER 10001
-# Without the brackets, a shell would get the SIGTERM instead of Python.
-CMD ["python", "worker.py"]
+# Without the brackets, a shell would get the SIGTERM instead of the worker.
+CMD ["agentcoord", "worker", "jobs", "--concurrency", "4"]

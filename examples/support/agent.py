@@ -2,7 +2,7 @@
 
 from datetime import timedelta
 
-from agentcoord import Denied, NoMessage, Task
+from agentcoord import Denied, NoMessage, Task, define
 from llm import Line, ask_model
 from payments import find_refundable_order, refund
 
@@ -10,6 +10,7 @@ PATIENCE = timedelta(days=3)
 MAX_TURNS = 100
 
 
+@define()
 def support(task: Task) -> str:
     history: list[Line] = []
 
@@ -40,7 +41,7 @@ def request_refund(task: Task, turn: int, number: int) -> str:
         return f"Order {number} doesn't exist, or has already been refunded."
 
     try:
-        task.approval(f"review-{turn}", f"Refund order {number}", payload=order, expires_in=PATIENCE)
+        task.approval(f"review-{turn}", f"Refund order {number}", payload=order)
     except Denied as denied:
         return f"The refund wasn't approved ({denied.note or denied.status})."
 

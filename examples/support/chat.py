@@ -8,16 +8,12 @@ from agent import support
 from agentcoord import CoordinationClient, Refused
 
 
-def create_chat(coord: CoordinationClient) -> str:
-    return coord.create_task("Support chat", tags="support")
-
-
 def open_chat(coord: CoordinationClient) -> str:
     """Returns the ID of the unfinished chat, or starts a new one."""
     for task in coord.tasks.list(tags="support"):
         if task.finished_at is None:
             return task.id
-    return create_chat(coord)
+    return support.enqueue()
 
 
 def read_transcript(coord: CoordinationClient, chat_id: str) -> dict[str, str]:
@@ -59,7 +55,7 @@ def talk(coord: CoordinationClient, chat_id: str) -> None:
 def main() -> None:
     stop = Event()
     with CoordinationClient.session("support") as coord, ThreadPoolExecutor() as pool:
-        worker = pool.submit(coord.work, support, "support", until=stop)
+        worker = pool.submit(coord.work, [support], until=stop)
         try:
             talk(coord, open_chat(coord))
         except (EOFError, KeyboardInterrupt):

@@ -17,7 +17,7 @@ def chat(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[WorkflowTe
     monkeypatch.delenv("ANTHROPIC_API_KEY", raising=False)
     monkeypatch.delenv("ANTHROPIC_BASE_URL", raising=False)
     with WorkflowTest(support) as test:
-        test.start()
+        test.start(support.new())
         yield test
 
 
@@ -45,9 +45,9 @@ def test_the_customer_hears_why_a_refund_was_rejected(chat: WorkflowTest) -> Non
     assert not REFUNDS.exists()
 
 
-def test_a_request_expires_after_three_days(chat: WorkflowTest) -> None:
+def test_a_request_expires_after_a_week(chat: WorkflowTest) -> None:
     chat.send("Please refund order 1001")
-    chat.skip_time(timedelta(days=2))
+    chat.skip_time(timedelta(days=6))
     assert "Waiting for a manager" in read_last_line(chat)
 
     chat.skip_time(timedelta(days=1))

@@ -15,7 +15,7 @@ from typing import Any
 
 from agent import support
 from agentcoord import Chunk, CoordinationClient, InvalidInput, NotFound, Refused
-from chat import create_chat, read_transcript
+from chat import read_transcript
 
 PAGE = Path(__file__).with_name("page.html")
 # A server only notices that a tab has been closed when it writes to it.
@@ -49,7 +49,7 @@ class Handler(BaseHTTPRequestHandler):
             case "GET", [""]:
                 self.reply(PAGE.read_text(), "text/html; charset=utf-8")
             case "POST", ["chats"]:
-                self.reply(create_chat(self.coord))
+                self.reply(support.enqueue())
             case "GET", ["chats", chat_id]:
                 self.reply(json.dumps(self.describe(chat_id)), "application/json")
             case "GET", ["chats", chat_id, "stream"]:
@@ -97,7 +97,7 @@ def main() -> None:
         server = ThreadingHTTPServer(("127.0.0.1", port), partial(Handler, coord))
         Thread(target=server.serve_forever, daemon=True).start()
         print(f"Open http://127.0.0.1:{port}", flush=True)
-        coord.work(support, "support", concurrency=8)
+        coord.work([support], concurrency=8)
 
 
 if __name__ == "__main__":

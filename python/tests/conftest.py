@@ -83,6 +83,16 @@ def coord(workspace: Path) -> Iterator[CoordinationClient]:
         yield session
 
 
+@pytest.fixture
+def enqueue_here(coord: CoordinationClient) -> Iterator[None]:
+    """Makes `enqueue` use this test's workspace. The session that it would open lasts as long as the process."""
+    from agentcoord._calling.sessions import test_sessions
+
+    test_sessions.append(coord._session)
+    yield
+    test_sessions.pop()
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport():
     """Escapes lone surrogates in a test's captured output. pytest-xdist can't send them, and would end the run."""

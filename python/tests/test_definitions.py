@@ -36,10 +36,14 @@ def run_python(code):
     return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=PATIENCE)
 
 
-def test_the_guides_program_prints_what_it_says(workspace):
-    code = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)[0]
-    done = run_python(code)
-    assert done.stdout.splitlines() == re.findall(r"  # (.*)", code), done.stderr
+def test_the_guides_review_is_replaced_and_cleaned_up(coord, enqueue_here, capsys):
+    definition, push = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)[:2]
+    exec(definition + push.replace("b2", "a1") + push, guide := {})
+
+    coord.work([guide["review"]], until_empty=True)
+
+    assert capsys.readouterr().out == "a1: cancelled\n"
+    assert "b2 looks good" in [coord.tasks.get(task.id).result for task in coord.tasks.list()]
 
 
 def test_one_worker_serves_many_definitions_and_leaves_other_tasks_alone(coord):

@@ -6,7 +6,7 @@ import threading
 from pathlib import Path
 
 import pytest
-from agentcoord import CoordinationClient, Fatal, InvalidInput, LockHeld, NewTask, Snooze, aio, define
+from agentcoord import CoordinationClient, Fatal, InvalidInput, LockHeld, NewTask, Snooze, Task, aio, define
 from clients import PATIENCE, async_test
 from conftest import start_redis
 
@@ -16,12 +16,12 @@ GUIDE = (Path(__file__).parents[2] / "docs/guides/flow-control.md").read_text()
 def run_guide(coord, text, **names):
     """Runs the first of the guide's Python blocks that contains `text`."""
     blocks = re.findall(r"```python\n(.*?)```", GUIDE, re.DOTALL)
-    names["coord"] = coord
+    names |= {"coord": coord, "define": define, "Task": Task}
     exec(next(block for block in blocks if text in block), names)
     return names
 
 
-def test_a_conversation_stays_in_order_through_retries_and_waits(coord):
+def test_a_conversation_stays_in_order_through_retries_and_waits(coord, enqueue_here):
     replies = []
 
     @define()
@@ -36,13 +36,13 @@ def test_a_conversation_stays_in_order_through_retries_and_waits(coord):
     assert replies == [("Hello", "chat/42"), ("Are you there?", "chat/42")]
 
 
-def test_a_small_tenant_only_waits_for_a_large_ones_limit(coord):
-    run_guide(coord, "group_limit", index_page=define(name="index")(lambda task, page: None))
-    coord.create_tasks([NewTask("Index", tags="index", group="acme", group_limit=8)] * 120)
-    small = coord.create_task("Index", tags="index", group="initech", group_limit=8)
+def test_a_small_tenant_only_waits_for_a_large_ones_limit(coord, enqueue_here):
+    run_guide(coord, "group_limit")
+    coord.create_tasks([NewTask("Index", tags="index_page", group="acme", group_limit=8)] * 120)
+    small = coord.create_task("Index", tags="index_page", group="initech", group_limit=8)
 
     served = []
-    assert coord.work(lambda task: served.append(task.group), "index", limit=10).completed == 10
+    assert coord.work(lambda task: served.append(task.group), "index_page", limit=10).completed == 10
     assert served == ["acme"] * 8 + ["initech", "acme"]
     assert [(task.id, task.group) for task in coord.tasks.list(group="initech")] == [(small, "initech")]
 
@@ -77,7 +77,7 @@ def test_the_guides_snooze_outlasts_any_number_of_attempts(coord):
     def snooze_briefly(delay, reason):
         return Snooze(0.001, reason)
 
-    names = {"define": define, "ask_model": ask_model, "ProviderDown": Overloaded, "Snooze": snooze_briefly}
+    names = {"ask_model": ask_model, "ProviderDown": Overloaded, "Snooze": snooze_briefly}
     summarize = run_guide(coord, "Snooze", **names)["summarize"]
     task = coord.create_task(summarize.new("A report"))
 
@@ -115,8 +115,8 @@ async def test_a_group_is_cancelled_with_one_call(workspace):
 
 
 def test_the_guides_schedule_starts(coord):
-    run_guide(coord, "skip_if_unfinished=True", write_digest=define(name="digest")(lambda task: None))
-    assert [schedule.name for schedule in coord.schedules()] == ["digest"]
+    coord.work([run_guide(coord, "schedule=")["write_digest"]], until_empty=True)
+    assert [schedule.name for schedule in coord.schedules()] == ["write_digest"]
 
 
 def test_a_subtask_in_its_parents_group_is_refused(coord):

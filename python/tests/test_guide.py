@@ -1,33 +1,34 @@
-"""The blocks of the guide run, in order."""
-
-from __future__ import annotations
+"""The blocks of the guide run in order, and print what their comments say."""
 
 import re
 import shlex
+import subprocess
+import sys
 from pathlib import Path
 
-import pytest
 from conftest import Command
+from worker_command import serving, write
 
-from agentcoord import CoordinationClient
-
-ROOT = Path(__file__).parents[2]
-GUIDE = ROOT / "docs/guides/python.md"
+GUIDE = (Path(__file__).parents[2] / "docs/guides/python.md").read_text()
 
 
-def test_blocks_of_the_guide_run(
-    workspace: Path, agentcoord: Command, capsys: pytest.CaptureFixture[str], request: pytest.FixtureRequest
-) -> None:
-    blocks = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
-    assert len(blocks) > 5
-    variables: dict[str, object] = {"__name__": "guide"}
-    for block in blocks:
-        exec(compile(block, GUIDE, "exec"), variables)
-        if isinstance(coord := variables.get("coord"), CoordinationClient):
-            request.addfinalizer(coord.close)
-        for line in capsys.readouterr().out.splitlines():
+def test_blocks_of_the_guide_run(workspace: Path, agentcoord: Command) -> None:
+    jobs, *blocks = re.findall(r"```python\n(.*?)```", GUIDE, re.DOTALL)
+    write("jobs.py", jobs)
+    code = "\n".join(blocks)
+    output = []
+
+    with (
+        serving(*re.findall(r"^agentcoord worker (.*)", GUIDE, re.MULTILINE)),
+        subprocess.Popen([sys.executable, "-u", "-W", "error", "-c", code], stdout=subprocess.PIPE, text=True) as run,
+    ):
+        for line in run.stdout:
             # A command for people: the guide prints it, and a person runs it.
             if line.startswith("agentcoord "):
                 agentcoord(*shlex.split(line)[1:])
+            else:
+                output.append(line.rstrip())
+
+    assert (run.returncode, output) == (0, re.findall(r"print\(.*\)  # (.*)", code))
     assert (workspace / "notes.txt").read_text() == "keys rotate monthly"
     assert "Approved, and all tests pass" in agentcoord("--json", "audit")

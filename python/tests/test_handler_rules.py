@@ -16,7 +16,7 @@ PAIRS = re.findall(r"```python\n(# Wrong.*?)(# Right.*?)```", GUIDE, re.DOTALL)
 def load(rule, version, **variables):
     """Returns a handler whose body is the "wrong" or the "right" example of a rule."""
     body = PAIRS[rule - 1][["wrong", "right"].index(version)]
-    variables |= {"Fatal": Fatal, "TemporaryDirectory": TemporaryDirectory}
+    variables |= {"question": "Why?", "Fatal": Fatal, "TemporaryDirectory": TemporaryDirectory}
     exec("def handler(task):\n" + textwrap.indent(body, "    "), variables)
     return variables["handler"]
 

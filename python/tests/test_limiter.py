@@ -106,29 +106,15 @@ def run_recipe(text, **variables):
     return variables
 
 
-def test_the_guides_function_waits_out_a_429_and_counts_output_separately(coord, provider):
-    provider.delays = ["0.1"]
-    recipe = run_recipe("def ask(", coord=coord, anthropic=anthropic)
+def test_the_guides_function_calls_the_model_once(coord, provider):
+    ask = run_recipe("def ask(", coord=coord, anthropic=anthropic)["ask"]
 
-    assert recipe["ask"]("hi") == "hello"
-
-    # The output has used up 500 seconds of its own quota.
-    recipe["inputs"].take(wait=20)
-    with pytest.raises(RateLimited):
-        recipe["outputs"].take(wait=20)
-
-
-@pytest.mark.parametrize(
-    ("delay", "requests"),
-    [pytest.param("0.01", 5, id="busy"), pytest.param(None, 1, id="billing"), pytest.param("7200", 1, id="capped")],
-)
-def test_the_guides_function_gives_up(coord, provider, delay, requests):
-    provider.delays = [delay] * 20
-
+    provider.delays = ["0.01"]
     with pytest.raises(anthropic.RateLimitError):
-        run_recipe("def ask(", coord=coord, anthropic=anthropic)["ask"]("hi")
+        ask("hi")
 
-    assert provider.requests == requests
+    assert ask("hi") == "hello"
+    assert provider.requests == 2
 
 
 def test_the_tool_loop_raises_a_billing_error_instead_of_snoozing(provider):
@@ -139,7 +125,7 @@ def test_the_tool_loop_raises_a_billing_error_instead_of_snoozing(provider):
         example["think"]([])
 
 
-def test_the_guides_second_worker_keeps_other_tasks_moving(coord):
+def test_a_second_worker_keeps_other_tasks_moving(coord):
     limiter = coord.limiter("model", **QUOTA)
     debt = limiter.take(5_000)
     summaries = coord.create_tasks([NewTask("Summarize", tags="summarize")] * 33)
@@ -157,7 +143,10 @@ def test_the_guides_second_worker_keeps_other_tasks_moving(coord):
     def summarize(_):
         limiter.take()
 
-    run_recipe("send_mail", coord=coord, threading=threading, stop=stop, summarize=summarize, send_mail=send_mail)
+    llm_worker = threading.Thread(target=lambda: coord.work([summarize], concurrency=32, until=stop), daemon=True)
+    llm_worker.start()
+    coord.work([send_mail], until=stop)
+    llm_worker.join()
 
     assert len(coord.tasks.list(status="completed")) == 34
 

@@ -38,9 +38,9 @@ def test_basic_usage_runs_and_the_command_sees_what_it_did(
     assert "New features tested and ready" in agentcoord("--json", "audit")
 
 
-def test_the_readme_starts_with_basic_usage() -> None:
-    first = re.findall(r"```python\n(.*?)```", (EXAMPLES.parent / "README.md").read_text(), re.DOTALL)[0]
-    assert ast.dump(ast.parse(first)) == ast.dump(ast.parse((EXAMPLES / "basic_usage.py").read_text()))
+def test_the_readmes_quick_start_is_basic_usage() -> None:
+    _, code = re.findall(r"```python\n(.*?)```", (EXAMPLES.parent / "README.md").read_text(), re.DOTALL)
+    assert ast.dump(ast.parse(code)) == ast.dump(ast.parse((EXAMPLES / "basic_usage.py").read_text()))
 
 
 def test_command_and_module_are_the_same_program(home: Path, agentcoord: Command) -> None:

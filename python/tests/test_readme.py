@@ -1,68 +1,43 @@
-"""Follows the README's workflow example, and its recipe for several machines."""
+"""Follows the recipe for a shared Redis, which the README links to. `test_tutorial.py` runs its workflow."""
 
 import re
 import subprocess
-import sys
 from pathlib import Path
 
-from agentcoord import CoordinationClient
-from clients import PATIENCE
-from conftest import Command
+import pytest
 
-README = (Path(__file__).parents[2] / "README.md").read_text()
+GUIDE = (Path(__file__).parents[2] / "docs/guides/redis.md").read_text()
 
-
-def run_and_approve(code: str, agentcoord: Command) -> list[str]:
-    """Runs the workflow, approves its request, and returns the lines that it printed."""
-    with (
-        CoordinationClient.session("observer") as coord,
-        coord.events() as events,
-        subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE, text=True) as program,
-    ):
-        try:
-            while (event := events.next(1)) is None or event.verb != "workflow/ask":
-                assert program.poll() is None, "the program exited without asking for approval"
-
-            [request] = coord.approvals.list(status="pending")
-            agentcoord("approve", request.id, "--by", "ada")
-            output, _ = program.communicate(timeout=PATIENCE)
-        finally:
-            program.kill()
-
-    assert program.returncode == 0
-    return output.splitlines()
+LOCK = "agentcoord --as amber locks acquire src/auth.py"
+NEW_WORKSPACE = """
+    {export}
+    {lock}
+"""
+EXISTING_WORKSPACE = """
+    {lock}
+    namespace=$(agentcoord store | awk '$1 == "namespace" {{ print $2 }}')
+    {export}
+    AGENTCOORD_REDIS_URL=${{AGENTCOORD_REDIS_URL%shop}}$namespace
+    agentcoord store use redis
+"""
 
 
-def test_the_workflow_runs_twice_and_with_another_goal(workspace: Path, agentcoord: Command) -> None:
-    _, code = re.findall(r"```python\n(.*?)```", README, re.DOTALL)
-
-    for path in ["/health", "/health", "/ready"]:
-        hint, result = run_and_approve(code.replace("/health", path), agentcoord)
-        assert "`agentcoord approve`" in hint
-        assert result == f"Approved! Plan: Add a {path} endpoint"
-
-
-def test_the_recipe_for_several_machines_shares_a_workspace(home: Path, redis: int) -> None:
-    _, section = README.split("\n## Redis\n")
-    _, variables, commands = re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
+@pytest.mark.parametrize("steps", [NEW_WORKSPACE, EXISTING_WORKSPACE], ids=["new", "existing"])
+def test_the_recipe_for_several_machines_shares_a_workspace(home: Path, redis: int, steps: str) -> None:
+    [export] = re.findall(r"^export .*", GUIDE, re.MULTILINE)
     # The tests' server stands in for the one that Docker would start.
-    variables = variables.replace(":PASSWORD@HOST:6379", f"127.0.0.1:{redis}")
-    move, join = commands.splitlines()
+    export = export.replace(":PASSWORD@HOST:6379", f"127.0.0.1:{redis}")
 
-    # The first machine has used SQLite until now, and each machine has its own home directory.
+    # Each machine has its own home directory.
     script = f"""
         git init --quiet first
-        git -C first -c user.name=Ada -c user.email=ada@example.invalid commit --quiet --allow-empty -m Start
-        git clone --quiet first second
+        git init --quiet second
 
         cd first
-        agentcoord --as amber locks acquire src/auth.py
-        {variables}
-        {move}
+        {steps.format(export=export, lock=LOCK)}
 
         cd ../second
         export HOME="$HOME-second"
-        {join}
         agentcoord --as heron locks acquire src/auth.py
     """
     done = subprocess.run(["sh", "-ec", script], capture_output=True, text=True)

@@ -1,8 +1,6 @@
-"""The guide's programs print what their comments say, common recipes work, and the example survives failures."""
+"""Common recipes work, and the example survives failures."""
 
 import os
-import re
-import shlex
 import signal
 import subprocess
 import sys
@@ -17,11 +15,12 @@ import pytest
 from agentcoord import CoordinationClient, Event, Snooze
 from clients import PATIENCE
 from conftest import start_redis
+from operations import eventually
+from worker_command import serving
 
 ROOT = Path(__file__).parents[2]
-BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/python.md").read_text(), re.DOTALL)
 
-# The guide's first program, for asyncio. The worker runs in the background while the tasks are created.
+# The worker runs in the background while the tasks are created.
 ASYNCIO_PROGRAM = """
 import asyncio
 
@@ -54,31 +53,8 @@ asyncio.run(main())
 """
 
 
-def block_with(text):
-    [block] = [block for block in BLOCKS if text in block]
-    return block
-
-
-def promised_output(block):
-    return re.findall(r"print\(.*\)  # (.*)", block)
-
-
-def test_the_guide_prints_what_its_comments_say(home, agentcoord, capsys):
-    variables = {}
-    for block in BLOCKS:
-        exec(block, variables)
-
-        output = capsys.readouterr().out.splitlines()
-        if "agentcoord approve" in block:
-            agentcoord(*shlex.split(output[0])[1:])
-        else:
-            assert output == promised_output(block)
-    variables["coord"].close()
-
-
-@pytest.mark.parametrize("program", [block_with("def add_up("), ASYNCIO_PROGRAM], ids=["blocking", "asyncio"])
-def test_the_complete_programs_run_on_their_own(workspace, program):
-    done = subprocess.run([sys.executable, "-W", "error", "-c", program], capture_output=True, text=True)
+def test_an_asyncio_worker_runs_in_the_background(workspace):
+    done = subprocess.run([sys.executable, "-W", "error", "-c", ASYNCIO_PROGRAM], capture_output=True, text=True)
 
     assert (done.stdout, done.stderr) == ("8\n", "")
 
@@ -160,15 +136,6 @@ def test_several_schedulers_create_one_task_per_period(workspace):
     assert all(run.finished_at >= start for run, start in zip(runs, due, strict=True))
 
 
-def kill_while_it_has_a_task(coord, name, pid):
-    with coord.events(since=0) as events:
-        while events.next(PATIENCE):
-            if coord.tasks.list(status="claimed", claimed_by=name):
-                os.kill(pid, signal.SIGKILL)
-                return
-    pytest.fail(f"{name} never claimed a task")
-
-
 @pytest.mark.parametrize("backend", ["sqlite", "redis"])
 def test_the_example_survives_a_killed_worker_and_a_failover(home, tmp_path, monkeypatch, agentcoord, backend):
     server = None
@@ -178,21 +145,24 @@ def test_the_example_survives_a_killed_worker_and_a_failover(home, tmp_path, mon
     else:
         monkeypatch.setenv("AGENTCOORD_BACKEND", "sqlite")
 
+    monkeypatch.setenv("PYTHONPATH", str(ROOT / "examples"), prepend=os.pathsep)
     with CoordinationClient.session("observer") as coord:
         # Without permits the workers can't finish, so they're sure to be in the middle of their tasks.
         permits = [coord.semaphore("model", 4).acquire() for _ in range(4)]
         command = [sys.executable, ROOT / "examples/review_digest.py"]
         planner = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, start_new_session=True)
         try:
-            pids = [int(pid) for pid in re.findall(r"\d+", planner.stdout.readline())]
-            kill_while_it_has_a_task(coord, "worker-1", pids[0])
+            with serving("review_digest"):
+                eventually(lambda: coord.tasks.list(status="claimed"))
+                eventually(lambda: coord.tasks.list(status="blocked"))
             if server:
                 assert "backend redis" in agentcoord("status")
                 server.kill()
             for permit in permits:
                 permit.release()
 
-            agentcoord("approve", planner.stdout.readline().split()[-1])
+            with serving("review_digest", "--concurrency", "6"):
+                agentcoord("approve", planner.stdout.readline().split()[-1])
             output, _ = planner.communicate(timeout=PATIENCE)
         finally:
             if planner.poll() is None:

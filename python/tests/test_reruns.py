@@ -52,7 +52,7 @@ if __name__ == "__main__":
 
 def load_recipe(word, **names):
     [code] = [code for code in re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL) if word in code]
-    program = {"define": define, "Task": Task, "CoordinationClient": CoordinationClient, **names}
+    program = {"define": define, "Task": Task, **names}
     exec(code, program)
     return program
 
@@ -103,25 +103,25 @@ def test_every_files_last_version_is_indexed_through_kills_and_failures_and_runs
     assert coord.tasks.list(status=["failed", "dead", "blocked"], tags="index") == []
 
 
-def test_the_guides_debounce_runs_once_for_a_burst_and_again_for_an_edit_during_the_run(coord):
+def test_the_guides_debounce_runs_once_for_a_burst_and_again_for_an_edit_during_the_run(coord, enqueue_here):
     indexed = []
 
     def update_index(path):
         indexed.append(path)
         if len(indexed) == 1:
-            recipe["on_save"](coord, path)
-            recipe["on_save"](coord, path)
+            recipe["on_save"](path)
+            recipe["on_save"](path)
 
     recipe = load_recipe("on_save", update_index=update_index)
     for _ in range(3):
-        recipe["on_save"](coord, "notes.md")
+        recipe["on_save"]("notes.md")
     coord.work([recipe["index"]], limit=2)
 
     assert indexed == ["notes.md"] * 2
     assert [task.status for task in coord.tasks.list()] == ["completed"] * 2
 
 
-def test_the_guides_recurring_task_survives_a_deploy_and_a_failure_until_its_customer_leaves(workspace):
+def test_the_guides_recurring_task_survives_a_deploy_and_a_failure_until_its_customer_leaves(enqueue_here):
     customers, synced = {"acme"}, []
 
     def sync_mailbox(customer):
@@ -136,7 +136,7 @@ def test_the_guides_recurring_task_survives_a_deploy_and_a_failure_until_its_cus
                 customers.clear()
             # This brings the run that's already queued forward, which saves the test from waiting for an hour.
             waiting = [task.id for task in coord.tasks.list(status="scheduled")]
-            task_id = recipe["queue_sync"](coord, "acme")
+            task_id = recipe["queue_sync"]("acme")
             assert waiting == ([task_id] if release else [])
 
             coord.work([recipe["sync"]], limit=1)
@@ -145,7 +145,7 @@ def test_the_guides_recurring_task_survives_a_deploy_and_a_failure_until_its_cus
     assert (synced, left) == (["acme"] * 3, [])
 
 
-def test_a_retry_of_the_guides_recurring_task_does_not_bring_back_a_cancelled_run(coord):
+def test_a_retry_of_the_guides_recurring_task_does_not_bring_back_a_cancelled_run(coord, enqueue_here):
     calls = []
 
     def sync_mailbox(customer):
@@ -156,7 +156,7 @@ def test_a_retry_of_the_guides_recurring_task_does_not_bring_back_a_cancelled_ru
             raise ConnectionError("the mail server is down")
 
     recipe = load_recipe("sync_mailbox", sync_mailbox=sync_mailbox, is_subscribed=lambda customer: True)
-    recipe["queue_sync"](coord, "acme")
+    recipe["queue_sync"]("acme")
     coord.work([recipe["sync"]], limit=2)
 
     assert sorted(task.status for task in coord.tasks.list()) == ["cancelled", "completed"]

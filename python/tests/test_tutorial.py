@@ -1,4 +1,4 @@
-"""Follows the Python and Rust tutorials as a new user would, in a shell with default settings."""
+"""Follows the README's workflow and the tutorials as a new user would, in a shell with default settings."""
 
 import os
 import re
@@ -90,6 +90,14 @@ def follow(page, shell):
     assert screen.count("Calling the model") == 1
     assert len(data("approvals", "list", "--all")["items"]) == 1
     return screen
+
+
+def test_the_readmes_workflow_survives_a_kill(shell):
+    introduction, _ = (ROOT / "README.md").read_text().split("\n## Quick start\n")
+    [code] = re.findall(r"```python\n(# jobs.py\n.*?)```", introduction, re.DOTALL)
+    Path("jobs.py").write_text(code)
+
+    follow(introduction, shell)
 
 
 def test_the_python_tutorial_works(shell):

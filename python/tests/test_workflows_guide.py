@@ -1,26 +1,26 @@
-"""The programs and recipes in the guide to workflows, the README's workflow, and the example service."""
+"""The programs and recipes in the guide to workflows, and the example service."""
 
 import asyncio
 import json
 import re
 import runpy
-import subprocess
 import sys
 import threading
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
 from dataclasses import make_dataclass
 from datetime import timedelta
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
-from agentcoord import CoordinationClient, NewTask, NoMessage, Task, define
+from agentcoord import CoordinationClient, NoMessage, Task, define
 from agentcoord.testing import WorkflowTest
 from clients import PATIENCE
 from journeys import finish, work_until_done
+from operations import eventually
+from worker_command import add, serving, write
 
 if sys.version_info < (3, 11):
     from exceptiongroup import BaseExceptionGroup
@@ -49,30 +49,15 @@ def test_a_reply_is_relayed_from_a_cursor(coord):
     assert [event[1:] for event in sent] == [("value", "write", word) for word in ["Good ", "day", "day"]]
 
 
-@contextmanager
-def running(*arguments):
-    with subprocess.Popen([sys.executable, *arguments], stdout=subprocess.PIPE, text=True) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
+def test_the_first_program_survives_a_kill(coord, agentcoord):
+    write("jobs.py", BLOCKS[0])
+    task_id = add(coord, "write_report", ["wind", "sun"])
+    with serving("jobs"):
+        [request] = eventually(coord.approvals.list)
 
-
-@pytest.mark.parametrize(
-    ("code", "prefix"),
-    [(BLOCKS[0], "Sent:"), ((ROOT / "examples/quick_start.py").read_text(), "Approved!")],
-    ids=["guide", "readme"],
-)
-def test_the_first_program_survives_a_kill(coord, agentcoord, code, prefix):
-    with coord.events() as events, running("-c", code):
-        while events.next(PATIENCE).verb != "workflow/ask":
-            pass
-
-    [request] = coord.approvals.list()
-    with running("-c", code) as program:
+    with serving("jobs"):
         agentcoord("approve", request.id, "--by", "ada")
-        last_line = program.communicate(timeout=PATIENCE)[0].splitlines()[-1]
-        assert last_line == f"{prefix} {coord.approvals.get(request.id).payload}"
+        assert coord.wait_task(task_id, timeout=PATIENCE).result() == f"Sent: {coord.approvals.get(request.id).payload}"
     assert len(coord.approvals.list()) == 1
 
 
@@ -89,12 +74,12 @@ def test_a_chat_skips_its_finished_turns():
     assert prompts == [["Hi"]]
 
 
-def test_open_reviews_do_not_stop_the_example_service(coord, agentcoord):
-    reviews = coord.create_tasks(NewTask(f"page-{number}", tags="review") for number in range(4))
-    with running(ROOT / "examples/service/worker.py"):
-        assert coord.wait_task(coord.create_task("ordinary"), timeout=PATIENCE).is_completed
-        next(task for task in coord.watch_task(reviews[0]) if task.waiting_for)
-        agentcoord("tasks", "edit", reviews[0], "--title", "home")
+def test_open_reviews_do_not_stop_the_example_service(coord):
+    write("jobs.py", (ROOT / "examples/service/jobs.py").read_text())
+    publish = runpy.run_path("jobs.py", run_name="jobs")["publish"]
+    reviews = coord.create_tasks(publish.new(page, needs_review=True) for page in ["home", "pricing"])
+    with serving("jobs"):
+        assert coord.wait_task(coord.create_task(publish.new("ordinary")), timeout=PATIENCE).is_completed
         load("review", input=lambda _: "")(coord, reviews[0], "ada")
 
     [request] = coord.approvals.list(status="approved")
@@ -136,10 +121,11 @@ def provider(monkeypatch):
 
 def test_the_tool_loop_pays_for_each_turn_once(coord, provider):
     answers = iter(["", "it was delivered"])
-    task_id = coord.create_task("Help", payload="Refund my orders")
+    support_agent = runpy.run_path(ROOT / "examples/tool_loop.py")["support_agent"]
+    task_id = coord.create_task(support_agent.new("Refund my orders"))
 
     with ThreadPoolExecutor() as pool:
-        pool.submit(coord.work, runpy.run_path(ROOT / "examples/tool_loop.py")["support_agent"], until_empty=True)
+        pool.submit(coord.work, [support_agent], until_empty=True)
         load("review", input=lambda _: next(answers))(coord, task_id, "ada")
 
     assert coord.wait_task(task_id).result() == "Refunded A; Not allowed: it was delivered"
@@ -179,7 +165,17 @@ def test_a_message_stops_an_agent_between_turns(coord, is_stopped):
             coord.send_to_task(task_id, "stop")
         return "Thinking"
 
-    run_agent = load("run_agent", NoMessage=NoMessage, ask_model=ask_model)
+    @define()
+    def run_agent(task: Task) -> list[str]:
+        turns: list[str] = []
+        for number in range(6):
+            try:
+                task.receive(f"stop-{number}", timeout=0)
+                break
+            except NoMessage:
+                turns.append(task.step(f"turn-{number}", ask_model, turns))
+        return turns
+
     task_id = coord.create_task(run_agent.new())
     coord.work([run_agent], limit=1)
     task = coord.tasks.get(task_id)

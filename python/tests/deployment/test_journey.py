@@ -48,8 +48,9 @@ class Production(Datacenter):
         self.start(self.servers, ["redis-cli", "-p", "26379", "sentinel", "failover", "production"]).wait_for("OK")
 
     def start_worker(self):
-        command = [sys.executable, EXAMPLES / "service/worker.py"]
-        return self.start_container(self.apps, command, AGENTCOORD_REDIS_URL=URL).wait_for("ready as")
+        command = ["agentcoord", "worker", "jobs", "--concurrency", "4"]
+        variables = {"AGENTCOORD_REDIS_URL": URL, "PYTHONPATH": str(EXAMPLES / "service")}
+        return self.start_container(self.apps, command, **variables).wait_for("Serving:")
 
     def start_monitor(self):
         command = ["agentcoord", "serve", "--address", "0.0.0.0:7177"]
@@ -73,9 +74,10 @@ class Production(Datacenter):
         assert operator.finish() == 0, operator.output()
         return json.loads(operator.output())["data"]
 
-    def add_tasks(self, prefix, count, *options):
-        for number in range(count):
-            self.operate("tasks", "add", f"{prefix}-{number}", *options)
+    def add_tasks(self, prefix, count, needs_review=False):
+        options = ["--tag", "publish", "--arguments", json.dumps({"needs_review": needs_review})]
+        for page in (f"{prefix}-{number}" for number in range(count)):
+            self.operate("tasks", "add", page, "--payload", json.dumps(page), *options)
 
     def list_tasks(self):
         return {task["title"]: task for task in self.operate("tasks", "list", "--limit", "100")["items"]}
@@ -130,7 +132,7 @@ def test_service_survives_deploys_a_failover_and_a_partition(production):
         return statuses == ["scheduled"]
 
     # This task waits for a person through everything that follows.
-    production.add_tasks("pricing", 1, "--tag", "review")
+    production.add_tasks("pricing", 1, needs_review=True)
     until(production.list_approvals)
 
     for version in range(3):
@@ -157,7 +159,7 @@ def test_service_survives_deploys_a_failover_and_a_partition(production):
     production.heal()
     while_healthy(has_only_one_task_left)
 
-    production.add_tasks("terms", 7, "--tag", "review")
+    production.add_tasks("terms", 7, needs_review=True)
     while_healthy(lambda _: len({request["description"] for request in production.list_approvals()}) == 8)
 
     requests = production.list_approvals()

@@ -1,24 +1,13 @@
 """The durable LangGraph example runs as it is."""
 
-import subprocess
-import sys
-from contextlib import contextmanager
 from pathlib import Path
 
 from clients import PATIENCE
+from worker_command import add, finish, serving, write
 
 pytest_plugins = ["shop_fixtures"]
 
 EXAMPLE = Path(__file__).parents[3] / "examples/frameworks/langgraph_workflow.py"
-
-
-@contextmanager
-def running_example():
-    with subprocess.Popen([sys.executable, EXAMPLE, "tides"], stdout=subprocess.PIPE, text=True) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
 
 
 def wait_for_review(coord, events):
@@ -30,14 +19,16 @@ def wait_for_review(coord, events):
 
 def test_each_draft_is_written_once_despite_a_kill(coord, llm, monkeypatch):
     monkeypatch.delenv("OPENAI_API_KEY")
+    write(EXAMPLE.name, EXAMPLE.read_text())
+    post = add(coord, "write_post", "tides")
     with coord.events() as events:
-        with running_example():
+        with serving(EXAMPLE.stem):
             first = wait_for_review(coord, events)
         coord.approvals.vote(first, "reject", by="ada", note="Mention the moon.")
 
-        with running_example() as program:
+        with serving(EXAMPLE.stem):
             coord.approvals.vote(wait_for_review(coord, events), "approve", by="ada")
-            assert program.communicate(timeout=PATIENCE)[0] == "done\n"
+            assert finish(coord, post) == "done"
 
     assert len(llm.requests) == 2
     assert b"Mention the moon." in llm.requests[1]

@@ -126,9 +126,9 @@ def test_the_tool_loop_only_needs_the_servers_address(coord, server, monkeypatch
     # The example sets this, and `monkeypatch` only restores the variables that it knows about.
     monkeypatch.setenv("ANTHROPIC_API_KEY", "")
     monkeypatch.delenv("ANTHROPIC_API_KEY")
-    example = runpy.run_path(EXAMPLES / "tool_loop.py")
+    support_agent = runpy.run_path(EXAMPLES / "tool_loop.py")["support_agent"]
 
-    task = finish(coord, example["support_agent"], coord.create_task(example["new_ticket"]("Refund order 1001")))
+    task = finish(coord, [support_agent], coord.create_task(support_agent.new("Refund order 1001")))
     assert task.status == "completed" and not task.failed_attempts
     assert "Refunded 1001" in [step.result for step in coord.tasks.steps(task.id)]
     assert server.count_calls() == 2

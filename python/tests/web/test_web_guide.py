@@ -267,7 +267,8 @@ def test_fastapi_is_deployed_behind_nginx_while_a_browser_reads(coord, monkeypat
 
 def test_fastapi_shows_that_its_worker_has_stopped(coord):
     write_files("chat.py", "events.py")
-    Path("chat.py").write_text(FILES["chat.py"].replace("timeout=300", "cleanup=lambda task, question, ended: None"))
+    blocking_cleanup = "@define(cleanup=lambda task, question, ended: None)"
+    Path("chat.py").write_text(FILES["chat.py"].replace("@define()", blocking_cleanup))
 
     port = free_port()
     with (
