@@ -115,9 +115,6 @@ local function split_words(joined)
     return list
 end
 
--- A task's terminal states.
-local FINAL_STATUSES = {completed = true, failed = true, cancelled = true, dead = true}
-
 derive.task = {
     entries = function(key, record, emit)
         local order = format_int(record.priority < 5 and 5 - record.priority or 0) .. pad(record.seq)

@@ -237,6 +237,21 @@ function frame.publish_wakes()
     end
 end
 
+-- Wakes those who are following the tasks that have changed. Most tasks have nobody, and asking about all of them at once
+-- is cheaper than publishing, which also reaches every replica and every node of a cluster.
+function frame.wake_followers(channels)
+    for from = 1, #channels, frame.MAX_CALL_ARGUMENTS do
+        local to = math.min(from + frame.MAX_CALL_ARGUMENTS - 1, #channels)
+        local counts = redis.pcall('PUBSUB', 'NUMSUB', unpack(channels, from, to))
+        for i = from, to do
+            -- There's no count if the server has refused to tell.
+            if counts[2 * (i - from + 1)] ~= 0 then
+                redis.pcall('PUBLISH', channels[i], string.sub(channels[i], #WAKE_PREFIX + 1))
+            end
+        end
+    end
+end
+
 -- Returns the header for a packed array of up to 255 values.
 function frame.array_header(count)
     return count < 16 and string.char(144 + count) or string.char(220, 0, count)
@@ -277,6 +292,7 @@ function frame.commit(reply, refusal)
     local cold = new_list()
     local hot_deleted = {}
     local cold_deleted = {}
+    local task_channels = {}
     for i = 1, #dirty do
         local slot = dirty[i]
         local kind = slot.kind
@@ -302,6 +318,10 @@ function frame.commit(reply, refusal)
 
         if kind ~= 'pulse' and (slot.bytes or was_stored) then
             images[#images + 1] = {kind, slot.key, slot.bytes or ''}
+        end
+        if kind == 'task' and was_stored then
+            local has_ended = not slot.record or FINAL_STATUSES[slot.record.status]
+            task_channels[#task_channels + 1] = WAKE_PREFIX .. (has_ended and 'ended/' or 'changed/') .. slot.key
         end
     end
 
@@ -348,6 +368,7 @@ function frame.commit(reply, refusal)
     frame.call_in_chunks('HSET', HOT, hot)
     frame.call_in_chunks('HDEL', HOT, hot_deleted)
     frame.publish_wakes()
+    frame.wake_followers(task_channels)
 
     return #claimed_tasks > 0 and frame.with_tasks(answer) or answer
 end

@@ -13,6 +13,8 @@ local FIRST_BLOB = 18
 
 -- The tables that live in the hot hash.
 local HOT_TABLES = {pulse = true, client = true, ring = true}
+-- A task's terminal states.
+local FINAL_STATUSES = {completed = true, failed = true, cancelled = true, dead = true}
 -- How each table's records are read, copied and packed. Filled in by code generated from the records' fields.
 local shapes = {}
 -- More than the number of fields in any record.

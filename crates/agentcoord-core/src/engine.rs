@@ -71,6 +71,12 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
 
     /// Reads up to `limit` events that follow `after`, oldest first.
     async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>>;
+
+    /// Like [`Self::events`], but if there are any `words`, it may leave out the events that contain none of them. The
+    /// page's first and last events are always included, so that the caller can see a gap, and where to continue.
+    async fn search_events(&self, after: Csn, limit: usize, _words: &[String]) -> Result<Vec<Event>> {
+        self.events(after, limit).await
+    }
 }
 
 /// A notification for waiting callers.
@@ -93,6 +99,10 @@ pub enum Channel {
     Inbox(String),
     /// Updates to a thread, by key.
     Thread(String),
+    /// The ending or deletion of a task, by key. Only Redis announces it, and it isn't among an event's topics.
+    TaskEnded(String),
+    /// Like [`Self::TaskEnded`], for any other change to a task.
+    TaskChanged(String),
     /// Notifications for the leader: new sessions, and work that's due earlier than it expects.
     Leader,
 }
@@ -112,6 +122,8 @@ impl Channel {
             Self::Approval(key) => format!("approval/{key}"),
             Self::Inbox(address) => format!("inbox/{address}"),
             Self::Thread(key) => format!("thread/{key}"),
+            Self::TaskEnded(key) => format!("ended/{key}"),
+            Self::TaskChanged(key) => format!("changed/{key}"),
             Self::Leader => LEADER.to_owned(),
         }
     }
@@ -123,6 +135,8 @@ impl Channel {
             Some(("approval", key)) => Some(Self::Approval(key.to_owned())),
             Some(("inbox", address)) => Some(Self::Inbox(address.to_owned())),
             Some(("thread", key)) => Some(Self::Thread(key.to_owned())),
+            Some(("ended", key)) => Some(Self::TaskEnded(key.to_owned())),
+            Some(("changed", key)) => Some(Self::TaskChanged(key.to_owned())),
             // Different versions can share a backend, so an unknown kind of topic isn't an error.
             Some(_) => None,
             None if topic == LEADER || topic == NEW_SESSION => Some(Self::Leader),

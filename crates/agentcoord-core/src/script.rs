@@ -80,6 +80,9 @@ pub const PROBE: &str = include_str!("../lua/namespace/probe.lua");
 pub const MARK: &str = include_str!("../lua/namespace/mark.lua");
 /// The script that reads the fence, the state and the time.
 pub const STATE: &str = include_str!("../lua/namespace/state.lua");
+/// The script that searches the event log.
+#[doc(hidden)]
+pub const SEARCH: &str = include_str!("../lua/namespace/search.lua");
 /// The script that deletes the oldest events.
 pub const TRIM: &str = include_str!("../lua/namespace/trim.lua");
 /// The script that appends pages to tasks' streams.

@@ -55,7 +55,7 @@ impl Cursor {
 
         while low + 1 < high {
             let middle = low.midpoint(high);
-            let next = cursor.fetch(store, Csn(middle * step), 1).await?;
+            let next = cursor.fetch_next(store, Csn(middle * step)).await?;
 
             if next.first().is_some_and(|event| event.at < time) {
                 low = middle;
@@ -77,17 +77,28 @@ impl Cursor {
         }
 
         // The log may have been cut short and grown again, in which case another request now has our position.
-        let last_read = self.fetch(store, Csn(self.position.0 - 1), 1).await?;
+        let last_read = self.fetch_next(store, Csn(self.position.0 - 1)).await?;
         Ok(last_read.first().map(request_of) != self.last_request)
     }
 
     /// Reads the next events, or returns `None` once it has reached `last`.
     pub async fn next_page(&mut self, store: &Store, last: Csn) -> Result<Option<EventPage>> {
+        self.search_page(store, last, &[]).await
+    }
+
+    /// Like [`Self::next_page`], but if there are any `words`, it may leave out the events that contain none of them.
+    pub(crate) async fn search_page(
+        &mut self,
+        store: &Store,
+        last: Csn,
+        words: &[String],
+    ) -> Result<Option<EventPage>> {
         if self.position >= last {
             return Ok(None);
         }
 
-        let events = self.fetch(store, self.position, PAGE).await?;
+        let events = store.engine().search_events(self.position, PAGE, words).await?;
+        self.events_read += events.len();
         let follows_gap = events.first().is_none_or(|first| first.csn.0 > self.position.0 + 1);
         self.position = events.last().map_or(last, |event| event.csn);
         self.last_request = events.last().map(request_of);
@@ -100,8 +111,8 @@ impl Cursor {
         self.events_read
     }
 
-    async fn fetch(&mut self, store: &Store, after: Csn, limit: usize) -> Result<Vec<Event>> {
-        let events = store.events(after, limit).await?;
+    async fn fetch_next(&mut self, store: &Store, after: Csn) -> Result<Vec<Event>> {
+        let events = store.events(after, 1).await?;
         self.events_read += events.len();
         Ok(events)
     }

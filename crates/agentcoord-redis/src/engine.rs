@@ -446,8 +446,15 @@ impl RedisEngine {
     /// # Errors
     /// `Unavailable` if the request to Redis fails.
     pub async fn read_log(&self, after: Csn, limit: usize) -> Result<Vec<Logged>> {
+        self.search_log(after, limit, &[]).await
+    }
+
+    async fn search_log(&self, after: Csn, limit: usize, words: &[String]) -> Result<Vec<Logged>> {
         let mut pipe = redis::pipe();
-        log_reader::add_read(&mut pipe, &self.keys, after, limit);
+        match words {
+            [] => log_reader::add_read(&mut pipe, &self.keys, after, limit),
+            _ => log_reader::add_search(&mut pipe, &self.keys, after, limit, words),
+        }
         let WithLog { answer: (page,), .. } = self.read::<(Value,)>(pipe, None).await.map_err(self.read_error())?;
         log_reader::decode_events(page).map_err(self.read_error())
     }
@@ -546,7 +553,12 @@ impl Engine for RedisEngine {
     }
 
     async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
-        self.read_log(after, limit).await?.iter().map(Logged::event).collect()
+        self.search_events(after, limit, &[]).await
+    }
+
+    async fn search_events(&self, after: Csn, limit: usize, words: &[String]) -> Result<Vec<Event>> {
+        let logged = self.search_log(after, limit, words).await?;
+        logged.iter().map(Logged::event).collect()
     }
 }
 

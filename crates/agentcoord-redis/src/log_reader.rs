@@ -2,6 +2,7 @@
 
 use agentcoord_core::ids::Csn;
 use agentcoord_core::replica::Logged;
+use agentcoord_core::script::SEARCH;
 use redis::{Pipeline, Value};
 
 use crate::error::Fault;
@@ -19,6 +20,12 @@ pub(crate) fn add_read(pipe: &mut Pipeline, keys: &Keys, after: Csn, limit: usiz
         .arg("+")
         .arg("COUNT")
         .arg(limit);
+}
+
+/// Like [`add_read`], but between the first event and the last, the server only sends those that contain a word.
+pub(crate) fn add_search(pipe: &mut Pipeline, keys: &Keys, after: Csn, limit: usize, words: &[String]) {
+    pipe.cmd("EVAL").arg(SEARCH).arg(1).arg(keys.events());
+    pipe.arg(format!("{}-0", after.0 + 1)).arg(limit).arg(words);
 }
 
 /// An entry of a Redis stream: its ID and its fields.

@@ -151,7 +151,7 @@ fn bodies_take_keys_and_arguments_by_name_only() {
     }
 
     let namespace_scripts = [
-        FOUND, RAISE, CLOSE, OPEN, RETIRE, REMOVE, PROBE, MARK, STATE, TRIM, STREAM,
+        FOUND, RAISE, CLOSE, OPEN, RETIRE, REMOVE, PROBE, MARK, STATE, SEARCH, TRIM, STREAM,
     ];
     for text in SHARED_FILES.into_iter().take(FRAME_FILE_COUNT).chain(namespace_scripts) {
         for forbidden in ["KEYS[", "'KEYS'", "'SCAN'", "cjson", "tostring"] {
@@ -169,7 +169,11 @@ fn probe_checks_every_command_that_scripts_run() {
                     .next()
                     .unwrap_or_default()
                     .to_lowercase();
-                assert!(PROBE.contains(&format!("{{'{command}'")), "{command}");
+                // A user who may not count subscribers just publishes more.
+                assert!(
+                    command == "pubsub" || PROBE.contains(&format!("{{'{command}'")),
+                    "{command}"
+                );
             }
         }
     }

@@ -22,6 +22,10 @@ use crate::records::written_records;
 const MAX_ENTRIES: usize = 200;
 /// How long after a task has ended its landing may still be recorded, in milliseconds.
 const LANDING_GRACE_MS: u64 = 10_000;
+/// Every event in a task's history contains the task's key, apart from the [holdups](is_holdup), which contain either
+/// this or [`REFUSAL_TAG`].
+const REQUEST_VERB: &str = "approval/request";
+const REFUSAL_TAG: &str = r#""outcome":"refused""#;
 
 /// What a history is about, and the time that it covers. Only that part of the log is read.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -99,9 +103,13 @@ impl Story {
         let last = store.state().await?.csn;
         let subject = self.subject.clone();
         let mut narrator = Narrator::default();
+        let words = match &subject {
+            Subject::Task { key, .. } => vec![key.clone(), REQUEST_VERB.to_owned(), REFUSAL_TAG.to_owned()],
+            Subject::Agent { .. } => Vec::new(),
+        };
 
         while !self.is_over
-            && let Some(page) = self.cursor.next_page(store, last).await?
+            && let Some(page) = self.cursor.search_page(store, last, &words).await?
         {
             for event in &page.events {
                 let entry = match &subject {
@@ -205,7 +213,7 @@ impl Story {
         if !is_by_claimant {
             return Ok(None);
         }
-        if event.verb == "approval/request" && !is_request_for_task(connection, event, key, task).await? {
+        if event.verb == REQUEST_VERB && !is_request_for_task(connection, event, key, task).await? {
             return Ok(None);
         }
         let Some(text) = description.predicate() else {
@@ -222,7 +230,7 @@ impl Story {
 
 /// Whether an event is a request for approval or a refusal.
 fn is_holdup(event: &Event) -> bool {
-    event.verb == "approval/request"
+    event.verb == REQUEST_VERB
         || Record::from_event(event).is_some_and(|record| matches!(record.outcome, Outcome::Refused(_)))
 }
 

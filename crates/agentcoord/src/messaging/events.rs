@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::time::Instant;
 
-use agentcoord_core::engine::Follower;
+use agentcoord_core::engine::{EngineKind, Follower};
 use agentcoord_core::ids::{Csn, Id, RequestNo};
 use agentcoord_core::record::Event;
 use agentcoord_core::{Error, Result, boxed};
+use tokio::sync::watch;
 
-use crate::backend::connection::Connection;
+use crate::backend::connection::{Connection, SearchingFollower, Wanted};
 use crate::backend::engine::Opened;
 use crate::messaging::updates::Updates;
 use crate::session::{CloseSignal, CoordinationClient};
@@ -61,6 +62,7 @@ pub struct EventStream {
     delivered: BTreeMap<Csn, (Id, RequestNo)>,
     /// The follower, and the serial number of the backend that it was opened on.
     follower: Option<(u64, Box<dyn Follower>)>,
+    wanted: Option<watch::Receiver<Wanted>>,
 }
 
 impl fmt::Debug for EventStream {
@@ -116,11 +118,25 @@ impl Connection {
             ready: VecDeque::new(),
             delivered: BTreeMap::new(),
             follower: None,
+            wanted: None,
         }
     }
 }
 
 impl EventStream {
+    /// Lets the stream skip the events that aren't wanted, without reporting a gap.
+    pub(crate) fn only(mut self, wanted: watch::Receiver<Wanted>) -> Self {
+        self.wanted = Some(wanted);
+        self
+    }
+
+    /// Returns what's wanted, if this backend can skip the rest.
+    fn find_filter(&self, opened: &Opened) -> Option<&watch::Receiver<Wanted>> {
+        self.wanted
+            .as_ref()
+            .filter(|_| opened.serving.engine == EngineKind::Redis)
+    }
+
     /// Starts the stream, so that it won't miss any event after this call. [`EventStream::next`] starts it
     /// automatically.
     ///
@@ -203,7 +219,10 @@ impl EventStream {
     async fn follow_backend(&mut self, opened: &Opened, wait: bool) -> Result<()> {
         let is_following = matches!(&self.follower, Some((serial, _)) if *serial == opened.serial);
         if !is_following {
-            let follower = opened.feed.follow().await?;
+            let follower: Box<dyn Follower> = match self.find_filter(opened).cloned() {
+                Some(wanted) => Box::new(SearchingFollower::new(opened, wanted)),
+                None => opened.feed.follow().await?,
+            };
             self.find_position(opened).await?;
             self.follower = Some((opened.serial, follower));
         }
@@ -227,7 +246,14 @@ impl EventStream {
             });
         }
 
-        for event in events {
+        let may_skip = self.find_filter(opened).is_some();
+        for (index, event) in events.into_iter().enumerate() {
+            // Only a page's first event can follow a gap. The remembered events have to be consecutive.
+            let previous = Some(Csn(event.csn.0 - 1));
+            if may_skip && index > 0 && previous > self.after {
+                self.after = previous;
+                self.delivered.clear();
+            }
             self.deliver(event);
         }
         Ok(())

@@ -9,15 +9,17 @@ use std::time::Duration;
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::task::{TaskId, TaskStatus, Untyped};
 use agentcoord_core::{Result, Store, boxed};
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
+use tokio::sync::watch::Receiver;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
-use crate::backend::connection::{Blockers, Change, Connection, OpenLog, TaskState, ended_tasks};
+use crate::backend::connection::{Blockers, Change, Changes, Connection, TaskState, Wanted, ended_tasks};
 use crate::messaging::events::StreamItem;
 use crate::session::{BuilderFuture, CloseSignal, CoordinationClient, Handler, leader};
 
-/// How long a session keeps following the event log after a wait. Starting again takes a new connection to Redis.
+/// How long a session's follower keeps running after a wait, so that the next one doesn't have to open the log again.
 const FOLLOWER_LINGER: Duration = Duration::from_secs(1);
 
 impl CoordinationClient {
@@ -194,7 +196,7 @@ impl TasksWait {
         // It takes a leader to notice dead workers and expired claims, and this may be the only process left.
         let _candidacy = leader::join(&self.connection);
         let follower = self.connection.task_follower();
-        let mut watch = follower.watch(progress.unfinished(), open_log(&self.connection));
+        let mut watch = follower.watch(progress.unfinished(), &self.connection, open_log);
 
         while !progress.is_done(self.any) {
             let in_time = match deadline {
@@ -225,15 +227,10 @@ impl<R: 'static> IntoFuture for WaitTasksBuilder<R> {
     }
 }
 
-pub(super) fn open_log(connection: &Connection) -> OpenLog {
-    // Each wait has its own timeout, so the follower that they share waits out any outage.
-    let connection = connection.waiting_until(None);
-
+pub(super) fn open_log(connection: Connection, wanted: Receiver<Wanted>) -> BoxFuture<'static, Result<Changes>> {
     Box::pin(async move {
-        // Subscribe before reading, so that we don't miss a task that finishes in between.
-        let mut events = connection.events(None);
+        let mut events = connection.events(None).only(wanted);
         events.begin().await?;
-        let store = connection.store().await?;
 
         let changes = stream::unfold(events, |mut events| async move {
             let change = events.next().await.map(|item| match item {
@@ -242,7 +239,7 @@ pub(super) fn open_log(connection: &Connection) -> OpenLog {
             });
             Some((change, events))
         });
-        Ok((changes.boxed(), store))
+        Ok(changes.boxed())
     })
 }
 

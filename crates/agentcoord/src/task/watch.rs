@@ -161,7 +161,7 @@ async fn read_changes(store: &Store, key: &str, after: Csn, last: Csn) -> Result
     }
 
     let count = usize::try_from(last.0 - after.0).unwrap_or(usize::MAX);
-    let events = store.events(after, count).await?;
+    let events = store.engine().search_events(after, count, &[key.to_owned()]).await?;
     if events.first().is_none_or(|event| event.csn.0 != after.0 + 1) {
         return Ok(None);
     }
@@ -295,7 +295,7 @@ impl Watcher {
 }
 
 fn listen(connection: &Connection, key: &str) -> TaskListener {
-    connection.task_follower().listen(key.to_owned(), open_log(connection))
+    connection.task_follower().listen(key.to_owned(), connection, open_log)
 }
 
 /// Compares two states of a task, ignoring bookkeeping such as a renewed lease or a recheck of a wait.

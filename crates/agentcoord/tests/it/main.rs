@@ -32,6 +32,7 @@ mod edits;
 mod events;
 mod examples;
 mod failover;
+mod following;
 mod group_costs;
 mod hung;
 mod key_types;

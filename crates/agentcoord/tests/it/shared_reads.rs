@@ -1,14 +1,12 @@
 //! A client's watchers share one follower of the event log, and its schedules share one check.
 
-use std::collections::HashSet;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use agentcoord::core::op::Actor;
 use agentcoord::flow::Scheduler;
 use agentcoord::task::{TaskStatus, TaskWatch};
 use agentcoord_testkit::redis_server::RedisServer;
-use agentcoord_testkit::traffic::{Traffic, count_connections, list_connections};
+use agentcoord_testkit::traffic::{Traffic, count_connections};
 use agentcoord_testkit::wait;
 use futures_util::future::join_all;
 
@@ -71,8 +69,8 @@ async fn watchers_share_a_connection() {
         watches.push(watch);
         connections.push(count_connections(&server));
     }
-    // One for calls, one for the heartbeats and one for the log.
-    assert!(connections.iter().all(|count| *count <= 3), "{connections:?}");
+    // One for calls and one for the heartbeats.
+    assert!(connections.iter().all(|count| *count <= 2), "{connections:?}");
 }
 
 #[tokio::test]
@@ -130,38 +128,6 @@ async fn schedules_share_one_check_and_each_notices_its_removal() {
     let running = join_all(schedulers.iter().map(|scheduler| scheduler.run(connection)));
     wait::for_future("the schedules to stop", async {
         tokio::join!(running, watch_and_remove)
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_sessions_waits_do_not_each_connect_to_redis() {
-    let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
-    let agent = env.session("caller").await.unwrap();
-    let task = agent.create_task("job").await.unwrap();
-    let wait_briefly = async || agent.wait_task(&task).timeout(Duration::from_millis(20)).await.unwrap();
-
-    let mut traffic = Traffic::record(&server);
-    let mut followers = HashSet::new();
-    // On a busy machine, all of these waits can end before the follower has connected.
-    wait::until_async("a follower", async || {
-        for _ in 0..20 {
-            wait_briefly().await;
-        }
-        let reads = traffic.take().into_iter().filter(|line| line.contains("\"XREAD\""));
-        // A line starts like `+1700000000.000000 [0 127.0.0.1:50000]`.
-        followers.extend(reads.map(|line| line.split([' ', ']']).nth(2).unwrap().parse::<SocketAddr>().unwrap()));
-        !followers.is_empty()
-    })
-    .await;
-    assert!(followers.len() < 10, "{followers:?}");
-
-    // An idle session doesn't keep the connection. A count can't show that, because the heartbeat may connect meanwhile.
-    wait::until_async("the follower to stop", async || {
-        !list_connections(&server)
-            .iter()
-            .any(|address| followers.contains(address))
     })
     .await;
 }

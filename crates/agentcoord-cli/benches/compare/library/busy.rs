@@ -1,4 +1,4 @@
-//! What a busy process costs Redis: saving steps from many slots, and watching many tasks.
+//! What a busy process costs Redis: saving steps from many slots, watching many tasks, and waiting beside a worker.
 
 use std::sync::Arc;
 
@@ -14,6 +14,8 @@ const SLOTS: usize = 50;
 const STEPS_PER_TASK: usize = 100;
 const WATCHERS: usize = 40;
 const NOTES: usize = 500;
+const WAITERS: usize = 8;
+const WORKFLOWS: usize = 1_000;
 
 /// Returns Redis's CPU time per saved step, for one worker with many slots and for as many workers with one each.
 pub(crate) async fn cpu_per_step(place: &Place) -> Outcome<Rounds> {
@@ -60,6 +62,40 @@ pub(crate) async fn bytes_for_watchers(place: &Place) -> Outcome<Rounds> {
     let client = place.on_redis(&server, "web").await?;
     let alone = count_bytes(place, &server, &client, 1).await?;
     Ok(vec![[count_bytes(place, &server, &client, WATCHERS).await?, alone]])
+}
+
+/// Returns the bytes that Redis sends per five-step workflow, while several hosts wait for another task and while they
+/// don't.
+pub(crate) async fn bytes_for_waiters(place: &Place) -> Outcome<Rounds> {
+    let server = start_redis();
+    let worker = place.on_redis(&server, "worker").await?;
+    let slow = worker.create_task(NewTask::titled("Slow").tag("slow")).await?;
+    let mut hosts = Vec::new();
+    for number in 0..WAITERS {
+        let name = format!("web-{number}");
+        hosts.push(place.on_host(&server, &name, &name).await?);
+    }
+
+    let workflows = place.times(WORKFLOWS);
+    let measure = async || {
+        let before = read_statistic(&server, "total_net_output_bytes")?;
+        for _ in 0..workflows {
+            worker
+                .create_task(NewTask::titled("Answer").tag("job").payload(5)?)
+                .await?;
+        }
+        let slots = worker.worker("job").concurrency(8);
+        slots.limit(workflows as u64).run(save_steps).await?;
+        Outcome::Ok((read_statistic(&server, "total_net_output_bytes")? - before) / workflows as f64)
+    };
+    let alone = measure().await?;
+
+    // Dropping this stops the waits.
+    let mut waits = JoinSet::new();
+    for host in &hosts {
+        waits.spawn(host.wait_task(&slow).into_future());
+    }
+    Ok(vec![[measure().await?, alone]])
 }
 
 async fn count_bytes(

@@ -45,6 +45,10 @@ pub(super) async fn measure(bench: &mut Bench) {
     let row = row.baseline("with one").goal(1.5);
     bench.row("service-watchers", row, busy::bytes_for_watchers).await;
 
+    let row = TABLE.row("Data sent per workflow, while 8 hosts wait for another task", Bytes);
+    let row = row.baseline("while none waits").goal(1.5);
+    bench.row("service-waiters", row, busy::bytes_for_waiters).await;
+
     for (name, backlog) in [("approvals", Backlog::Approvals), ("failures", Backlog::Failures)] {
         let row = |what| {
             let label = format!("Commands {what}, with 10,000 {name}");

@@ -59,7 +59,9 @@ use requests::{RequestNumberGuard, Requests};
 use schedule_checks::NextCheck;
 use stream_pages::outbox::Outbox;
 use task_watch::SharedFollower;
-pub(crate) use task_watch::{Change, Notice, OpenLog, TaskChange, TaskListener, TaskState, ended_tasks};
+pub(crate) use task_watch::{
+    Change, Changes, Notice, SearchingFollower, TaskChange, TaskListener, TaskState, Wanted, ended_tasks,
+};
 pub(crate) use ticket_watcher::TicketWatcher;
 use tokio::sync::Mutex as AsyncMutex;
 use waits::Waits;

@@ -201,7 +201,11 @@ impl Engine for ActiveReads {
     }
 
     async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
-        self.read(|engine| async move { engine.events(after, limit).await })
+        self.search_events(after, limit, &[]).await
+    }
+
+    async fn search_events(&self, after: Csn, limit: usize, words: &[String]) -> Result<Vec<Event>> {
+        self.read(|engine| async move { engine.search_events(after, limit, words).await })
             .await
     }
 }

@@ -20,6 +20,8 @@ pub(crate) struct Subscription<'a> {
     interests: Vec<Interest>,
     /// The serial number of the opened backend on which the channels are subscribed.
     subscribed: Option<u64>,
+    /// The same, but from the moment of asking, since a wait may be dropped before the answer.
+    requested: Option<u64>,
     switches: watch::Receiver<u64>,
 }
 
@@ -49,6 +51,7 @@ impl<'a> Subscription<'a> {
             channels,
             interests,
             subscribed: None,
+            requested: None,
             switches: connection.engine().watch_switches(),
             connection,
         }
@@ -86,7 +89,7 @@ impl<'a> Subscription<'a> {
         };
 
         for (channel, interest) in self.channels.iter().zip(&self.interests) {
-            if self.subscribed == Some(opened.serial) && interest.is_only_listener() {
+            if self.requested == Some(opened.serial) && interest.is_only_listener() {
                 drop(opened.wakes.unsubscribe(channel).await);
             }
         }
@@ -100,6 +103,7 @@ impl<'a> Subscription<'a> {
             return Ok(Subscribed::Already);
         }
 
+        self.requested = Some(opened.serial);
         for channel in &self.channels {
             if let Err(error) = opened.wakes.subscribe(channel).await {
                 self.connection.report_failure(&opened, &error, started).await;

@@ -96,7 +96,15 @@ impl Notifications {
     }
 
     fn deliver(&self, wake: &Wake) {
-        self.record_possible_loss();
+        // The wake-ups of a task's followers say nothing about this process's claims.
+        let channel = match wake {
+            Wake::Topic(topic) => Channel::from_topic(topic),
+            Wake::Everything => None,
+        };
+        if !matches!(channel, Some(Channel::TaskEnded(_) | Channel::TaskChanged(_))) {
+            self.record_possible_loss();
+        }
+
         let topics = self.topics.lock();
         match wake {
             Wake::Topic(topic) => {

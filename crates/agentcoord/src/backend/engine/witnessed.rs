@@ -77,4 +77,8 @@ impl Engine for WitnessedEngine {
     async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
         self.redis.events(after, limit).await
     }
+
+    async fn search_events(&self, after: Csn, limit: usize, words: &[String]) -> Result<Vec<Event>> {
+        self.redis.search_events(after, limit, words).await
+    }
 }

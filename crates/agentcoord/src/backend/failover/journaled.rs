@@ -323,14 +323,17 @@ impl Engine for JournaledEngine {
     }
 
     async fn events(&self, after: Csn, limit: usize) -> Result<Vec<Event>> {
+        self.search_events(after, limit, &[]).await
+    }
+
+    async fn search_events(&self, after: Csn, limit: usize, words: &[String]) -> Result<Vec<Event>> {
         self.ensure_active()?;
-        let logged = self.redis.read_log(after, limit).await?;
-        if let Some(last) = logged.last() {
+        let recent = self.redis.search_events(after, limit, words).await?;
+        if let Some(last) = recent.last() {
             self.catch_up_to(last.csn).await?;
         }
         self.ensure_active()?;
 
-        let recent: Vec<Event> = logged.iter().map(Logged::event).collect::<Result<_>>()?;
         let first_in_redis = recent.first().map(|event| event.csn);
         if first_in_redis == Some(Csn(after.0.saturating_add(1))) {
             return Ok(recent);

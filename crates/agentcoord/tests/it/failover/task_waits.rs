@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::core::engine::EngineKind;
-use agentcoord::task::OutcomeKind;
+use agentcoord::task::{OutcomeKind, TaskStatus};
 use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
@@ -44,6 +44,64 @@ async fn wait_follows_its_tasks_to_sqlite_and_back() {
     let outcomes = wait.await.unwrap();
     let results: Vec<u8> = outcomes.iter().map(|outcome| outcome.result().unwrap()).collect();
     assert_eq!(results, [1, 2, 3]);
+}
+
+#[tokio::test]
+async fn watcher_gets_every_note_on_the_way_to_sqlite_and_back() {
+    let mut server = RedisServer::start();
+    let env = TestEnv::with_redis_at(&server.url());
+    let coord = with_quick_failback(env.session("planner")).await.unwrap();
+    let id = add_task(&coord, "chat").await;
+    let task = coord.claim_task_by_id(&id).await.unwrap();
+    let mut watch = coord.watch_task(&id).await.unwrap();
+    let report = async |note: &str| {
+        task.progress(note, None).await.unwrap();
+        for _ in 0..3 {
+            add_task(&coord, "other").await;
+        }
+    };
+
+    report("on Redis").await;
+    server.kill9();
+    wait_for_backend(&coord, EngineKind::Sqlite).await;
+    report("on SQLite").await;
+    server.restart_empty();
+    wait_for_backend(&coord, EngineKind::Redis).await;
+    report("back on Redis").await;
+
+    for note in [None, Some("on Redis"), Some("on SQLite"), Some("back on Redis")] {
+        let state = tokio::time::timeout(TEST_TIMEOUT, watch.next()).await.unwrap();
+        assert_eq!(state.unwrap().unwrap().record.note.as_deref(), note);
+    }
+}
+
+#[tokio::test]
+async fn followers_carry_on_after_the_server_has_lost_events_and_reused_their_numbers() {
+    let mut server = RedisServer::start();
+    let env = TestEnv::shared_at(&server.url());
+    let coord = env.session("planner").patience(TEST_TIMEOUT).await.unwrap();
+    let id = add_task(&coord, "chat").await;
+    let wait = start_waiting(&coord, &[&id]).await;
+    let mut watch = coord.watch_task(&id).await.unwrap();
+    server.back_up();
+
+    for _ in 0..5 {
+        add_task(&coord, "lost").await;
+    }
+    let _lost_claim = coord.claim_task_by_id(&id).await.unwrap();
+    while watch.next().await.unwrap().unwrap().status != TaskStatus::Claimed {}
+
+    server.restart_from_backup();
+    run_while_blocked(&env, async |other| {
+        complete(other, &id, 1).await;
+        for _ in 0..20 {
+            add_task(other, "later").await;
+        }
+    });
+
+    let state = tokio::time::timeout(TEST_TIMEOUT, watch.next()).await.unwrap();
+    assert_eq!(state.unwrap().unwrap().status, TaskStatus::Completed);
+    assert_eq!(outcome_names(&wait.await.unwrap()), ["completed"]);
 }
 
 #[tokio::test]

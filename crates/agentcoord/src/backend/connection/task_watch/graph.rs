@@ -75,6 +75,10 @@ impl Graph {
         self.nodes.contains_key(key)
     }
 
+    pub(super) fn keys(&self) -> impl ExactSizeIterator<Item = &String> {
+        self.nodes.keys()
+    }
+
     pub(super) fn mark_stale(&mut self, key: String) {
         if self.nodes.contains_key(&key) {
             self.stale.insert(key);

@@ -1,18 +1,21 @@
 //! Notifies waits when their tasks finish, and listeners whenever theirs change. All those on a connection share one
-//! follower of the event log, which starts with the first of them and stops with the last, or soon after.
+//! follower, which starts with the first of them and stops with the last, or soon after.
 //!
-//! Workers don't notify anyone when they finish a task, but every change is in the event log. For a wait, an event only
+//! Every change is in the event log. On Redis, a wake-up on a task's own channel makes a wait read the task's record,
+//! and a listener search the log, so that neither downloads other tasks' events. For a wait, a record or an event only
 //! says which task to look at again. The exception is a completion, which can't be undone and so needs no second look.
 
 mod graph;
 mod listeners;
+mod relays;
+mod search;
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use agentcoord_core::op::decode;
-use agentcoord_core::record::{Event, TaskRecord};
+use agentcoord_core::record::{Event, Image, TaskRecord};
 use agentcoord_core::task::TaskStatus;
 use agentcoord_core::{Disposition, Error, Result, Store};
 use futures_util::TryStreamExt;
@@ -23,9 +26,14 @@ use graph::{Graph, Report, WatchId};
 use listeners::Listeners;
 pub(crate) use listeners::{Notice, TaskChange};
 use parking_lot::Mutex;
+use relays::Relays;
+pub(crate) use search::{SearchingFollower, Wanted};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::watch;
 use tokio::task::AbortHandle;
+
+use super::Connection;
 
 /// How many changes are kept for a listener that isn't reading them.
 const MAX_QUEUED_NOTICES: usize = 256;
@@ -39,31 +47,37 @@ pub(crate) enum Change {
     Unknown,
 }
 
-/// Opens the event log and the store. Reads from the store must be at least as recent as the start of the stream.
-pub(crate) type OpenLog = BoxFuture<'static, Result<(BoxStream<'static, Result<Change>>, Store)>>;
+/// The changes in the event log, from the moment that it was opened.
+pub(crate) type Changes = BoxStream<'static, Result<Change>>;
+
+/// Opens the event log, which may skip the events that aren't wanted.
+pub(crate) type OpenLog = fn(Connection, watch::Receiver<Wanted>) -> BoxFuture<'static, Result<Changes>>;
 
 /// A connection's follower, while any wait or listener is using it.
 #[derive(Debug, Default)]
 pub(crate) struct SharedFollower(Mutex<Weak<Follower>>);
 
 impl SharedFollower {
-    /// Watches some tasks. `open_log` is only used if the follower isn't running already.
-    pub(crate) fn watch(&self, keys: Vec<String>, open_log: OpenLog) -> TaskWatch {
-        TaskWatch::new(self.join(open_log), keys)
+    /// Watches some tasks. `connection` and `open_log` are only used if the follower isn't running already.
+    pub(crate) fn watch(&self, keys: Vec<String>, connection: &Connection, open_log: OpenLog) -> TaskWatch {
+        TaskWatch::new(self.join(connection, open_log), keys)
     }
 
     /// Listens to one task. The listener either gets every change after this call, or is told that it hasn't.
-    pub(crate) fn listen(&self, key: String, open_log: OpenLog) -> TaskListener {
-        let follower = self.join(open_log);
+    pub(crate) fn listen(&self, key: String, connection: &Connection, open_log: OpenLog) -> TaskListener {
+        let follower = self.join(connection, open_log);
         let (sender, notices) = mpsc::channel(MAX_QUEUED_NOTICES);
+        follower
+            .wanted
+            .send_modify(|wanted| *wanted.listened.entry(key.clone()).or_default() += 1);
         follower.send(Command::Listen(key.clone(), sender));
         TaskListener { follower, key, notices }
     }
 
-    fn join(&self, open_log: OpenLog) -> Arc<Follower> {
+    fn join(&self, connection: &Connection, open_log: OpenLog) -> Arc<Follower> {
         let mut shared = self.0.lock();
         let running = shared.upgrade().filter(|follower| !follower.commands.is_closed());
-        let follower = running.unwrap_or_else(|| Arc::new(Follower::start(open_log)));
+        let follower = running.unwrap_or_else(|| Arc::new(Follower::start(connection, open_log)));
         *shared = Arc::downgrade(&follower);
         follower
     }
@@ -73,6 +87,7 @@ impl SharedFollower {
 #[derive(Debug)]
 struct Follower {
     commands: UnboundedSender<Command>,
+    wanted: watch::Sender<Wanted>,
     /// Why the task has stopped, if it failed.
     failure: Arc<Mutex<Option<Arc<Error>>>>,
     next_watch: AtomicU64,
@@ -88,22 +103,33 @@ enum Command {
     /// The log is being followed from here on.
     Opened,
     Changed(TaskChange),
+    /// A task's record has been read.
+    Read(Image),
     /// Events are missing.
     RecheckAll,
 }
 
 impl Follower {
-    fn start(open_log: OpenLog) -> Self {
+    fn start(connection: &Connection, open_log: OpenLog) -> Self {
+        // Each wait has its own timeout, so the follower that they share waits out any outage.
+        let connection = connection.waiting_until(None);
+        let wanted = watch::Sender::new(Wanted::default());
         let (commands, mut inbox) = unbounded_channel();
         let failure = Arc::new(Mutex::new(None));
 
         let task = tokio::spawn({
             let commands = commands.clone();
             let failure = Arc::clone(&failure);
+            let relays = Relays::new(connection.clone(), commands.clone(), wanted.clone());
+            let wanted = wanted.subscribe();
             async move {
                 let mut graph = Graph::default();
                 let mut listeners = Listeners::default();
-                let Err(error) = follow(open_log, &mut graph, &mut listeners, &commands, &mut inbox).await;
+                let Err(error) = try_join(
+                    follow_log(&connection, open_log, wanted, &commands),
+                    serve(&connection, relays, &mut graph, &mut listeners, &mut inbox),
+                )
+                .await;
                 // Waits and listeners look for the failure once their channels close, at the end of this block.
                 *failure.lock() = Some(Arc::new(error));
             }
@@ -111,6 +137,7 @@ impl Follower {
 
         Self {
             commands,
+            wanted,
             failure,
             next_watch: AtomicU64::new(0),
             task: task.abort_handle(),
@@ -141,29 +168,39 @@ impl Drop for Follower {
     }
 }
 
-async fn follow(
+/// Follows the event log whenever something is wanted from it.
+async fn follow_log(
+    connection: &Connection,
     open_log: OpenLog,
-    graph: &mut Graph,
-    listeners: &mut Listeners,
+    mut wanted: watch::Receiver<Wanted>,
     commands: &UnboundedSender<Command>,
-    inbox: &mut UnboundedReceiver<Command>,
 ) -> Result<Infallible> {
-    let (changes, store) = open_log.await?;
-    let (never, _) = try_join(
-        forward_changes(changes, commands),
-        serve(&store, graph, listeners, inbox),
-    )
-    .await?;
-    Ok(never)
+    loop {
+        wait_for_need(&mut wanted, true).await;
+        let opening = open_log(connection.clone(), wanted.clone());
+        tokio::select! {
+            failure = forward_changes(opening, commands) => return failure,
+            () = wait_for_need(&mut wanted, false) => {}
+        }
+    }
+}
+
+/// Waits until the log is needed, or until it isn't.
+async fn wait_for_need(wanted: &mut watch::Receiver<Wanted>, is_needed: bool) {
+    while wanted.borrow_and_update().needs_log() != is_needed {
+        // The relays have a sender, and belong to this same task.
+        wanted.changed().await.ok();
+    }
 }
 
 async fn forward_changes(
-    mut changes: BoxStream<'static, Result<Change>>,
+    opening: BoxFuture<'static, Result<Changes>>,
     commands: &UnboundedSender<Command>,
 ) -> Result<Infallible> {
     // The receiver belongs to this same task, so it's still there.
     let send = |command| drop(commands.send(command));
 
+    let mut changes = opening.await?;
     send(Command::Opened);
     while let Some(change) = changes.try_next().await? {
         match change {
@@ -175,7 +212,7 @@ async fn forward_changes(
 }
 
 /// Updates the waits for a task, if it has finished.
-fn update_graph(graph: &mut Graph, TaskChange { image, .. }: TaskChange) {
+fn update_graph(graph: &mut Graph, image: Image) {
     if !graph.contains(&image.key) {
         return;
     }
@@ -191,11 +228,13 @@ fn update_graph(graph: &mut Graph, TaskChange { image, .. }: TaskChange) {
 /// Applies commands in batches. A batch's reads finish before the next batch starts, so a wait never gets a state that
 /// was read before it began.
 async fn serve(
-    store: &Store,
+    connection: &Connection,
+    mut relays: Relays,
     graph: &mut Graph,
     listeners: &mut Listeners,
     inbox: &mut UnboundedReceiver<Command>,
 ) -> Result<Infallible> {
+    let store = connection.store().await?;
     let mut batch = Vec::new();
     loop {
         inbox.recv_many(&mut batch, usize::MAX).await;
@@ -205,19 +244,28 @@ async fn serve(
                 Command::Unwatch(watch, keys) => graph.unwatch(watch, keys),
                 Command::Listen(key, listener) => listeners.add(key, listener),
                 Command::Unlisten(key) => listeners.remove_closed(&key),
-                // Those who were already listening may have missed the changes up to here.
-                Command::Opened => listeners.clear(),
+                // Those who were already there may have missed the changes up to here.
+                Command::Opened => {
+                    listeners.clear();
+                    graph.mark_all_stale();
+                }
                 Command::Changed(change) => {
                     listeners.announce(&change);
-                    update_graph(graph, change);
+                    update_graph(graph, change.image);
                 }
+                Command::Read(image) => update_graph(graph, image),
                 Command::RecheckAll => {
                     listeners.announce_gap();
                     graph.mark_all_stale();
                 }
             }
         }
-        graph.refresh(store).await?;
+
+        // The first refresh may find ancestors, which have to be followed too.
+        for _ in 0..2 {
+            relays.update(graph, &store);
+            graph.refresh(&store).await?;
+        }
     }
 }
 
@@ -297,6 +345,12 @@ impl TaskListener {
 impl Drop for TaskListener {
     fn drop(&mut self) {
         self.notices.close();
+        self.follower.wanted.send_modify(|wanted| {
+            let others = wanted.listened.remove(&self.key).unwrap_or(1) - 1;
+            if others > 0 {
+                wanted.listened.insert(self.key.clone(), others);
+            }
+        });
         self.follower.send(Command::Unlisten(std::mem::take(&mut self.key)));
     }
 }
