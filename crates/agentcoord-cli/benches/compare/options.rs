@@ -25,8 +25,8 @@ pub(crate) struct Options {
     /// Measure this `agentcoord`, such as a published one, in `program-*`, `plan-*` and `flow-land` (an absolute path)
     #[arg(long, value_parser = parse_absolute_path, default_value = env!("CARGO_BIN_EXE_agentcoord"))]
     pub(crate) program: PathBuf,
-    /// Use this Python, which has `agentcoord`, `bullmq`, `celery` and `dbos`, instead of building a wheel (an absolute
-    /// path)
+    /// Use this Python, which has `agentcoord` with its extras, `bullmq`, `celery` and `dbos`, instead of building a
+    /// wheel (an absolute path)
     #[arg(long, value_name = "PROGRAM", value_parser = parse_absolute_path)]
     pub(crate) python: Option<PathBuf>,
     /// Compare workflows' CPU time with the `agentcoord` package of this Python, such as an older one (an absolute path)

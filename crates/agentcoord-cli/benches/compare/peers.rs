@@ -8,7 +8,14 @@ use crate::process::Process;
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/peers");
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-const PYTHON_PACKAGES: [&str; 4] = ["bullmq==3.4.4", "celery[redis]==5.7.0", "dbos==3.9.0", REPOSITORY];
+const PYTHON_PACKAGES: [&str; 6] = [
+    "bullmq==3.4.4",
+    "celery[redis]==5.7.0",
+    "dbos==3.9.0",
+    "openai-agents==0.30.0",
+    "pydantic-ai-slim==2.85.0",
+    REPOSITORY,
+];
 
 pub(crate) fn start_node(script: &str, arguments: &[&str]) -> Outcome<Process> {
     Ok(start_many_nodes(1, script, arguments)?.remove(0))
@@ -30,7 +37,7 @@ pub(crate) fn start_many_nodes(count: usize, script: &str, arguments: &[&str]) -
         .collect()
 }
 
-/// Creates a virtual environment with BullMQ, Celery, DBOS and a release build of AgentCoord, and returns its interpreter.
+/// Creates a virtual environment with the other packages and a release build of AgentCoord, and returns its interpreter.
 pub(crate) fn install_python() -> Outcome<PathBuf> {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("python-peers");
     let python = dir.join("bin/python");

@@ -8,6 +8,7 @@ name starts with `cpu-`, that's this process's CPU time.
 """
 
 import asyncio
+import functools
 import queue
 import statistics
 import sys
@@ -18,6 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from agentcoord import CoordinationClient, Task, aio
+from pydantic import BaseModel
 
 SLOTS = 8
 STEPS = 5
@@ -27,6 +29,42 @@ TURN_PAUSE = 0.1
 
 def answer(number: int) -> str:
     return f"answer {number}".ljust(200)
+
+
+class Function(BaseModel):
+    name: str
+    arguments: str
+
+
+class ToolCall(BaseModel):
+    id: str
+    type: str
+    function: Function
+
+
+class Message(BaseModel):
+    role: str
+    content: str | None = None
+    tool_call_id: str | None = None
+    tool_calls: list[ToolCall] = []
+
+
+@functools.cache
+def read_history(kilobytes: int) -> list[Message]:
+    history: list[Message] = []
+    for number in range(kilobytes):
+        call = ToolCall(id=f"call_{number}", type="function", function=Function(name="look_up", arguments="{}"))
+        history += [
+            Message(role="user", content="word " * 24),
+            Message(role="assistant", tool_calls=[call]),
+            Message(role="tool", tool_call_id=call.id, content="word " * 50),
+            Message(role="assistant", content="word " * 60),
+        ]
+    return history
+
+
+def time_models(work: Callable[[int, int], None]) -> dict[str, Callable[[int], float]]:
+    return {f"models-{kilobytes}": per_item(functools.partial(work, kilobytes)) for kilobytes in (10, 100)}
 
 
 def serve(measurements: Mapping[str, Callable[[int], float]]) -> None:
@@ -80,6 +118,9 @@ def serve_agentcoord(storage: str = "", backend: str = "redis") -> None:
         if task.title == "steps":
             for number in range(task.payload):
                 task.step(f"step-{number}", answer, number)
+        elif task.title == "models":
+            for number in range(task.payload["count"]):
+                task.step(f"step-{number}", read_history, task.payload["kilobytes"])
         elif task.title == "conversation":
             for number in range(task.payload):
                 task.step(f"reply-{number}", str.ljust, "reply", TURN_BYTES)
@@ -114,6 +155,10 @@ def serve_agentcoord(storage: str = "", backend: str = "redis") -> None:
         coord.create_task("steps", payload=count)
         finish(1)
 
+    def models(kilobytes: int, count: int) -> None:
+        coord.create_task("models", payload={"kilobytes": kilobytes, "count": count})
+        finish(1)
+
     def conversation(turns: int) -> None:
         coord.create_task("conversation", payload=turns)
         worked = coord.work(handle, limit=turns + 1)
@@ -144,6 +189,7 @@ def serve_agentcoord(storage: str = "", backend: str = "redis") -> None:
     timed = (callers, backlog, steps, conversation, subtasks, waiting)
     serve(
         {work.__name__: per_item(work) for work in timed}
+        | time_models(models)
         | {
             "resume": lambda count: statistics.median(resume_once() for _ in range(count)),
             "cpu-callers": per_item(callers, time.process_time),
@@ -158,12 +204,18 @@ def serve_dbos(url: str = "sqlite:///dbos.sqlite") -> None:
 
     DBOS(config={"name": "bench", "system_database_url": url, "log_level": "ERROR"})
     step = DBOS.step()(answer)
+    history_step = DBOS.step(name="history")(lambda kilobytes: read_history(kilobytes))
     resumed: queue.Queue[float] = queue.Queue()
 
     @DBOS.workflow()
     def five_steps(_number: int) -> None:
         for number in range(STEPS):
             step(number)
+
+    @DBOS.workflow()
+    def models(kilobytes: int, count: int) -> None:
+        for _ in range(count):
+            history_step(kilobytes)
 
     @DBOS.workflow()
     def await_approval() -> None:
@@ -181,7 +233,8 @@ def serve_dbos(url: str = "sqlite:///dbos.sqlite") -> None:
 
     DBOS.launch()
     serve(
-        {
+        time_models(models)
+        | {
             "callers": per_item(callers),
             "resume": lambda count: statistics.median(resume_once() for _ in range(count)),
         }

@@ -12,6 +12,7 @@ use crate::{Outcome, Rounds};
 
 const WORKFLOWS_PER_ROUND: usize = 200;
 const WORKFLOWS_PER_CPU_ROUND: usize = 1_000;
+const MODEL_STEPS_PER_ROUND: usize = 100;
 const VOTES_PER_ROUND: usize = 5;
 const TURNS: usize = 300;
 const READS_PER_TURN_GOAL: f64 = 16.0;
@@ -125,6 +126,35 @@ pub(crate) async fn measure_conversation(place: &Place, python: Option<PathBuf>)
         vec![[reads, READS_PER_TURN_GOAL]],
         vec![[reads_with_fallback, READS_PER_TURN_GOAL]],
     ])
+}
+
+/// Returns the time for a step that returns pydantic models beside DBOS's, with 10 kB and with 100 kB. Both sides sync.
+pub(crate) async fn measure_models(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 2]> {
+    let python = python.map_or_else(install_python, Ok)?;
+    let dir = place.workspace("sqlite")?;
+    let mut ours = start(&python, &dir, &["agentcoord", "power"])?;
+    let mut theirs = start(&python, &dir, &["dbos"])?;
+
+    let steps = place.times(MODEL_STEPS_PER_ROUND);
+    let mut compare = |name| {
+        repeat(place, || {
+            Ok([time_each(&mut ours, name, steps)?, time_each(&mut theirs, name, steps)?])
+        })
+    };
+    Ok([compare("models-10")?, compare("models-100")?])
+}
+
+/// Returns the time for a chat's thirtieth turn beside its third, with Pydantic AI and with the OpenAI Agents SDK.
+pub(crate) async fn measure_turns(place: &Place, python: Option<PathBuf>) -> Outcome<[Rounds; 2]> {
+    let python = python.map_or_else(install_python, Ok)?;
+    let mut chats = start_python(&python, "chats.py", &place.workspace("sqlite")?, &[])?;
+
+    let mut compare = |name| {
+        repeat(place, || {
+            Ok([time_each(&mut chats, name, 30)?, time_each(&mut chats, name, 3)?])
+        })
+    };
+    Ok([compare("pydantic-ai")?, compare("openai-agents")?])
 }
 
 fn start(python: &Path, dir: &Path, arguments: &[&str]) -> Outcome<Process> {

@@ -68,7 +68,28 @@ pub(super) async fn measure(bench: &mut Bench) {
     let measure = async |place: &Place| workflows::measure_conversation(place, python).await;
     bench.rows("workflows-conversation", rows, measure).await;
 
+    measure_values(bench).await;
     measure_cpu(bench).await;
+}
+
+async fn measure_values(bench: &mut Bench) {
+    let python = bench.options.python.clone();
+
+    let step = |label| TABLE.row(label, Seconds).baseline("for DBOS");
+    let rows = [
+        ("small", step("A step that returns 10 kB of pydantic models").goal(0.5)),
+        ("large", step("The same with 100 kB").goal(1.0)),
+    ];
+    let measure = async |place: &Place| workflows::measure_models(place, python.clone()).await;
+    bench.rows("workflows-models", rows, measure).await;
+
+    let turn = |label| TABLE.row(label, Seconds).baseline("for its third").goal(4.0);
+    let rows = [
+        ("pydantic-ai", turn("A chat's thirtieth turn, with Pydantic AI")),
+        ("openai-agents", turn("The same with the OpenAI Agents SDK")),
+    ];
+    let measure = async |place: &Place| workflows::measure_turns(place, python.clone()).await;
+    bench.rows("workflows-turns", rows, measure).await;
 }
 
 /// These rows only exist when there's another build to compare with.
