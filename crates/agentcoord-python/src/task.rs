@@ -401,6 +401,15 @@ impl Task {
         Ok(())
     }
 
+    fn peek_result(&self, py: Python<'_>, name: &str) -> PyResult<Option<String>> {
+        Ok(self.claimed(py)?.peek_result(name))
+    }
+
+    fn skip_calls(&self, py: Python<'_>, names: Vec<String>) -> PyResult<()> {
+        self.claimed(py)?.skip_calls(names);
+        Ok(())
+    }
+
     fn warn(&self, py: Python<'_>, warning: &Bound<'_, PyString>) -> PyResult<()> {
         self.claimed(py)?.warn(&warning.to_string_lossy());
         Ok(())

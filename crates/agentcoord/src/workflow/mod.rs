@@ -85,6 +85,19 @@ impl Task {
         self.run().replay().pass_over(prefix);
     }
 
+    /// Returns a step's saved result without reaching that step. The earlier calls have to have been read.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn peek_result(&self, name: &str) -> Option<String> {
+        self.run().replay().history.peek_result(name)
+    }
+
+    /// Skips earlier calls as a saved section does, so that no later outcome waits for theirs.
+    #[doc(hidden)]
+    pub fn skip_calls(&self, names: Vec<String>) {
+        self.run().replay().mark_done(names.into_iter().collect());
+    }
+
     /// Adds a warning to the task. Its earlier calls have to have been read.
     #[doc(hidden)]
     pub fn warn(&self, warning: &str) {

@@ -3,6 +3,8 @@
 //! Until it's saved, a section changes nothing for the calls inside it. They keep their names, and their places in the
 //! order of outcomes, so a deploy can wrap existing code in a section, or unwrap it.
 
+use std::collections::BTreeSet;
+
 use super::Replay;
 use super::open_calls::Caller;
 
@@ -40,9 +42,14 @@ impl Replay {
     /// Treats the calls inside a saved section as made.
     pub(super) fn mark_members_done(&mut self, section: &str) {
         let members = self.history.members(section);
-        self.history.order.pass_saved_section(&members);
+        self.mark_done(members);
+    }
 
-        for name in members {
+    /// Treats calls as made, because a saved result stands for them.
+    pub(in crate::workflow) fn mark_done(&mut self, calls: BTreeSet<String>) {
+        self.history.order.pass_saved_section(&calls);
+
+        for name in calls {
             // Otherwise, a later call that reused the name would silently get this one's result.
             if self.history.earlier.contains_key(&name) {
                 self.names.taken.insert(name.clone());

@@ -135,6 +135,10 @@ impl History {
         }
     }
 
+    pub(in crate::workflow) fn peek_result(&self, name: &str) -> Option<String> {
+        self.earlier.get(name)?.value.clone()
+    }
+
     /// Returns the log for a change that has to be stored.
     pub(super) fn edit_log(&mut self) -> &mut CallLog {
         self.changes += 1;
