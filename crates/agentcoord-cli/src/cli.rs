@@ -1,27 +1,13 @@
-//! The root of the command line: global flags. The commands themselves are listed in [`crate::command_table`].
+//! Parses the command line. The commands themselves are listed in [`crate::command_table`].
 
 use std::ffi::OsString;
 
+use agentcoord_views::error::CliError;
 use clap::{CommandFactory, FromArgMatches, Parser};
 
-use crate::command_table::Command;
-use crate::error::CliError;
-use crate::flags::Global;
+use crate::command_table::Cli;
 use crate::process::piped_args;
 use crate::synonyms;
-
-/// Coordinate AI agents and people, in a code base or in a service.
-#[derive(Debug, Parser)]
-#[command(name = "agentcoord", version, arg_required_else_help = true, max_term_width = 100)]
-#[command(disable_help_subcommand = true)]
-pub(crate) struct Cli {
-    /// The global options.
-    #[command(flatten)]
-    pub(crate) global: Global,
-    /// The command to run.
-    #[command(subcommand)]
-    pub(crate) command: Command,
-}
 
 impl Cli {
     /// Returns the command-line arguments, with shorthands expanded.

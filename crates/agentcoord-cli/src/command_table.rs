@@ -1,36 +1,51 @@
-//! The top-level commands, from [`crate::commands`] and [`crate::ui`].
+//! The root of the command line, and its top-level commands.
 //!
-//! The user interfaces run other commands. They're given [`dispatch`] for that, so they don't have to import this table.
+//! `team` and `tell` run other commands. They're given [`dispatch`] for that, so they don't have to import this table.
 
-use clap::{FromArgMatches, Subcommand};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::tasks::titles::add_titles;
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+
+use crate::commands::approvals::{self, approve, reject};
+use crate::commands::demo::{self, agent as demo_agent};
+use crate::commands::{
+    Running, agents, audit, board, commands, commit, completions, config, doctor, export, help, hook, hung, inbox,
+    init, land, land_worker, lock_keeper, locks, log, me, queue, report, restore, run, slot_keeper, status, store,
+    switch, tasks, team, tell, trust, r#try, version, watch, worker,
+};
+use crate::flags::{Global, to_usage_error};
 
 // A command that this build leaves out stays in the table, and explains how to get it.
 #[cfg(not(feature = "mcp"))]
 use crate::commands::absent as mcp;
-#[cfg(not(feature = "serve"))]
-use crate::commands::absent::ui as dashboard;
 #[cfg(not(feature = "notify"))]
-use crate::commands::absent::ui as notifications;
+use crate::commands::absent as notify;
 #[cfg(not(feature = "top"))]
-use crate::commands::absent::ui as top;
-use crate::commands::approvals::{approve, reject};
-use crate::commands::demo::agent as demo_agent;
+use crate::commands::absent as top;
+#[cfg(not(feature = "serve"))]
+use crate::commands::absent::with_landing as serve;
 #[cfg(feature = "mcp")]
 use crate::commands::mcp;
-use crate::commands::{
-    Running, agents, approvals, audit, board, commands, commit, completions, config, demo, doctor, export, help, hook,
-    hung, inbox, init, land, land_worker, lock_keeper, locks, log, me, queue, report, restore, run, slot_keeper,
-    status, store, switch, tasks, team, tell, trust, r#try, version, watch, worker,
-};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::tasks::titles::add_titles;
-#[cfg(feature = "serve")]
-use crate::ui::dashboard;
 #[cfg(feature = "notify")]
-use crate::ui::notifications;
+use crate::commands::notify;
+#[cfg(feature = "serve")]
+use crate::commands::serve;
 #[cfg(feature = "top")]
-use crate::ui::top;
+use crate::top;
+
+/// Coordinate AI agents and people, in a code base or in a service.
+#[derive(Debug, Parser)]
+#[command(name = "agentcoord", version, arg_required_else_help = true, max_term_width = 100)]
+#[command(disable_help_subcommand = true)]
+pub(crate) struct Cli {
+    /// The global options.
+    #[command(flatten)]
+    pub(crate) global: Global,
+    /// The command to run.
+    #[command(subcommand)]
+    pub(crate) command: Command,
+}
 
 commands! {
     /// The command to run.
@@ -46,11 +61,11 @@ commands! {
         /// List the approvals, questions and failures that need you
         Inbox(inbox),
         /// Monitor and manage the workspace in a terminal UI
-        Top(top, dispatch),
+        Top(top),
         /// Serve the web dashboard
-        Serve(dashboard, dispatch),
+        Serve(serve, land::start_landing_run),
         /// Send inbox notifications to your phone, your desktop or a webhook
-        Notify(notifications, dispatch),
+        Notify(notify),
         /// Show the current agent's name, locks, tasks and messages
         Me(me),
         /// List and manage file locks
@@ -124,9 +139,9 @@ commands! {
         /// Approve this repository's settings file (people only)
         Trust(trust),
         /// Print a shell completion script
-        Completions(completions),
+        Completions(completions, Cli::command()),
         /// Show a command's help, the agent guide or the settings reference
-        Help(help),
+        Help(help, Cli::command()),
         /// Print the version
         Version(version),
     }
@@ -168,7 +183,7 @@ fn dispatch<'a>(context: &'a Context, words: &[String]) -> Result<Running<'a>, C
     let command = Command::augment_subcommands(root)
         .try_get_matches_from(words)
         .and_then(|matches| Command::from_arg_matches(&matches))
-        .map_err(|error| CliError::usage(&error))?;
+        .map_err(|error| to_usage_error(&error))?;
 
     Ok(command.execute(context))
 }

@@ -5,9 +5,11 @@ use std::path::PathBuf;
 use agentcoord::settings::{Overrides, Settings, keys};
 use agentcoord_caller::UnderLock;
 use agentcoord_util::environment::Environment;
+use agentcoord_views::context::Options;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::{Colour, Format};
 use clap::{ArgAction, Args, ValueEnum};
-
-use crate::output::{Colour, Format};
 
 /// Options that every command accepts.
 #[derive(Clone, Debug, Default, Args)]
@@ -35,13 +37,13 @@ pub(crate) struct Global {
     pub(crate) namespace: Option<String>,
     /// Output format: table, json, jsonl or id [env: AGENTCOORD_OUTPUT] [default: table]
     #[arg(short, long, value_enum, value_name = "FORMAT", global = true)]
-    pub(crate) output: Option<Format>,
+    pub(crate) output: Option<FormatFlag>,
     /// Short for -o json
     #[arg(long, global = true, conflicts_with = "output")]
     pub(crate) json: bool,
     /// When to use color: auto, always or never [env: NO_COLOR] [default: auto]
     #[arg(long, value_enum, value_name = "WHEN", global = true)]
-    pub(crate) color: Option<Colour>,
+    pub(crate) color: Option<ColourFlag>,
     /// Print only results and errors
     #[arg(short, long, global = true)]
     pub(crate) quiet: bool,
@@ -71,12 +73,12 @@ impl Global {
 
     /// Combines the flags with the resolved settings, if there are any.
     pub(crate) fn options(&self, settings: &Settings) -> Options {
-        let format = settings.value(keys::OUTPUT).and_then(parse_value);
+        let format = settings.value(keys::OUTPUT).and_then(parse_value::<FormatFlag>);
         let colour = settings.value(keys::COLOR).and_then(parse_value);
 
         Options {
-            format: format.unwrap_or_else(|| self.early_format()),
-            colour: colour.or(self.color).unwrap_or_default(),
+            format: format.map_or_else(|| self.early_format(), Format::from),
+            colour: colour.or(self.color).map(Colour::from).unwrap_or_default(),
             quiet: self.quiet,
             no_input: self.no_input,
             verbose: self.verbose,
@@ -85,14 +87,17 @@ impl Global {
         }
     }
 
-    fn explicit_format(&self) -> Option<Format> {
-        self.output.or(self.json.then_some(Format::Json))
+    fn explicit_format(&self) -> Option<FormatFlag> {
+        self.output.or(self.json.then_some(FormatFlag::Json))
     }
 
     /// The format for errors that occur before the settings are resolved.
     pub(crate) fn early_format(&self) -> Format {
         let from_variable = || parse_value(&Environment::process().variable(&keys::OUTPUT.variable()?)?);
-        self.explicit_format().or_else(from_variable).unwrap_or_default()
+        self.explicit_format()
+            .or_else(from_variable)
+            .map(Format::from)
+            .unwrap_or_default()
     }
 
     /// Picks the output format out of a command line that clap has rejected.
@@ -115,19 +120,47 @@ impl Global {
     }
 }
 
-/// The global options that only matter on the command line.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Options {
-    pub(crate) format: Format,
-    pub(crate) colour: Colour,
-    /// Print only results and errors.
-    pub(crate) quiet: bool,
-    /// Never prompt.
-    pub(crate) no_input: bool,
-    pub(crate) verbose: u8,
-    pub(crate) under_lock: Option<UnderLock>,
-    /// The argument of `-C`, as it was typed.
-    pub(crate) directory: Option<PathBuf>,
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum FormatFlag {
+    /// Human-readable text.
+    Table,
+    /// A single JSON object.
+    Json,
+    /// One JSON object per line.
+    Jsonl,
+    /// Only IDs, one per line.
+    Id,
+}
+
+impl From<FormatFlag> for Format {
+    fn from(flag: FormatFlag) -> Self {
+        match flag {
+            FormatFlag::Table => Self::Table,
+            FormatFlag::Json => Self::Json,
+            FormatFlag::Jsonl => Self::Jsonl,
+            FormatFlag::Id => Self::Id,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum ColourFlag {
+    /// Only on terminals that support it.
+    Auto,
+    /// Always.
+    Always,
+    /// Never.
+    Never,
+}
+
+impl From<ColourFlag> for Colour {
+    fn from(flag: ColourFlag) -> Self {
+        match flag {
+            ColourFlag::Auto => Self::Auto,
+            ColourFlag::Always => Self::Always,
+            ColourFlag::Never => Self::Never,
+        }
+    }
 }
 
 fn value_name(value: impl ValueEnum) -> Option<String> {
@@ -136,4 +169,22 @@ fn value_name(value: impl ValueEnum) -> Option<String> {
 
 fn parse_value<T: ValueEnum>(name: &str) -> Option<T> {
     T::from_str(name, false).ok()
+}
+
+/// Creates an error for a command line that couldn't be parsed.
+pub(crate) fn to_usage_error(error: &clap::Error) -> CliError {
+    let text = error.to_string();
+
+    // The first paragraph is the error, which may list the missing arguments on lines of their own.
+    let lines: Vec<&str> = text
+        .lines()
+        .map(str::trim)
+        .take_while(|line| !line.is_empty())
+        .collect();
+    let message = lines.join(" ");
+    CliError::new(
+        Exit::Invalid,
+        "USAGE",
+        message.strip_prefix("error: ").unwrap_or(&message),
+    )
 }

@@ -2,17 +2,17 @@
 //!
 //! This file contains only that sequence. Each module imports only modules below it:
 //!
-//! - [`cli`]: the command line
+//! - [`cli`]: parses the command line
 //! - [`command_table`]: the top-level commands
-//! - [`ui`]: the dashboard, `top` and notifications, which present and run commands
-//! - [`commands`]: what each command does
-//! - [`events`]: following and describing the events of the workspace
+//! - [`top`]: the terminal UI
+//! - [`commands`]: each command's arguments, and what it does
+//! - [`events`]: following the events of the workspace
 //! - [`operations`]: steps that several commands share
-//! - [`context`]: what every command gets: settings, options, a connection and input
 //! - [`flags`]: the global options
 //! - [`process`]: child processes and signals
-//! - [`output`]: tables and JSON; the only module that prints
-//! - [`clock`], [`error`], [`exit`]
+//! - [`terminal`]: the only module that prints or prompts
+//!
+//! What commands share with the dashboard, such as their context, errors and most views, is in [`agentcoord_views`].
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 // Some shared code is only used by the optional commands.
@@ -22,41 +22,36 @@
 )]
 
 mod cli;
-mod clock;
 mod command_table;
 mod commands;
-mod context;
-mod error;
 mod events;
-mod exit;
 mod flags;
 mod number;
 mod operations;
-mod output;
 mod process;
-mod run_report;
-mod story;
 mod synonyms;
-mod ui;
+mod terminal;
+#[cfg(feature = "top")]
+mod top;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
 use agentcoord::core::board::ReadInbox;
 use agentcoord::core::boxed;
-use agentcoord::settings::Settings;
+use agentcoord::settings::{REPOSITORY_FILE, Settings};
 use agentcoord_util::environment::Environment;
 use agentcoord_util::escape::escape_line;
+use agentcoord_views::clock;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::Format;
 use clap::CommandFactory;
 use clap::error::{ContextKind, ContextValue};
 
-use crate::cli::Cli;
-use crate::command_table::Command;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::flags::Global;
-use crate::output::Format;
+use crate::command_table::{Cli, Command};
+use crate::flags::{Global, to_usage_error};
 
 fn main() -> ExitCode {
     // A hook never fails, even if its arguments are invalid.
@@ -69,14 +64,14 @@ fn main() -> ExitCode {
             Ok(cli) => run_cli(cli),
             Err(error) => report_usage_error(error, &words),
         },
-        Err(error) => output::fail(&error, Format::Table),
+        Err(error) => terminal::fail(&error, Format::Table),
     };
     ExitCode::from(exit.code())
 }
 
 fn run_cli(cli: Cli) -> Exit {
     if cli.global.verbose > 0 {
-        output::logging::start(cli.global.verbose);
+        terminal::logging::start(cli.global.verbose);
     }
 
     let environment = Environment::process();
@@ -84,22 +79,22 @@ fn run_cli(cli: Cli) -> Exit {
         Ok(settings) => settings,
         // Commands that don't need a workspace still work in a broken one.
         Err(_) if cli.command.is_standalone() => Settings::without_workspace(&environment),
-        Err(error) => return output::fail(&error.into(), cli.global.early_format()),
+        Err(error) => return terminal::fail(&error.into(), cli.global.early_format()),
     };
 
     let options = cli.global.options(&settings);
     let format = options.format;
-    let context = Context::new(settings, options, Cli::command);
+    let context = Context::new(settings, options, terminal::logging::CONSOLE);
     // `team` offers to approve the repository's settings. They only take effect if we then start over.
     if matches!(cli.command, Command::Team(_)) {
         match commands::trust::offer_approval(&context) {
             Ok(true) => return run_cli(cli),
             Ok(false) => {}
-            Err(error) => return output::fail(&error, format),
+            Err(error) => return terminal::fail(&error, format),
         }
     }
     if !cli.command.is_standalone() {
-        context.warn_about_unknown_keys();
+        warn_about_unknown_keys(&context);
     }
     for note in clock::moment::take_notes() {
         context.note(&note);
@@ -107,15 +102,15 @@ fn run_cli(cli: Cli) -> Exit {
 
     let runtime = match process::build_runtime() {
         Ok(runtime) => runtime,
-        Err(error) => return output::fail(&error.into(), format),
+        Err(error) => return terminal::fail(&error.into(), format),
     };
     let has_reader = cli.command.has_reader();
     let exit = runtime.block_on(run_and_print(&context, cli));
-    let exit = exit.unwrap_or_else(|error| output::fail(&error, format));
+    let exit = exit.unwrap_or_else(|error| terminal::fail(&error, format));
 
     // This comes last, so that it includes what happened while the command ran, even if the command failed.
     if has_reader {
-        runtime.block_on(operations::landings::announce_landings(&context));
+        runtime.block_on(operations::announcements::announce_landings(&context));
     }
     exit
 }
@@ -126,7 +121,7 @@ async fn run_and_print(context: &Context, cli: Cli) -> Result<Exit, CliError> {
     let answer = cli.command.execute(context).await?;
 
     let meta = context.meta().await;
-    let (exit, delivered) = output::emit(answer.as_ref(), &meta, context.render_options());
+    let (exit, delivered) = terminal::emit(answer.as_ref(), &meta, context);
 
     // Messages are only marked as read once they've been printed.
     if delivered && let Some(receipt) = answer.receipt() {
@@ -159,7 +154,7 @@ fn report_usage_error(error: clap::Error, words: &[OsString]) -> Exit {
         .filter(|reparsed| reparsed.use_stderr() == error.use_stderr())
         .unwrap_or(error);
     if !error.use_stderr() {
-        return output::print(&error.to_string());
+        return terminal::print(&error.to_string());
     }
 
     let tip = synonyms::find_usage_tip(&error, &words);
@@ -170,15 +165,35 @@ fn report_usage_error(error: clap::Error, words: &[OsString]) -> Exit {
                 let tip = format!("{}: {}", tip.purpose, tip.command).into();
                 error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip]));
             }
-            output::write_stderr(&error.to_string());
+            terminal::write_stderr(&error.to_string());
             Exit::Invalid
         }
-        format @ (Format::Json | Format::Jsonl) => output::fail(
+        format @ (Format::Json | Format::Jsonl) => terminal::fail(
             &CliError {
                 next: tip.into_iter().collect(),
-                ..CliError::usage(&error)
+                ..to_usage_error(&error)
             },
             format,
         ),
+    }
+}
+
+/// Warns about settings that this version ignores. With JSON output they're in [`Context::meta`] instead, because
+/// programs parse stderr too.
+fn warn_about_unknown_keys(context: &Context) {
+    if context.options().quiet || matches!(context.options().format, Format::Json | Format::Jsonl) {
+        return;
+    }
+
+    for key in context.settings().unknown_keys() {
+        terminal::say(&format!("warning: {key}\n"));
+    }
+
+    // Once the real file exists, the other one is presumably the project's own.
+    let root = &context.settings().root;
+    if root.join("agentcoord.toml").is_file() && !root.join(REPOSITORY_FILE).exists() {
+        terminal::say(&format!(
+            "warning: agentcoord.toml is ignored; put settings in {REPOSITORY_FILE}\n"
+        ));
     }
 }

@@ -6,10 +6,9 @@ use std::path::Path;
 
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::suggest;
+use agentcoord_views::error::Next;
 use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, Command, Error};
-
-use crate::error::Next;
 
 /// Words that aren't commands, each with what the user probably wants and the command that does it.
 const TIPS: &[(&[&str], &str, &str)] = &[
@@ -311,7 +310,7 @@ mod tests {
     use clap::CommandFactory;
 
     use super::*;
-    use crate::cli::Cli;
+    use crate::command_table::Cli;
 
     #[test]
     fn only_shorthands_are_expanded() {

@@ -53,7 +53,7 @@ const LIMITS: &str = "
 /// Maximum time an MCP tool waits, in seconds.
 -mcp/src/tools/arguments.rs WAIT;
 /// Maximum characters of task results in an MCP tool's response or a command's text output.
--cli/src/commands/tasks/outcome_view.rs RESULT_TEXT_CHARS;
+-views/src/tasks/outcome_view.rs RESULT_TEXT_CHARS;
 
 // Python
 /// Maximum concurrent handlers per worker.
@@ -111,7 +111,7 @@ const LIMITS: &str = "
 /// Maximum request body size for `mcp --http`.
 -mcp/src/http.rs MAX_REQUEST_BYTES; // bytes
 /// Maximum request body size for `serve`.
--cli/src/ui/dashboard/server/routes.rs MAX_BODY_BYTES; // bytes
+-dashboard/src/server/routes.rs MAX_BODY_BYTES; // bytes
 
 // Backends
 /// How long a call waits for an unavailable backend, unless a Rust program sets `patience`.

@@ -83,7 +83,7 @@ const EDGES: &[(&str, &[&str])] = &[
         &["agentcoord", "agentcoord-caller", "agentcoord-check", "agentcoord-git"],
     ),
     (
-        "agentcoord-cli",
+        "agentcoord-views",
         &[
             "agentcoord",
             "agentcoord-build-queue",
@@ -93,12 +93,50 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-git",
             "agentcoord-history",
             "agentcoord-hooks",
-            "agentcoord-http",
             "agentcoord-land",
-            "agentcoord-mcp",
             "agentcoord-plan",
             "agentcoord-snapshots",
             "agentcoord-team",
+        ],
+    ),
+    (
+        "agentcoord-dashboard",
+        &[
+            "agentcoord",
+            "agentcoord-caller",
+            "agentcoord-git",
+            "agentcoord-history",
+            "agentcoord-http",
+            "agentcoord-land",
+            "agentcoord-plan",
+            "agentcoord-team",
+            "agentcoord-views",
+        ],
+    ),
+    (
+        "agentcoord-notify",
+        &["agentcoord", "agentcoord-history", "agentcoord-views"],
+    ),
+    (
+        "agentcoord-cli",
+        &[
+            "agentcoord",
+            "agentcoord-build-queue",
+            "agentcoord-caller",
+            "agentcoord-check",
+            "agentcoord-commit",
+            "agentcoord-dashboard",
+            "agentcoord-git",
+            "agentcoord-history",
+            "agentcoord-hooks",
+            "agentcoord-http",
+            "agentcoord-land",
+            "agentcoord-mcp",
+            "agentcoord-notify",
+            "agentcoord-plan",
+            "agentcoord-snapshots",
+            "agentcoord-team",
+            "agentcoord-views",
             "agentcoord-work",
         ],
     ),
@@ -129,10 +167,19 @@ const NOT_IN_CORE: [&str; 9] = [
 ];
 
 /// Crates for argument parsing and terminal output, which no library may depend on.
-const ONLY_IN_CLI: [&str; 5] = ["clap", "clap_complete", "crossterm", "ratatui", "tabled"];
+const ONLY_IN_CLI: [&str; 4] = ["clap", "clap_complete", "crossterm", "ratatui"];
 
-/// File format parsers. The CLI only parses its arguments.
-const NOT_IN_CLI: [&str; 4] = ["jsonc-parser", "pulldown-cmark", "toml", "toml_edit"];
+/// File format parsers, and what the dashboard and notifications need. The CLI only parses its arguments.
+const NOT_IN_CLI: [&str; 8] = [
+    "axum",
+    "jsonc-parser",
+    "maud",
+    "pulldown-cmark",
+    "qrcode",
+    "toml",
+    "toml_edit",
+    "ureq",
+];
 
 /// Finds dependencies that the table above does not allow.
 pub(super) fn edges(_: &Tree) -> Result<Vec<String>> {

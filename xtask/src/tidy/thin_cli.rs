@@ -6,6 +6,7 @@ use super::imports::{self, Module};
 use super::tree::{File, Tree, uses};
 
 const CLI: &str = "crates/agentcoord-cli";
+const FRONT_ENDS: [&str; 4] = ["cli", "dashboard", "notify", "views"];
 
 /// Finds commands that use another command as a library. They may share their `view` and `listing` modules, and a
 /// noun's verbs may share anything.
@@ -54,8 +55,13 @@ pub(super) fn no_error_codes_as_protocol(tree: &Tree) -> Result<Vec<String>> {
 }
 
 fn cli_sources(tree: &Tree) -> impl Iterator<Item = &File> {
+    let is_front_end = |path: &str| {
+        FRONT_ENDS
+            .iter()
+            .any(|name| path.starts_with(&format!("crates/agentcoord-{name}/src/")))
+    };
     tree.rust()
-        .filter(|file| !file.is_test() && file.path.starts_with(&format!("{CLI}/src/")))
+        .filter(move |file| !file.is_test() && is_front_end(&file.path))
 }
 
 #[cfg(test)]

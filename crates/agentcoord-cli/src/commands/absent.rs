@@ -1,8 +1,8 @@
 //! A stand-in for commands that were left out of this build.
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 
 /// Accepts any arguments.
 #[derive(Debug, clap::Args)]
@@ -24,14 +24,13 @@ pub(crate) async fn run(_: &Context, _: Args) -> Result<Exit, CliError> {
     ))
 }
 
-/// The same stand-in for a user interface, which takes one more argument.
-#[cfg(not(all(feature = "notify", feature = "serve", feature = "top")))]
-pub(crate) mod ui {
+/// The same stand-in for `serve`, which takes one more argument.
+#[cfg(not(feature = "serve"))]
+pub(crate) mod with_landing {
     pub(crate) use super::Args;
     use super::{CliError, Context, Exit};
-    use crate::commands::Dispatch;
 
-    pub(crate) async fn run(context: &Context, args: Args, _: Dispatch) -> Result<Exit, CliError> {
+    pub(crate) async fn run<T>(context: &Context, args: Args, _: T) -> Result<Exit, CliError> {
         super::run(context, args).await
     }
 }

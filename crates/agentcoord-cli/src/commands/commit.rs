@@ -15,21 +15,21 @@ use agentcoord_commit::{
 use agentcoord_git::{Checkout, RepoPath, TreeId};
 use agentcoord_hooks::PendingCommit;
 use agentcoord_hooks::install::is_our_git_hook;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::outcomes::record_outcome;
+use agentcoord_views::output::{Page, Render, Taken};
+use agentcoord_views::tasks::view::OneTask;
 use serde::Serialize;
 use serde_json::json;
 
-use super::tasks::view::OneTask;
-use super::tasks::view::claim::{MaybeTask, print_done_and_next};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::checks::{Checked, run_check};
+use super::tasks::view::{MaybeTask, print_done_and_next};
+use crate::operations::checks::{CheckNotes, Checked, run_check};
 use crate::operations::locks::guard::{LockRequest, with_locks};
-use crate::operations::outcomes::record_outcome;
 use crate::operations::selection::{Adjustments, Purpose, Remarks, select_files};
 use crate::operations::tasks::claimed::ClaimedTask;
 use crate::operations::tasks::next::claim_next_task;
-use crate::output::{Page, Render, Taken};
 
 /// The lock on git's index. Each worktree has its own.
 const INDEX_LOCK: &str = "@git/index";
@@ -350,7 +350,7 @@ async fn commit_under_index_lock(
             settings: context.settings(),
             hook_variables: workspace_variables(context.settings(), lock.namespace()),
             is_own_hook: is_our_git_hook,
-            reporter: context,
+            reporter: &CheckNotes(context),
         };
         let run_git = async |command: std::process::Command| GitExit::from(lock.supervise(command.into()).await);
 
@@ -374,7 +374,7 @@ async fn recheck_or_undo(
     let checked = run_check(context, checkout, Candidate::Tree(&tree)).await?;
     if let Checked::Failed(_) = checked {
         commit.undo(checkout)?;
-        context.report(&Notice::CommitUndone);
+        CheckNotes(context).report(&Notice::CommitUndone);
     }
     Ok(checked)
 }

@@ -1,11 +1,10 @@
 //! `completions`: prints a shell completion script.
 
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::{Page, Render};
 use clap_complete::Shell;
 use serde::Serialize;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::{Page, Render};
 
 /// Which shell.
 #[derive(Debug, clap::Args)]
@@ -38,9 +37,9 @@ impl Render for View {
 ///
 /// # Errors
 /// Never fails.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(_: &Context, args: Args, mut root: clap::Command) -> Result<View, CliError> {
     let mut script = Vec::new();
-    clap_complete::generate(args.shell, &mut (context.command_line)(), "agentcoord", &mut script);
+    clap_complete::generate(args.shell, &mut root, "agentcoord", &mut script);
     Ok(View {
         shell: args.shell.to_string(),
         script: String::from_utf8_lossy(&script).into_owned(),

@@ -7,12 +7,11 @@ use agentcoord::backend::Store;
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::board::{Board, ThreadFilter, ThreadStatus};
 use agentcoord::core::task::{TaskFilter, TaskStatus};
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::markdown::{code_block, escape};
-use crate::output::{Fact, Stamp};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::markdown::{code_block, escape};
+use agentcoord_views::output::{Fact, Stamp};
 
 /// The first line of every exported file. A file that doesn't start with it is only replaced with `--force`.
 const GENERATED_MARKER: &str = "<!-- Written by `agentcoord export`; the next export overwrites your changes. -->";

@@ -20,12 +20,12 @@ use agentcoord_hooks::{
 use agentcoord_system::heap;
 use agentcoord_system::signals::detach_from_terminal;
 use agentcoord_util::environment::Environment;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output;
 use crate::process::StopConditions;
+use crate::terminal;
 
 /// `init` tells coding agents to kill a hook after 10 seconds. We give up earlier, so that we can log the problem.
 const HOOK_TIMEOUT: Duration = Duration::from_secs(6);
@@ -90,7 +90,7 @@ pub(crate) fn run_hook(args: &Args) -> Exit {
             args.program,
             Integration::list_names()
         );
-        output::write_stderr(&format!("agentcoord hook: {problem}\n"));
+        terminal::write_stderr(&format!("agentcoord hook: {problem}\n"));
         log_unhandled_event(CallSource::Unknown, problem);
         return Exit::Done;
     };
@@ -178,11 +178,11 @@ fn write_response(response: Response) -> Exit {
     match response {
         Response::Print(text) => {
             // A coding agent that doesn't read the response carries on without it.
-            output::print(&format!("{text}\n"));
+            terminal::print(&format!("{text}\n"));
             Exit::Done
         }
         Response::Fail(reason) => {
-            output::write_stderr(&format!("{reason}\n"));
+            terminal::write_stderr(&format!("{reason}\n"));
             Exit::Code(2)
         }
     }

@@ -7,13 +7,13 @@ use agentcoord::monitoring::activity::WaitingFor;
 use agentcoord::session::expired::list_expired;
 use agentcoord::settings::keys::STUCK_AFTER;
 use agentcoord_util::duration;
+use agentcoord_views::agents::view::{AgentView, ExpiredView, ProcessState};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::grid::RowKind;
+use agentcoord_views::output::{Grid, Page, Render, Stamp, Tone, items};
 use serde::Serialize;
-
-use super::agents::view::{AgentView, ExpiredView, ProcessState};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::{Grid, Page, Render, Stamp, Tone, items};
 
 /// When an agent counts as hung.
 #[derive(Debug, clap::Args)]
@@ -113,7 +113,7 @@ fn add_row(grid: &mut Grid, tone: Tone, agent: &AgentView, verdict: &'static str
         evidence.to_owned(),
         agent.doing.clone().unwrap_or_default(),
     ];
-    grid.row(tone, cells).about("agents show", &agent.name, verdict);
+    grid.row(tone, cells).about(RowKind::Agent, &agent.name, verdict);
 }
 
 impl View {

@@ -3,11 +3,12 @@
 use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord::core::ids::{Id, Token};
 use agentcoord::internal::process::identify;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::process_tree::ProcessTree;
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::process::{KILL_GRACE_PERIOD, ProcessTree};
+use crate::process::KILL_GRACE_PERIOD;
 
 /// Which lock to keep.
 #[derive(Debug, clap::Args)]

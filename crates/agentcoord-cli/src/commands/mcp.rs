@@ -13,17 +13,18 @@ use agentcoord_hooks::{CallOrigin, find_call_origin};
 use agentcoord_http::BearerToken;
 use agentcoord_mcp::{Caller, Command, Output, Runner};
 use agentcoord_system::signals::{Signal, send};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::text;
 use anyhow::Context as _;
 use clap::Args as _;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 use crate::flags::Global;
-use crate::output::{self, text};
 use crate::process::{Signals, piped_args};
+use crate::terminal;
 
 /// The maximum number of unread messages that a response counts.
 const MAX_COUNTED_MESSAGES: usize = 20;
@@ -52,7 +53,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     let program = std::env::current_exe().context("could not find the agentcoord executable")?;
 
-    let context = Context::silent(context.settings().clone(), context.options().clone());
+    let context = context.silent(context.settings().clone(), context.options().clone());
     let server = Server {
         context,
         client: McpClient::detect(),
@@ -119,7 +120,7 @@ async fn serve_http(server: Server, address: &str) -> Result<(), CliError> {
     let listener = TcpListener::bind(address).await.map_err(refused)?;
     let at = listener.local_addr().map_err(refused)?;
 
-    output::write_stderr(&format!(
+    terminal::write_stderr(&format!(
         "MCP server: http://{at}/NAME\nheader: Authorization: Bearer {shown}\n"
     ));
     let host = address.rsplit_once(':').map(|(host, _)| host.to_owned());

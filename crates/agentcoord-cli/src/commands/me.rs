@@ -4,17 +4,17 @@ use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::principal::Principal;
 use agentcoord_caller::{IfUnknown, is_agent};
 use agentcoord_hooks::has_working_hooks;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::locks::listing::LockList;
+use agentcoord_views::merge_queue::listing::{Landing, find_agents_landing};
+use agentcoord_views::operations::blocked::{Block, find_block};
+use agentcoord_views::operations::landings::list_queued_tasks;
+use agentcoord_views::output::{Page, Render, Tone};
+use agentcoord_views::tasks::listing::TaskList;
 use serde::Serialize;
 
 use super::approvals::listing::ApprovalList;
-use super::land::listing::{Landing, find_agents_landing};
-use super::locks::listing::LockList;
-use super::tasks::listing::TaskList;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::blocked::{Block, find_block};
-use crate::operations::landings::list_queued_tasks;
-use crate::output::{Page, Render, Tone};
 
 /// The maximum number of locks, approvals and unread messages to report.
 const MAX_ITEMS: usize = 100;

@@ -29,10 +29,14 @@ pub(crate) mod log;
 pub(crate) mod mcp;
 pub(crate) mod me;
 pub(crate) mod named;
+#[cfg(feature = "notify")]
+pub(crate) mod notify;
 pub(crate) mod queue;
 pub(crate) mod report;
 pub(crate) mod restore;
 pub(crate) mod run;
+#[cfg(feature = "serve")]
+pub(crate) mod serve;
 pub(crate) mod slot_keeper;
 pub(crate) mod status;
 pub(crate) mod store;
@@ -46,11 +50,10 @@ pub(crate) mod version;
 pub(crate) mod watch;
 pub(crate) mod worker;
 
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::Answer;
 use futures_util::future::LocalBoxFuture;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::Answer;
 
 /// A running command. Each one is boxed separately, so it's compiled once and only takes the memory it needs.
 pub(crate) type Running<'a> = LocalBoxFuture<'a, Result<Box<dyn Answer>, CliError>>;
@@ -76,11 +79,11 @@ macro_rules! commands {
             ///
             /// # Errors
             /// Any error from the command.
-            $vis fn run(self, context: &$crate::context::Context) -> $crate::commands::Running<'_> {
+            $vis fn run(self, context: &agentcoord_views::context::Context) -> $crate::commands::Running<'_> {
                 match self {
                     $(Self::$name(args) => Box::pin(async move {
                         let answer = $module::run(context, args.0 $(, $given)?).await?;
-                        Ok($crate::output::IntoAnswer::into_answer(answer))
+                        Ok(agentcoord_views::output::IntoAnswer::into_answer(answer))
                     }),)+
                 }
             }
@@ -116,12 +119,12 @@ macro_rules! noun {
         /// # Errors
         /// Any error from the verb.
         pub(crate) async fn run(
-            context: &$crate::context::Context,
+            context: &agentcoord_views::context::Context,
             args: Args,
-        ) -> Result<Box<dyn $crate::output::Answer>, $crate::error::CliError> {
+        ) -> Result<Box<dyn agentcoord_views::output::Answer>, agentcoord_views::error::CliError> {
             match args.verb {
                 Some(verb) => verb.run(context).await,
-                None => Ok($crate::output::IntoAnswer::into_answer($default::run(context, args.default).await?)),
+                None => Ok(agentcoord_views::output::IntoAnswer::into_answer($default::run(context, args.default).await?)),
             }
         }
     };

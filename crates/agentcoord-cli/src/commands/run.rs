@@ -4,13 +4,13 @@ use agentcoord::CoordinationClient;
 use agentcoord::backend::Connection;
 use agentcoord::core::ids::Id;
 use agentcoord_caller::session_variables;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 use crate::operations::session::close_session;
-use crate::output;
 use crate::process::{self, Signals};
+use crate::terminal;
 
 /// How the backend's reason begins when a person ends a session, as opposed to an expiry or a dead process.
 const EVICTION_REASON_PREFIX: &str = "evicted by human:";
@@ -50,7 +50,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     let exit = process::supervise(command, &mut signals, wait_for_eviction(connection, &client)).await;
 
     if client.is_lost() {
-        output::write_stderr(
+        terminal::write_stderr(
             "warning: the agent's session ended before the command did; others may have taken its locks and tasks\n",
         );
     }
@@ -90,7 +90,7 @@ async fn wait_for_eviction(connection: &Connection, client: &CoordinationClient)
     if !was_evicted(connection, client.session_id()).await.unwrap_or(false) {
         std::future::pending::<()>().await;
     }
-    output::write_stderr("a person evicted this agent; stopping its command\n");
+    terminal::write_stderr("a person evicted this agent; stopping its command\n");
 }
 
 async fn was_evicted(connection: &Connection, session: &Id) -> agentcoord::Result<bool> {

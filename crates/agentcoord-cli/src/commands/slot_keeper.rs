@@ -6,13 +6,13 @@ use std::time::Duration;
 use agentcoord_build_queue::{BuildOwner, BuildQueue, SlotRequest};
 use agentcoord_system::signals::detach_from_terminal;
 use agentcoord_system::terminal::wait_for_stdout_close;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::outcomes::record_kept_build;
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::outcomes::record_kept_build;
-use crate::output;
 use crate::process::wait_in_thread;
+use crate::terminal;
 
 /// Which slots, and for what.
 #[derive(Debug, clap::Args)]
@@ -44,7 +44,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
         .run_keeper(
             request,
             BufReader::new(stdin()),
-            output::stdout(),
+            terminal::stdout(),
             caller_gone,
             on_built,
         )

@@ -2,14 +2,13 @@
 
 use agentcoord_git::branch_ref;
 use agentcoord_land::{Switched, Work};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::landings::{Repository, describe_switch};
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::output::{Page, Render};
 use serde::Serialize;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::landings::{Repository, describe_switch};
-use crate::operations::tasks::lookup::find_task;
-use crate::output::{Page, Render};
 
 /// Where to go.
 #[derive(Debug, clap::Args)]

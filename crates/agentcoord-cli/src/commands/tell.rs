@@ -1,14 +1,15 @@
 //! `tell`: gives feedback to a team's task or run, or writes to an agent.
 
 use agentcoord_team::Told;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::feedback::{describe_told, find_target, render_how_to_continue, tell};
+use agentcoord_views::output::{Answer, IntoAnswer, Page, Render, Tone};
 use serde::Serialize;
 
 use super::Dispatch;
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::feedback::{describe_told, find_target, render_how_to_continue, tell};
-use crate::output::{Answer, IntoAnswer, Page, Render, Tone};
+use crate::terminal::input;
 
 /// Who to tell what.
 #[derive(Debug, clap::Args)]

@@ -3,12 +3,13 @@
 use agentcoord::settings::{KeyFile, Trust};
 use agentcoord_caller::require_person;
 use agentcoord_util::escape::escape_line;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::Fact;
 use serde_json::Value;
 
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::Fact;
+use crate::terminal::input;
 
 /// No arguments.
 #[derive(Debug, clap::Args)]

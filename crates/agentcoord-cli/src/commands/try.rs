@@ -3,14 +3,14 @@
 use agentcoord_caller::IfUnknown;
 use agentcoord_commit::Candidate;
 use agentcoord_git::{Checkout, TreeChanges};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::{Page, Render};
 use serde::Serialize;
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 use crate::operations::checks::{Checked, run_check};
 use crate::operations::selection::{Adjustments, Purpose, Remarks, select_files};
-use crate::output::{Page, Render};
 
 /// What to check.
 #[derive(Debug, clap::Args)]

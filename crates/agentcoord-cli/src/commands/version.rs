@@ -1,8 +1,8 @@
 //! `version`: prints the version.
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::Fact;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::Fact;
 
 /// No arguments.
 #[derive(Debug, clap::Args)]

@@ -2,11 +2,11 @@
 
 use agentcoord::core::ids::Csn;
 use agentcoord_history::narration::Detail;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::events::{self};
-use crate::exit::Exit;
+use crate::events;
 
 /// Where to begin, and which events to show.
 #[derive(Debug, clap::Args)]

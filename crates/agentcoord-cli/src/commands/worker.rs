@@ -5,14 +5,14 @@ use std::time::Duration;
 use agentcoord::settings::{Origin, Settings, keys};
 use agentcoord_util::duration;
 use agentcoord_util::escape::escape_line;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 use agentcoord_work::python::{Event, Pool, Program, WorkerOptions, find_interpreter};
 use anyhow::Context as _;
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 use crate::process::Signals;
-use crate::{number, output};
+use crate::{number, terminal};
 
 /// Which definitions, and how many processes.
 #[derive(Debug, clap::Args)]
@@ -57,7 +57,7 @@ pub(crate) struct Args {
 /// Runs the worker until it's stopped, or fails to start.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError> {
     let signals = Signals::catch_termination()?;
-    output::logging::start(context.options().verbose);
+    context.start_logging();
 
     let directory = context.settings().cwd.clone();
     let command = std::env::current_exe().context("could not find this program's path")?;
@@ -129,5 +129,5 @@ fn report_event(event: Event, is_quiet: bool) {
         Event::Reloading(path) => format!("{} has changed. Reloading.", escape_line(&path.to_string_lossy())),
         Event::Stopping => "Stopping once the running steps have finished. Press Ctrl-C to stop now.".to_owned(),
     };
-    output::write_stderr(&format!("{line}\n"));
+    terminal::write_stderr(&format!("{line}\n"));
 }

@@ -12,14 +12,14 @@ use agentcoord_check::{CheckFailure, Recipe, detect_commands, last_lines};
 use agentcoord_commit::{Candidate, CheckResult, Notice, OutputMode, Reporter, RunOptions, TreeCheck};
 use agentcoord_git::{Checkout, TreeId};
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::outcomes::{record_outcome, record_slot_wait};
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 use crate::operations::locks::guard::{LockRequest, with_locks};
-use crate::operations::outcomes::{record_outcome, record_slot_wait};
-use crate::output;
 use crate::process::Signals;
+use crate::terminal;
 
 /// The agents in one checkout run their checks one at a time, because tests that run together disturb each other.
 const CHECK_LOCK: &str = "@check";
@@ -116,13 +116,13 @@ async fn run_under_check_lock(
 
     with_locks(context, request, async |lock| {
         let options = RunOptions {
-            output: if output::stderr_is_terminal() {
+            output: if terminal::stderr_is_terminal() {
                 OutputMode::Terminal
             } else {
                 OutputMode::Log
             },
             variables: lock.variables().into_iter().chain([slot.variable()]).collect(),
-            reporter: context,
+            reporter: &CheckNotes(context),
         };
 
         let mut interruption = Exit::Failed;
@@ -162,12 +162,15 @@ fn exit_for_failure(failure: CheckFailure) -> Exit {
     }
 }
 
-impl Reporter for Context {
+/// Shows the notices of a check as a command's notes.
+pub(crate) struct CheckNotes<'a>(pub(crate) &'a Context);
+
+impl Reporter for CheckNotes<'_> {
     fn report(&self, notice: &Notice) {
         if let Notice::FailureLogged(log) = notice {
-            output::write_stderr(&format!("{}\n{notice}\n", last_lines(log).join("\n")));
+            terminal::write_stderr(&format!("{}\n{notice}\n", last_lines(log).join("\n")));
         } else {
-            self.note(&notice.to_string());
+            self.0.note(&notice.to_string());
         }
     }
 }

@@ -9,12 +9,11 @@ use agentcoord_caller::variables::{AGENT, FENCING_TOKEN, LOCK};
 use agentcoord_caller::workspace_variables;
 use agentcoord_land::{LandContext, Queue, Submission, Withdrawal};
 use agentcoord_system::signals::in_background;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::landings::Repository;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinSet;
-
-use super::landings::Repository;
-use crate::context::Context;
-use crate::error::CliError;
 
 /// Starts a submission's worker. When this returns, the worker either holds its lock or has exited.
 pub(crate) async fn start_worker(

@@ -2,8 +2,7 @@
 
 use agentcoord_caller::is_agent;
 use agentcoord_land::{Reader, announce_reinstall};
-
-use crate::context::Context;
+use agentcoord_views::context::Context;
 
 /// Prints the notice, if there's one that the caller hasn't seen.
 pub(crate) fn note_reinstall(context: &Context) {

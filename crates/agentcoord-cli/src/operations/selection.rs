@@ -12,11 +12,10 @@ use agentcoord_system::files::real;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::escape::mention;
 use agentcoord_util::text::summarize_paths;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 use serde::Serialize;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 
 /// How many files a suggested command names.
 const MAX_ARGUMENTS: usize = 30;

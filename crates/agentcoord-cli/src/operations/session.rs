@@ -2,12 +2,12 @@
 
 use agentcoord::CoordinationClient;
 
-use crate::output;
+use crate::terminal;
 
 /// Closes a session. If that fails, it prints a warning that ends with `consequence`.
 pub(crate) async fn close_session(client: &CoordinationClient, consequence: &str) {
     if let Err(error) = client.close().await {
-        output::write_stderr(&format!(
+        terminal::write_stderr(&format!(
             "warning: could not close the session ({error}); {consequence}\n"
         ));
     }

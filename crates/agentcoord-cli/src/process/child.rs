@@ -1,20 +1,19 @@
 //! Runs a user's command the way a shell would: it forwards signals, and exits with the command's code.
 
 use std::io::{self, ErrorKind};
-use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use agentcoord::internal::process::identify;
 use agentcoord_system::signals::{self, Signal};
 use agentcoord_system::{programs, terminal};
 use agentcoord_util::escape::escape_line;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::process_tree::ProcessTree;
+use agentcoord_views::operations::programs::find_program;
 use tokio::process::{Child, Command};
 
-use super::search::find_program;
 use super::signals::Signals;
-use super::tree::ProcessTree;
-use crate::exit::Exit;
-use crate::output;
+use crate::terminal::write_stderr;
 
 /// How long a command has to exit after SIGTERM, before it's killed.
 pub(crate) const KILL_GRACE_PERIOD: Duration = Duration::from_secs(10);
@@ -67,7 +66,7 @@ pub(crate) async fn supervise_with_pid<T>(
         }
         Err(error) => {
             let program = command.as_std().get_program().to_string_lossy();
-            output::write_stderr(&format!("error: could not start {}: {error}\n", escape_line(&program)));
+            write_stderr(&format!("error: could not start {}: {error}\n", escape_line(&program)));
             start_failure_exit(&error)
         }
     }
@@ -137,16 +136,4 @@ async fn wait_for_exit(mut child: Child, caught: &mut Signals, stop: impl Future
 /// Whether the terminal has already sent this signal to the command, which is in our process group.
 fn is_sent_by_terminal(signal: Signal) -> bool {
     matches!(signal, Signal::INT | Signal::QUIT) && terminal::is_foreground() == Some(true)
-}
-
-impl From<ExitStatus> for Exit {
-    fn from(status: ExitStatus) -> Self {
-        let to_byte = |number: i32| u8::try_from(number).unwrap_or(1);
-
-        match (status.code(), signals::exit_signal(status)) {
-            (_, Some(signal)) => Self::Signal(to_byte(signal)),
-            (Some(code), None) => Self::Code(to_byte(code)),
-            (None, None) => Self::Failed,
-        }
-    }
 }

@@ -2,11 +2,9 @@
 
 mod child;
 pub(crate) mod piped_args;
-pub(crate) mod search;
 mod signals;
 mod stop;
 pub(crate) mod threads;
-mod tree;
 
 pub(crate) use self::child::{
     KILL_GRACE_PERIOD, build_command, program_name, spawn_in_own_group, start_failure_exit, supervise,
@@ -15,4 +13,3 @@ pub(crate) use self::child::{
 pub(crate) use self::signals::Signals;
 pub(crate) use self::stop::StopConditions;
 pub(crate) use self::threads::{build_runtime, wait_in_thread};
-pub(crate) use self::tree::ProcessTree;

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use agentcoord_system::signals::{self, Caught, Signal};
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 use anyhow::Context as _;
-
-use crate::error::CliError;
-use crate::exit::Exit;
 
 /// A set of signals that this process is catching.
 #[derive(Debug)]
@@ -42,11 +41,5 @@ impl Signals {
     pub(crate) async fn take_pending(&mut self) -> Option<Signal> {
         // Polling once isn't enough, because the runtime only delivers signals while it waits for something.
         tokio::time::timeout(Duration::from_millis(1), self.wait()).await.ok()
-    }
-}
-
-impl From<Signal> for Exit {
-    fn from(signal: Signal) -> Self {
-        Self::Signal(u8::try_from(signal.as_raw()).unwrap_or(0))
     }
 }

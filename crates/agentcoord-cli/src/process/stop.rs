@@ -4,11 +4,11 @@ use std::io::Read;
 use std::pin::Pin;
 
 use agentcoord_system::terminal::{Keys, wait_for_stdout_close};
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 
 use super::signals::Signals;
 use super::threads::wait_in_thread;
-use crate::error::CliError;
-use crate::exit::Exit;
 
 /// The events that stop a long-running command.
 pub(crate) struct StopConditions {

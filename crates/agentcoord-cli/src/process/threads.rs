@@ -1,10 +1,10 @@
 //! The async runtime, and threads for blocking calls that may never return.
 
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::threads::start_thread;
 use anyhow::Context as _;
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
-
-use crate::error::CliError;
 
 /// Builds the single-threaded runtime that commands run on.
 pub(crate) fn build_runtime() -> anyhow::Result<Runtime> {
@@ -12,15 +12,6 @@ pub(crate) fn build_runtime() -> anyhow::Result<Runtime> {
         .enable_all()
         .build()
         .context("could not start the async runtime")
-}
-
-/// Starts a thread that's never joined.
-pub(crate) fn start_thread(name: &str, run: impl FnOnce() + Send + 'static) -> anyhow::Result<()> {
-    std::thread::Builder::new()
-        .name(name.to_owned())
-        .spawn(run)
-        .map(drop)
-        .context("could not start a thread")
 }
 
 /// Calls `wait` in a new thread, and returns a future that resolves if it returns true.

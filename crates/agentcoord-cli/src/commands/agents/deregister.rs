@@ -2,10 +2,9 @@
 
 use agentcoord::core::agent::Deregister;
 use agentcoord_caller::IfUnknown;
-
-use super::detail::AgentDetail;
-use crate::context::Context;
-use crate::error::CliError;
+use agentcoord_views::agents::detail::AgentDetail;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 /// Arguments for `agents deregister`.
 #[derive(Debug, clap::Args)]

@@ -3,10 +3,9 @@
 use agentcoord::core::agent::Heartbeat;
 use agentcoord_caller::IfUnknown;
 use agentcoord_util::duration;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::Fact;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::Fact;
 
 /// `agents heartbeat` takes no arguments.
 #[derive(Debug, clap::Args)]

@@ -2,14 +2,11 @@
 
 use std::time::Duration;
 
-use agentcoord::core::agent::LeaveAgent;
-use agentcoord::core::op::Actor;
-use agentcoord_caller::{login_name, require_person};
 use agentcoord_util::duration;
-
-use super::detail::AgentDetail;
-use crate::context::Context;
-use crate::error::CliError;
+use agentcoord_views::agents::detail::AgentDetail;
+use agentcoord_views::agents::snooze::snooze_alerts;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 /// Arguments for `agents leave`.
 #[derive(Debug, clap::Args)]
@@ -22,21 +19,6 @@ pub(crate) struct Args {
     time: Duration,
 }
 
-/// Snoozes the agent's "stuck" alerts.
-///
-/// # Errors
-/// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND` or `AMBIGUOUS` for a bad name, or `WRONG_STATE` if the agent has
-/// left.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<AgentDetail, CliError> {
-    require_person(context.settings(), "agents leave")?;
-
-    let agent = context.store().await?.agents().find(&args.agent).await?.key;
-    let body = LeaveAgent {
-        agent: agent.clone(),
-        time: duration::millis(args.time),
-    };
-    let actor = Actor::Human(login_name(context.environment()));
-    context.connection().await?.run(&actor, body).await?;
-
-    AgentDetail::find(context, &agent).await
+    snooze_alerts(context, &args.agent, args.time).await
 }

@@ -1,8 +1,6 @@
 //! `agents`: lists and manages registered agents, and lets a shell agent report its own status.
 
 mod deregister;
-mod detail;
-mod end;
 mod evict;
 mod heartbeat;
 mod leave;
@@ -11,7 +9,6 @@ mod register;
 mod show;
 mod tell;
 mod update;
-pub(crate) mod view;
 
 super::noun! {
     /// The `agents` subcommands.

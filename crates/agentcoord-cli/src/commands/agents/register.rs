@@ -6,12 +6,11 @@ use agentcoord::Error;
 use agentcoord::core::agent::{Identity, ProcessIdentity};
 use agentcoord::internal::process::{self, Liveness};
 use agentcoord_caller::{Conversation, IfUnknown};
+use agentcoord_views::agents::detail::AgentDetail;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 use serde_json::json;
-
-use super::detail::AgentDetail;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 
 /// What to register.
 #[derive(Debug, clap::Args)]

@@ -1,8 +1,8 @@
 //! `agents show`.
 
-use super::detail::AgentDetail;
-use crate::context::Context;
-use crate::error::CliError;
+use agentcoord_views::agents::detail::AgentDetail;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 /// Which agent to show.
 #[derive(Debug, clap::Args)]

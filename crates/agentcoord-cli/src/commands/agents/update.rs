@@ -5,10 +5,10 @@ use std::time::Duration;
 use agentcoord::core::agent::{Heartbeat, UpdateAgent};
 use agentcoord_caller::IfUnknown;
 use agentcoord_util::duration;
+use agentcoord_views::agents::detail::AgentDetail;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
-use super::detail::AgentDetail;
-use crate::context::Context;
-use crate::error::CliError;
 use crate::operations::tasks::claimed::{assigned_claim, list_own_claims};
 
 /// What to report.

@@ -1,11 +1,12 @@
 //! `approve`: casts a person's vote in favor of an action.
 
 use agentcoord::core::approval::Verdict;
+use agentcoord_views::approvals::vote::View;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 use super::interactive::ask_and_vote;
-use super::vote::{self, View, VoteArgs};
-use crate::context::Context;
-use crate::error::CliError;
+use super::vote::{self, VoteArgs};
 
 /// What to approve.
 #[derive(Debug, clap::Args)]

@@ -2,11 +2,10 @@
 
 use agentcoord::core::approval::CancelApproval;
 use agentcoord_caller::IfUnknown;
-
-use super::lookup::{find_approval, view_approval};
-use super::view::OneApproval;
-use crate::context::Context;
-use crate::error::CliError;
+use agentcoord_views::approvals::lookup::{find_approval, view_approval};
+use agentcoord_views::approvals::view::OneApproval;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 /// Arguments for `approvals cancel`.
 #[derive(Debug, clap::Args)]

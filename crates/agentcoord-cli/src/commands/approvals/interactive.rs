@@ -2,14 +2,16 @@
 
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, same_name};
 use agentcoord_caller::{person_name, require_person};
+use agentcoord_views::approvals::lookup::find_approval;
+use agentcoord_views::approvals::view::ApprovalView;
+use agentcoord_views::approvals::vote::{View, to_command};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::text;
 
-use super::lookup::find_approval;
-use super::view::ApprovalView;
-use super::vote::{View, VoteArgs, cast_votes, to_command};
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::{self, Page, text};
+use super::vote::{VoteArgs, cast_votes};
+use crate::terminal::{self, create_page, input};
 
 /// Asks for a verdict on each request. A plain yes means `verdict`, and `note` only goes with that one.
 ///
@@ -67,12 +69,12 @@ pub(super) async fn ask_and_vote(
         }
         match cast_votes(context, chosen, vote, note).await {
             Ok(voted) => {
-                output::write_stderr(&format!("Your vote to {} it has been counted.\n\n", to_command(chosen)));
+                terminal::write_stderr(&format!("Your vote to {} it has been counted.\n\n", to_command(chosen)));
                 items.extend(voted.items);
             }
             // It has expired or been decided while the person was reading.
             Err(error) if find_approval(context, &request.key).await?.approval.status != ApprovalStatus::Pending => {
-                output::write_stderr(&text::error(&error));
+                terminal::write_stderr(&text::error(&error));
             }
             Err(error) => return Err(error),
         }
@@ -90,12 +92,12 @@ fn awaits_vote_from(request: &Approval, name: &str) -> bool {
 
 /// Shows the exact action that the person is about to vote on.
 async fn show_request(context: &Context, detail: ApprovalDetail) -> Result<(), CliError> {
-    let mut page = Page::for_terminal(context.options().colour);
+    let mut page = create_page(context.options().colour);
     ApprovalView::with_action(context.connection().await?, detail)
         .await?
         .print_action(&mut page);
 
-    output::write_stderr(&format!("{}\n", page.finish()));
+    terminal::write_stderr(&format!("{}\n", page.finish()));
     Ok(())
 }
 
@@ -113,7 +115,7 @@ fn ask_for_choice(context: &Context, if_yes: Verdict, position: &str) -> Result<
             Some("a" | "approve") => Choice::Vote(Verdict::Approve),
             Some("r" | "reject") => Choice::Vote(Verdict::Reject),
             Some("s" | "skip" | "n" | "no" | "") => {
-                output::write_stderr("Skipped. It's still waiting.\n\n");
+                terminal::write_stderr("Skipped. It's still waiting.\n\n");
                 Choice::Skip
             }
             Some("q" | "quit") | None => Choice::Quit,

@@ -2,11 +2,11 @@
 
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::principal::Principal;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 use super::listing::ApprovalList;
-use crate::context::Context;
-use crate::context::agent_filter::AgentFilter;
-use crate::error::CliError;
+use crate::operations::agent_filter::AgentFilter;
 
 /// Which approvals to list.
 #[derive(Debug, clap::Args)]

@@ -1,13 +1,12 @@
 //! A list of approvals, as `approvals list` and `me` show it.
 
 use agentcoord::core::approval::ApprovalStatus;
+use agentcoord_views::approvals::view::{ApprovalView, build_grid};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::origin::load_titles;
+use agentcoord_views::output::{Page, Render, Total, items};
 use serde::Serialize;
-
-use super::view::{ApprovalView, build_grid};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::origin::load_titles;
-use crate::output::{Page, Render, Total, items};
 
 /// A list of approvals. Pending ones come first, oldest to newest, followed by the rest, newest to oldest.
 #[derive(Debug, Serialize)]

@@ -1,30 +1,18 @@
-//! Finds an approval by the ID that a user typed, or waits for its verdict.
+//! Waits for an approval's verdict.
 
 use std::time::Duration;
 
-use agentcoord::core::approval::{ApprovalDetail, ApprovalStatus};
-use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::op::Actor;
 use agentcoord::internal::Asked;
 use agentcoord_hooks::{Reach, track_approval};
+use agentcoord_views::approvals::lookup::find_approval;
+use agentcoord_views::approvals::view::OneApproval;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 use tokio::time::Instant;
 
-use super::view::OneApproval;
-use crate::context::Context;
-use crate::error::CliError;
-
-/// Reads an approval, including the exact action that it's for.
-pub(super) async fn find_approval(context: &Context, typed_id: &str) -> Result<ApprovalDetail, CliError> {
-    let store = context.store().await?;
-    let prefix = IdPrefix::parse("id", typed_id)?;
-    Ok(store.approvals().show(&prefix).await?)
-}
-
-/// Reads an approval for display, without consuming it.
-pub(super) async fn view_approval(context: &Context, typed_id: &str) -> Result<OneApproval, CliError> {
-    let detail = find_approval(context, typed_id).await?;
-    OneApproval::for_display(context.connection().await?, detail).await
-}
+use crate::operations::waiting::interruptible;
 
 /// Waits for the verdict, and consumes the approval if it's granted. Fails with `VOTES_NOT_VERIFIED` if the signatures
 /// don't support the verdict.
@@ -41,7 +29,7 @@ pub(super) async fn wait_for_verdict(
     track(context, actor, asked, ApprovalStatus::Pending);
     let verdict = connection.verdict(actor, asked, deadline);
     let verdict = context.invocation().excusing_task(verdict);
-    let verdict = context.interruptible("a person's decision", max_wait, verdict).await?;
+    let verdict = interruptible(context, "a person's decision", max_wait, verdict).await?;
     track(context, actor, asked, verdict.status);
 
     if verdict.status == ApprovalStatus::Pending

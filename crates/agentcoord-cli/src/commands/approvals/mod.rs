@@ -9,9 +9,7 @@ mod lookup;
 pub(crate) mod reject;
 mod request;
 mod show;
-mod signing;
 mod statement;
-mod view;
 mod vote;
 mod wait;
 

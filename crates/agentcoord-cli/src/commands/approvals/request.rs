@@ -6,11 +6,12 @@ use agentcoord::core::approval::RequestApproval;
 use agentcoord::core::limits;
 use agentcoord_caller::IfUnknown;
 use agentcoord_util::duration;
+use agentcoord_views::approvals::view::OneApproval;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 use super::lookup::wait_for_verdict;
-use super::view::OneApproval;
-use crate::context::{Context, input};
-use crate::error::CliError;
+use crate::terminal::input;
 
 /// Arguments for `approvals request`.
 #[derive(Debug, clap::Args)]

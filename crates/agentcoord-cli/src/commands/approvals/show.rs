@@ -1,9 +1,9 @@
 //! `approvals show`.
 
-use super::lookup::view_approval;
-use super::view::OneApproval;
-use crate::context::Context;
-use crate::error::CliError;
+use agentcoord_views::approvals::lookup::view_approval;
+use agentcoord_views::approvals::view::OneApproval;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 /// Arguments for `approvals show`.
 #[derive(Debug, clap::Args)]

@@ -2,11 +2,10 @@
 
 use agentcoord::approval::approver::{self, SIGNATURE_NAMESPACE};
 use agentcoord::core::approval::Verdict;
-
-use super::lookup::find_approval;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::Fact;
+use agentcoord_views::approvals::lookup::find_approval;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::Fact;
 
 /// Arguments for `approvals statement`.
 #[derive(Debug, clap::Args)]

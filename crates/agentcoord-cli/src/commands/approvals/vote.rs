@@ -1,25 +1,14 @@
-//! Voting logic shared by `approve` and `reject`.
+//! The arguments shared by `approve` and `reject`.
 
 use std::path::PathBuf;
 
-use agentcoord::approval::Ballot;
-use agentcoord::backend::Store;
-use agentcoord::core::approval::{ApprovalDetail, ApprovalStatus, Verdict};
+use agentcoord::core::approval::Verdict;
 use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::record::ApprovalRecord;
-use agentcoord::core::workflow::Origin;
-use agentcoord::settings::keys::APPROVERS;
-use agentcoord::{Error, Noun};
-use agentcoord_caller::{is_started_by, person_name, require_person};
-use serde::Serialize;
+use agentcoord_views::approvals::vote::{View, Voting, cast_votes as cast};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
-use super::lookup::find_approval;
-use super::signing::{SigningKey, Voter};
-use super::view::ApprovalView;
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::{Page, Render, items};
+use crate::terminal::input;
 
 /// Help text shared by both commands.
 pub(crate) const PEOPLE_ONLY: &str = "Only people can vote, so this command is refused in an agent's shell, and if \
@@ -61,149 +50,21 @@ impl VoteArgs {
     }
 }
 
-#[derive(Debug, Serialize)]
-pub(crate) struct View {
-    pub(super) items: Vec<ApprovalView>,
-    /// Whether the person has just been shown each action.
-    #[serde(skip)]
-    pub(super) was_shown: bool,
-}
-
-impl Render for View {
-    fn table(&self, page: &mut Page) {
-        for approval in &self.items {
-            if self.was_shown {
-                page.line(format!("{}  {}", approval.id, approval.describe_status()));
-                continue;
-            }
-            page.gap();
-            approval.print_action(page);
-            page.gap();
-            approval.print_votes(page);
-        }
-    }
-
-    items!(|approval| approval.id.clone());
-}
-
-/// Casts a person's vote on each approval.
-///
-/// # Errors
-/// `HUMANS_ONLY` in an agent's shell or under the requester's process, `WRONG_STATE` if an approval is already decided,
-/// `NO_KEY` if no key belongs to an approver, or `REFUSED` for the voter's own request or a vote that wouldn't count.
-pub(crate) async fn cast_votes(
+/// Casts a person's vote on each approval that the arguments name.
+pub(super) async fn cast_votes(
     context: &Context,
     verdict: Verdict,
-    voting: VoteArgs,
+    args: VoteArgs,
     note: Option<String>,
 ) -> Result<View, CliError> {
-    // A signature made elsewhere identifies a person, but only if it's verified.
-    let has_approvers = context.settings().value(APPROVERS).is_some();
-    if voting.signature.is_none() || !has_approvers {
-        require_person(context.settings(), to_command(verdict))?;
-    }
-    let name = person_name(voting.by.as_deref(), context.environment())?;
-
-    // Look up all the approvals first, so that no votes are cast if one ID is mistyped. Each vote carries the digest we
-    // read here, and is refused if the ID refers to a different action by then.
-    let approvals = find_pending_approvals(context, &voting).await?;
-
-    let given_signature = voting
-        .signature
-        .as_deref()
-        .map(|file| read_signature(context, file))
-        .transpose()?;
-    let (key, name) = if given_signature.is_some() {
-        (None, name)
-    } else {
-        choose_signer(context, &voting, name, &approvals).await?
+    let voting = Voting {
+        signature: args.signature.map(|file| read_signature(context, &file)).transpose()?,
+        ids: args.ids,
+        by: args.by,
+        digest: args.digest,
+        key: args.key,
     };
-
-    let is_verified = has_approvers && (key.is_some() || given_signature.is_some());
-    if !is_verified && !context.has_user_interface() {
-        refuse_own_requests(context, verdict, &approvals).await?;
-    }
-
-    let connection = context.connection().await?;
-    let mut items = Vec::new();
-    for detail in approvals {
-        let approval = &detail.approval;
-        let statement = agentcoord::approval::approver::statement(connection.namespace(), approval, verdict);
-        let vote = async {
-            let signed = key.as_ref().map(|key| key.sign(&statement)).transpose()?;
-            let ballot = Ballot {
-                verdict,
-                note: note.clone(),
-                signature: signed.or_else(|| given_signature.clone()),
-            };
-            Ok::<_, CliError>(connection.vote(&name, approval, ballot).await?)
-        };
-        vote.await.map_err(|error| mention_counted_votes(error, &items))?;
-
-        let updated = find_approval(context, &approval.key).await?;
-        items.push(ApprovalView::with_action(connection, updated).await?);
-    }
-    Ok(View {
-        items,
-        was_shown: false,
-    })
-}
-
-/// Fails if the program that made one of the requests has started this command.
-async fn refuse_own_requests(
-    context: &Context,
-    verdict: Verdict,
-    approvals: &[ApprovalDetail],
-) -> Result<(), CliError> {
-    let store = context.store().await?;
-
-    for approval in approvals.iter().map(|detail| &detail.approval) {
-        if is_started_by_requester(&store, &approval.record).await? {
-            let message = format!(
-                "`{}` is for people only, and the program that made request {} has started this command; run it in a \
-                 terminal of your own",
-                to_command(verdict),
-                approval.key
-            );
-            return Err(CliError::new(Exit::Refused, "HUMANS_ONLY", message));
-        }
-    }
-    Ok(())
-}
-
-async fn is_started_by_requester(store: &Store, approval: &ApprovalRecord) -> Result<bool, CliError> {
-    let mut sessions: Vec<_> = approval.session.iter().cloned().collect();
-
-    // A suspended workflow has no session. It belongs to the agent that ran it, and to any worker that may resume it.
-    if let Some(origin) = Origin::from_key(approval.key.as_deref()) {
-        for (id, session) in store.bound_sessions().await? {
-            if approval.requested_by.strip_prefix("agent:") == Some(session.name.as_str()) {
-                sessions.push(id);
-            }
-        }
-        if let Some(task) = store.task_records(&[origin.task.to_owned()]).await?.pop().flatten() {
-            let workers = store.workers().await?.into_iter();
-            sessions.extend(
-                workers
-                    .filter(|worker| worker.takes_task(&task))
-                    .map(|worker| worker.session),
-            );
-        }
-    }
-
-    for session in &sessions {
-        if store.session(session).await?.as_ref().is_some_and(is_started_by) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-pub(super) fn to_command(verdict: Verdict) -> &'static str {
-    match verdict {
-        Verdict::Approve => "approve",
-        Verdict::Reject => "reject",
-    }
+    cast(context, verdict, voting, note).await
 }
 
 /// Reads the file that `--signature` names, or stdin for `-`.
@@ -215,88 +76,4 @@ fn read_signature(context: &Context, file: &str) -> Result<String, CliError> {
         format!("@{file}")
     };
     input::text_or_file(context, "signature", source)
-}
-
-/// Adds the votes that were cast before an error to its message, because repeating them would be refused.
-fn mention_counted_votes(error: CliError, counted: &[ApprovalView]) -> CliError {
-    if counted.is_empty() {
-        return error;
-    }
-
-    let ids: Vec<&str> = counted.iter().map(|approval| approval.id.as_str()).collect();
-    let message = format!(
-        "{} (your votes on these were counted: {})",
-        error.message,
-        ids.join(", ")
-    );
-    CliError { message, ..error }
-}
-
-/// Returns the approvals to vote on, without duplicates.
-async fn find_pending_approvals(context: &Context, voting: &VoteArgs) -> Result<Vec<ApprovalDetail>, CliError> {
-    let mut approvals: Vec<ApprovalDetail> = Vec::new();
-    for id in &voting.ids {
-        let detail = find_approval(context, id).await?;
-        let approval = &detail.approval;
-        if approval.status != ApprovalStatus::Pending {
-            let error = Error::WrongState {
-                noun: Noun::Approval,
-                id: approval.key.clone(),
-                actual: approval.status.word().to_owned(),
-                expected: ApprovalStatus::Pending.word().to_owned(),
-            };
-            return Err(error.into());
-        }
-
-        let expected = voting.digest.as_deref().unwrap_or_default();
-        // The second condition catches a stored action that was changed after the request. Without it, the person would
-        // be voting on something other than what they read.
-        if !approval.digest.starts_with(expected) || detail.digest() != approval.digest {
-            let reason = format!(
-                "the digest doesn't match approval request {}; review it again",
-                approval.key
-            );
-            return Err(Error::Refused {
-                policy: "digest_mismatch",
-                reason,
-            }
-            .into());
-        }
-
-        if approvals.iter().all(|other| other.approval.key != approval.key) {
-            approvals.push(detail);
-        }
-    }
-
-    if approvals.len() > 1 && (voting.signature.is_some() || voting.digest.is_some()) {
-        return Err(CliError::invalid(
-            "--signature and --digest apply to one approval; vote on one at a time",
-        ));
-    }
-    Ok(approvals)
-}
-
-/// Returns the key to sign the votes with, if they need signing, and the voter's name.
-async fn choose_signer(
-    context: &Context,
-    voting: &VoteArgs,
-    name: String,
-    approvals: &[ApprovalDetail],
-) -> Result<(Option<SigningKey>, String), CliError> {
-    let approvers = context.connection().await?.config().approvers.as_ref();
-    // The requester may have approvers that this machine doesn't know about, in which case only signed votes count.
-    let requires_signature = approvals.iter().any(|detail| detail.approval.signed == Some(true));
-    if approvers.is_none() && voting.key.is_none() && !requires_signature {
-        return Ok((None, name));
-    }
-
-    let roll = approvers
-        .map(agentcoord::approval::approver::Approvers::read)
-        .transpose()?;
-    let voter = Voter {
-        name: &name,
-        is_explicit: voting.by.is_some(),
-    };
-    let (key, signer) = SigningKey::find(context.settings(), voting.key.as_deref(), roll.as_ref(), voter)?;
-    Ok((Some(key), signer))
 }

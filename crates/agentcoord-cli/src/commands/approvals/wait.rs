@@ -5,12 +5,13 @@ use std::time::Duration;
 use agentcoord::internal::Asked;
 use agentcoord_caller::IfUnknown;
 use agentcoord_util::duration;
+use agentcoord_views::approvals::lookup::find_approval;
+use agentcoord_views::approvals::view::OneApproval;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 
-use super::lookup::{find_approval, wait_for_verdict};
-use super::view::OneApproval;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
+use super::lookup::wait_for_verdict;
 
 /// Arguments for `approvals wait`.
 #[derive(Debug, clap::Args)]

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use agentcoord::audit;
 use agentcoord::core::audit::chain::Head;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::{Fact, Tone};
 
 use super::anchors::{self, NOTES_REF};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::{Fact, Tone};
 
 /// Where to store the anchor.
 #[derive(Debug, clap::Args)]

@@ -8,9 +8,8 @@ use agentcoord::audit::{Anchor, MARK};
 use agentcoord::core::audit::verify::Witness;
 use agentcoord::internal::Workspace;
 use agentcoord_git::{Git, GitError, NotesRef};
-
-use crate::context::Context;
-use crate::error::CliError;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 /// The git notes that hold anchors.
 pub(super) const NOTES_REF: NotesRef = NotesRef::named("agentcoord-audit");

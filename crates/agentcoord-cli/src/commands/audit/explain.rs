@@ -2,10 +2,9 @@
 
 use agentcoord::audit;
 use agentcoord_caller::{person_name, require_person};
-
-use super::view::{EntryView, OneEntry};
-use crate::context::Context;
-use crate::error::CliError;
+use agentcoord_views::audit::view::{EntryView, OneEntry};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 /// The reason.
 #[derive(Debug, clap::Args)]

@@ -7,14 +7,15 @@ use std::path::PathBuf;
 use agentcoord::audit;
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::audit::verify::{Place, Stored};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::text::count;
+use agentcoord_views::output::{self, Answer, Fact, IntoAnswer};
 use serde::Serialize;
 
-use crate::context::Context;
-use crate::context::progress::Progress;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::text::count;
-use crate::output::{self, Answer, Fact, IntoAnswer};
+use crate::terminal;
+use crate::terminal::progress::Progress;
 
 /// How many entries to read at a time.
 const PAGE_SIZE: u64 = 2_000;
@@ -74,7 +75,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
     let path = context.settings().cwd.join(&args.file);
     let write_error = |error: io::Error| CliError::invalid(format!("could not write {}: {error}", args.file.display()));
     let sink: Box<dyn Write> = if to_stdout {
-        Box::new(output::stdout())
+        Box::new(terminal::stdout())
     } else {
         Box::new(File::create(&path).map_err(write_error)?)
     };

@@ -1,13 +1,9 @@
 //! `audit log`: records a decision.
 
-use agentcoord::audit::Entry;
-use agentcoord::core::audit::{AppendAudit, AuditEntry};
-use agentcoord_caller::IfUnknown;
-
-use super::view::{self, EntryView, OneEntry};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::Stamp;
+use agentcoord_views::audit::log::log_decision;
+use agentcoord_views::audit::view::OneEntry;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 /// The decision.
 #[derive(Debug, clap::Args)]
@@ -21,31 +17,6 @@ pub(crate) struct Args {
     reason: String,
 }
 
-/// Logs a decision.
-///
-/// # Errors
-/// `INVALID` if a field is empty.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneEntry, CliError> {
-    let principal = context.invocation().principal(IfUnknown::Register).await?;
-    let entry = Entry::new(principal.name, args.decision_type, args.context, args.reason).encode()?;
-
-    let body = AppendAudit::new(entry.clone());
-    let append = context.connection().await?.run(&principal.actor, body);
-
-    // Send both requests together, so that sealing doesn't cost an extra round trip.
-    let (appended, extent) = tokio::join!(biased; append, view::seal_batch(context));
-    let appended = appended?;
-    if extent?.entries < appended.seq {
-        // Sealing read the log before the new entry arrived.
-        view::seal_batch(context).await?;
-    }
-
-    let stored = AuditEntry {
-        seq: appended.seq,
-        at: Stamp::now().0,
-        entry,
-    };
-    Ok(OneEntry {
-        entry: EntryView::read(&stored)?,
-    })
+    log_decision(context, args.decision_type, args.context, args.reason).await
 }

@@ -7,7 +7,6 @@ mod export;
 pub(crate) mod list;
 mod log;
 mod verify;
-pub(crate) mod view;
 
 super::noun! {
     /// What to do with the audit log.

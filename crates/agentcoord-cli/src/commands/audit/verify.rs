@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use agentcoord::audit::{self, Missing, Report};
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::audit::verify::Finding;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::{Page, Render, Tone};
 use serde::Serialize;
 
 use super::anchors;
-use crate::context::Context;
-use crate::context::progress::Progress;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::{Page, Render, Tone};
+use crate::terminal::progress::Progress;
 
 /// What to compare the log with.
 #[derive(Debug, clap::Args)]

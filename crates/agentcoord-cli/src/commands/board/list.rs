@@ -1,17 +1,12 @@
 //! `board list`.
 
-use agentcoord::backend::Store;
-use agentcoord::core::board::{Thread, ThreadFilter, ThreadStatus};
+use agentcoord::core::board::{ThreadFilter, ThreadStatus};
 use agentcoord::core::principal::Principal;
-use serde::Serialize;
+use agentcoord_views::board::list::{View, list_threads};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
-use super::view::{ThreadView, build_grid};
-use crate::context::Context;
-use crate::error::CliError;
 use crate::number;
-use crate::operations::board::list_open_questions;
-use crate::output::needs::NeedView;
-use crate::output::{Page, Render, Total, items};
 
 /// Which threads to list.
 #[derive(Debug, clap::Args)]
@@ -41,40 +36,6 @@ pub(super) fn parse_status(word: &str) -> Result<ThreadStatus, String> {
     ThreadStatus::parse(word).map_err(|_| "expected active, waiting or resolved".to_owned())
 }
 
-/// We stop counting matching threads at this number.
-const MAX_COUNTED_THREADS: usize = 1_000;
-
-#[derive(Debug, Serialize)]
-pub(crate) struct View {
-    items: Vec<ThreadView>,
-    cursor: Option<String>,
-    #[serde(flatten)]
-    total: Total,
-    #[serde(skip)]
-    questions: Vec<NeedView>,
-}
-
-impl Render for View {
-    fn table(&self, page: &mut Page) {
-        page.list(
-            build_grid(&self.items, page.is_terminal()).or_line("no threads"),
-            self.total,
-            "agentcoord board",
-            self.cursor.as_deref(),
-        );
-        let is_listed = |question: &&NeedView| self.items.iter().any(|thread| thread.id == question.id);
-        for question in self.questions.iter().filter(is_listed) {
-            question.add_question(page, page.screen() / self.questions.len());
-        }
-    }
-
-    items!(|thread| thread.id.clone());
-}
-
-/// Lists threads.
-///
-/// # Errors
-/// `INVALID` for an invalid cursor.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
     let filter = ThreadFilter {
         statuses: args.statuses,
@@ -90,51 +51,5 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         limit: args.limit.into(),
         cursor: args.cursor,
     };
-
-    let store = context.store().await?;
-    let (items, cursor) = read_threads(&store, filter.clone()).await?;
-    let is_complete = filter.cursor.is_none() && cursor.is_none();
-    let total = if is_complete {
-        Total::exactly(items.len())
-    } else {
-        count_threads(&store, filter).await?
-    };
-
-    Ok(View {
-        items: items.into_iter().map(ThreadView::from).collect(),
-        cursor,
-        total,
-        questions: list_open_questions(context).await?,
-    })
-}
-
-/// Counts matching threads from the beginning, because a cursor doesn't record how many came before it.
-async fn count_threads(store: &Store, filter: ThreadFilter) -> Result<Total, CliError> {
-    let filter = ThreadFilter {
-        cursor: None,
-        limit: MAX_COUNTED_THREADS,
-        ..filter
-    };
-    let (threads, cursor) = read_threads(store, filter).await?;
-
-    match cursor {
-        None => Ok(Total::exactly(threads.len())),
-        Some(_) => Ok(Total::at_least(threads.len())),
-    }
-}
-
-/// Returns matching threads, and the cursor to continue from.
-async fn read_threads(store: &Store, mut filter: ThreadFilter) -> Result<(Vec<Thread>, Option<String>), CliError> {
-    let mut items = Vec::new();
-    loop {
-        // The backend scans a limited number of threads per page, so a short page isn't necessarily the last.
-        let page = store.board().list(&filter).await?;
-        filter.limit -= page.items.len();
-        items.extend(page.items);
-
-        filter.cursor = page.cursor;
-        if filter.cursor.is_none() || filter.limit == 0 {
-            return Ok((items, filter.cursor));
-        }
-    }
+    list_threads(context, filter).await
 }

@@ -10,7 +10,6 @@ mod search;
 mod show;
 mod state;
 mod update;
-pub(super) mod view;
 
 use agentcoord::core::board::ThreadStatus;
 

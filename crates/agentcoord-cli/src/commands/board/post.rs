@@ -1,13 +1,15 @@
 //! `board post`.
 
 use agentcoord::core::board::{OpenThread, ThreadPriority};
+use agentcoord_views::board::mentions;
+use agentcoord_views::board::view::PostedView;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::board::send_post;
+use agentcoord_views::operations::delivery::note_delivery;
 
 use super::addressee;
-use super::view::PostedView;
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::operations::board::send_post;
-use crate::operations::delivery::note_delivery;
+use crate::terminal::input;
 
 /// Arguments for `board post`.
 #[derive(Debug, clap::Args)]
@@ -49,7 +51,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, Cli
         None => None,
     };
     if let Some(text) = &text {
-        addressee::warn_about_unknown_mentions(context, text).await?;
+        mentions::warn_about_unknown_mentions(context, text).await?;
     }
 
     let mut body = OpenThread::new(args.title, text);

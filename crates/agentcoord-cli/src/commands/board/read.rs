@@ -5,17 +5,18 @@ use std::time::Duration;
 use agentcoord::core::board::Mail;
 use agentcoord_caller::{IfUnknown, Requester};
 use agentcoord_util::duration;
+use agentcoord_views::board::view::MessageView;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::board::list_open_questions;
+use agentcoord_views::output::needs::NeedView;
+use agentcoord_views::output::{Page, Receipt, Render, Tone, items};
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::view::MessageView;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 use crate::number;
-use crate::operations::board::list_open_questions;
-use crate::output::needs::NeedView;
-use crate::output::{Page, Receipt, Render, Tone, items};
+use crate::operations::waiting::interruptible;
 
 /// Arguments for `board read`.
 #[derive(Debug, clap::Args)]
@@ -111,7 +112,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     let connection = context.connection().await?;
     let deadline = Some(Instant::now() + args.wait.unwrap_or_default());
     let inbox = connection.inbox(&reader, args.limit.into(), deadline);
-    let inbox = context.interruptible("a message", args.wait, inbox).await?;
+    let inbox = interruptible(context, "a message", args.wait, inbox).await?;
 
     // The receipt is only sent after the output is written, so messages lost to a closed pipe stay unread.
     let receipt = (!args.peek && !inbox.items.is_empty()).then_some(Receipt {

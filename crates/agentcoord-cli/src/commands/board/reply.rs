@@ -1,17 +1,12 @@
 //! `board reply`.
 
-use agentcoord::core::board::{PostMessage, ThreadStatus};
-use agentcoord_system::quote::shell_quote;
-use agentcoord_team::find_reviewed_branch;
+use agentcoord_views::board::reply::{ReplyOptions, post_reply};
+use agentcoord_views::board::view::PostedView;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 use super::addressee;
-use super::view::PostedView;
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::board::{find_thread_to_change, send_post};
-use crate::operations::delivery::note_delivery;
-use crate::operations::tasks::lookup::find_task;
+use crate::terminal::input;
 
 /// Arguments for `board reply`.
 #[derive(Debug, clap::Args)]
@@ -32,44 +27,12 @@ pub(crate) struct Args {
     key: Option<String>,
 }
 
-/// Appends a message.
-///
-/// # Errors
-/// `NOT_FOUND` for an unknown thread or recipient, or `AMBIGUOUS` if several threads match.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<PostedView, CliError> {
     let text = input::text("message", args.message.join(" "))?;
-    // Resolve short prefixes here, because the backend needs at least eight digits.
-    let thread = match find_thread_to_change(context, &args.id).await {
-        Ok(thread) => thread,
-        Err(error) => return Err(suggest_telling(context, error, &args.id).await),
-    };
-    addressee::warn_about_unknown_mentions(context, &text).await?;
-
-    let status = args.resolve.then_some(ThreadStatus::Resolved);
-    let body = PostMessage {
+    let options = ReplyOptions {
         to: args.to,
+        resolve: args.resolve,
         key: args.key,
-        status,
-        ..PostMessage::new(thread.key, text)
     };
-    let posted = send_post(context, body.seal()).await?;
-    note_delivery(context, &posted).await;
-
-    if let Some(branch) = find_reviewed_branch(&posted.thread).map(shell_quote) {
-        context.note(&format!(
-            "that dismisses the review, but no agent reads it; to ask for a change, run: agentcoord tell {branch} MESSAGE"
-        ));
-    }
-    Ok(posted.into())
-}
-
-/// A team's task only has a thread while it has a question.
-async fn suggest_telling(context: &Context, error: CliError, typed: &str) -> CliError {
-    match find_task(context, typed).await {
-        Ok(detail) if error.exit != Exit::Refused && detail.task.facts().is_part_of_run() => error.next(
-            "to write to that task",
-            format!("agentcoord tell {} MESSAGE", shell_quote(typed)),
-        ),
-        _ => error,
-    }
+    post_reply(context, &args.id, text, options).await
 }

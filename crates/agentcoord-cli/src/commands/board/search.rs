@@ -1,13 +1,13 @@
 //! `board search`.
 
 use agentcoord::core::board::{Hit, Place, Search};
+use agentcoord_views::board::view::ThreadView;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::{Grid, Page, Render, Tone, items};
 use serde::Serialize;
 
-use super::view::ThreadView;
-use crate::context::Context;
-use crate::error::CliError;
 use crate::number;
-use crate::output::{Grid, Page, Render, Tone, items};
 
 /// The maximum number of pages that one call reads. The next call can continue from there.
 const MAX_PAGES: usize = 10;

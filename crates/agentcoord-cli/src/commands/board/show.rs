@@ -5,14 +5,16 @@ use std::time::Duration;
 use agentcoord::core::board::{Board, Mail, Thread};
 use agentcoord_caller::{IfUnknown, Requester};
 use agentcoord_util::duration;
+use agentcoord_views::board::show::read_messages;
+use agentcoord_views::board::view::OneThread;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::board::find_thread;
+use agentcoord_views::output::{Page, Receipt, Render};
 use serde::Serialize;
 
-use super::view::OneThread;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::board::find_thread;
-use crate::output::{Page, Receipt, Render};
+use crate::operations::waiting::interruptible;
 
 /// How many unread messages are searched for one in the thread.
 const MAX_UNREAD: usize = 500;
@@ -82,10 +84,8 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         thread = find_thread(context, &thread.key).await?;
     }
 
-    let limit = usize::try_from(thread.count).unwrap_or(usize::MAX);
-    let messages = context.store().await?.messages(&thread, 0, limit).await?;
     Ok(View {
-        thread: OneThread::with_messages(thread, messages),
+        thread: read_messages(context, thread).await?,
         has_timed_out,
         receipt,
     })
@@ -114,7 +114,7 @@ async fn wait_for_message(context: &Context, thread: &Thread, reader: &str, wait
             Err(_) => Ok(false),
         }
     };
-    context.interruptible("a message", Some(wait), arrival).await
+    interruptible(context, "a message", Some(wait), arrival).await
 }
 
 async fn list_unread(context: &Context, reader: &str) -> Result<Vec<Mail>, CliError> {

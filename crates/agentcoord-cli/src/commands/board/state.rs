@@ -1,11 +1,12 @@
 //! `board resolve` and `board reopen`.
 
 use agentcoord::core::board::{PostMessage, ThreadStatus, UpdateThread};
+use agentcoord_views::board::view::PostedView;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::board::{find_thread_to_change, send_post};
 
-use super::view::PostedView;
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::operations::board::{find_thread_to_change, send_post};
+use crate::terminal::input;
 
 /// Arguments for `board resolve` and `board reopen`.
 #[derive(Debug, clap::Args)]

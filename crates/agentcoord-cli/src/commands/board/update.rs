@@ -1,12 +1,12 @@
 //! `board update`.
 
 use agentcoord::core::board::{ThreadPriority, ThreadStatus, UpdateThread};
+use agentcoord_views::board::view::PostedView;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::board::{find_thread_to_change, send_post};
 
-use super::view::PostedView;
 use super::{list, post};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::board::{find_thread_to_change, send_post};
 
 /// Which thread, and what to change.
 #[derive(Debug, clap::Args)]

@@ -2,11 +2,10 @@
 
 use agentcoord::core::redact;
 use agentcoord::settings::keys::{Key, REDIS_URL};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::{Grid, Page, Render, Tone, items};
 use serde::Serialize;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::{Grid, Page, Render, Tone, items};
 
 /// No arguments.
 #[derive(Debug, clap::Args)]

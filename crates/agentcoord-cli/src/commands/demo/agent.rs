@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use agentcoord::prelude::{Failure, Routes, Task};
 use agentcoord_system::signals::{Signal, send};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 
 use super::edit::{Edit, session};
 use super::release::{RELEASE, release};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output;
+use crate::terminal;
 
 /// Which agent to run.
 #[derive(Clone, Debug, clap::Args)]
@@ -76,7 +76,7 @@ async fn edit(
     // Without the lock, a line that another agent writes from here on would be lost.
     tokio::time::sleep(Duration::from_millis(pause)).await;
     if crash {
-        output::print("editing\n");
+        terminal::print("editing\n");
         tokio::task::spawn_blocking(|| std::io::copy(&mut std::io::stdin(), &mut std::io::sink())).await??;
         send(std::process::id(), Signal::KILL);
     }

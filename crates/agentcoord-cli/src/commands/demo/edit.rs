@@ -4,10 +4,10 @@ use std::path::Path;
 
 use agentcoord::backend::BackendChoice;
 use agentcoord::{CoordinationClient, NewTask};
+use agentcoord_views::error::CliError;
 use serde::{Deserialize, Serialize};
 
 use super::sandbox::STATE;
-use crate::error::CliError;
 
 /// The number of files. Agents that edit the same file wait for each other.
 pub(super) const FILES: usize = 8;

@@ -17,15 +17,15 @@ mod view;
 use agentcoord::backend::BackendChoice;
 use agentcoord::settings::keys::REDIS_URL;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::programs::is_installed;
+use agentcoord_views::output::{Answer, IntoAnswer};
 
 use self::sandbox::{STATE, Sandbox, failed};
 use self::story::{Script, Story};
 use self::view::View;
-use crate::context::Context;
-use crate::error::CliError;
 use crate::number;
-use crate::output::{Answer, IntoAnswer};
-use crate::process::search::is_installed;
 
 /// Which demo to run, and its size.
 #[derive(Debug, clap::Args)]

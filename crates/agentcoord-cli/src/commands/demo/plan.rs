@@ -5,12 +5,12 @@
 use std::time::Duration;
 
 use agentcoord_team::scripted::{ScriptedAgent, Step};
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 use super::sandbox::{Sandbox, failed};
-use crate::error::CliError;
-use crate::exit::Exit;
 
 /// The branch that `team` names after the plan.
 pub(super) const BRANCH: &str = "team/plan";

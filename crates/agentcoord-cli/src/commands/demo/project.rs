@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::programs::is_installed;
+
 use super::sandbox::{Sandbox, failed};
-use crate::error::CliError;
-use crate::process::search::is_installed;
 
 /// How long the project's check takes, unless the demo runs at full speed.
 const CHECK_SECONDS: u32 = 5;

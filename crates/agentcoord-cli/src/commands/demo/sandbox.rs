@@ -14,12 +14,12 @@ use agentcoord_system::files::real;
 use agentcoord_system::machine::{HOME, LOGIN};
 use agentcoord_system::signals::{GroupGuard, Signal, send_to_group};
 use agentcoord_util::environment::Environment;
+use agentcoord_views::error::CliError;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::error::CliError;
 use crate::process::{build_command, spawn_in_own_group};
 
 /// The state directory, relative to the demo's directory.

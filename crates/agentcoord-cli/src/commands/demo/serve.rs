@@ -1,15 +1,16 @@
 //! `demo --serve`: plays the story next to a dashboard, and removes both at a signal.
 
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::text;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 use super::project;
 use super::sandbox::{Sandbox, failed};
 use super::story::{Script, Story};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::{self, text};
 use crate::process::Signals;
+use crate::terminal;
 
 /// Lets scripts sign in to the dashboard, as it does for `serve`.
 const TOKEN_VARIABLE: &str = "AGENTCOORD_SERVE_TOKEN";
@@ -89,7 +90,7 @@ async fn serve_and_play(
 
     let relay_messages = async {
         while let Ok(Some(line)) = messages.next_line().await {
-            output::write_stderr(&format!("{line}\n"));
+            terminal::write_stderr(&format!("{line}\n"));
         }
         server.await
     };
@@ -104,9 +105,9 @@ async fn serve_and_play(
         // The person may have caused this, for example by evicting an agent, so they get to look around.
         if let Err(error) = Story::play(context, sandbox, script).await {
             *exit = Exit::Failed;
-            output::write_stderr(&text::error(&error));
+            terminal::write_stderr(&text::error(&error));
         }
-        output::write_stderr(
+        terminal::write_stderr(
             "\nThe demo is over, but the dashboard is still running. Press Ctrl-C to stop it and clean up.\n",
         );
         std::future::pending().await

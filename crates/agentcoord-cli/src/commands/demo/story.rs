@@ -9,6 +9,9 @@ use agentcoord::core::time::millis;
 use agentcoord::task::TaskWatch;
 use agentcoord::{CoordinationClient, Error, audit};
 use agentcoord_system::signals::exit_signal;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::text::count;
 use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
 
@@ -18,11 +21,8 @@ use super::project;
 use super::release::{RELEASE, count_drafts};
 use super::sandbox::{Sandbox, failed};
 use super::view::{Agent, Check, Scene, View};
-use crate::context::Context;
-use crate::context::progress::Progress;
-use crate::error::CliError;
-use crate::output::text::count;
-use crate::output::write_stderr;
+use crate::terminal::progress::Progress;
+use crate::terminal::write_stderr;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 const PLANNER: &str = "planner";

@@ -2,10 +2,9 @@
 
 use std::path::PathBuf;
 
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::{Page, Render, Tone};
 use serde::Serialize;
-
-use crate::exit::Exit;
-use crate::output::{Page, Render, Tone};
 
 /// What the agents did, and whether anything was lost.
 #[derive(Debug, Serialize)]

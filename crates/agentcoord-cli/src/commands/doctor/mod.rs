@@ -5,8 +5,7 @@ mod view;
 
 use std::time::{Duration, Instant};
 
-use agentcoord::backend::Connection;
-use agentcoord::backend::EngineKind;
+use agentcoord::backend::{Connection, EngineKind};
 use agentcoord::internal::{Condition, RedisNow, Workspace};
 use agentcoord::settings::Settings;
 use agentcoord_caller::BackendStatus;
@@ -15,11 +14,11 @@ use agentcoord_hooks::integrations::{HookCall, Integration};
 use agentcoord_hooks::{CallLog, CallSource, DAEMON_ADVICE, is_daemon_running};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::environment::Environment;
+use agentcoord_views::clock::{Stamp, ago};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 use self::view::{Check, View};
-use crate::clock::{Stamp, ago};
-use crate::context::Context;
-use crate::error::CliError;
 
 /// How long a hook's failure keeps being reported.
 const MAX_FAILURE_AGE: Duration = Duration::from_secs(24 * 60 * 60);

@@ -3,9 +3,9 @@
 use agentcoord::settings::{HookMode, Settings};
 use agentcoord_hooks::{are_snapshots_on, open_snapshots};
 use agentcoord_snapshots::{Gap, GapReason};
+use agentcoord_views::output::text::count;
 
 use super::view::Check;
-use crate::output::text::count;
 
 const SUBJECT: &str = "restore";
 

@@ -1,10 +1,9 @@
 //! The results of `doctor`'s checks, and how they're shown.
 
 use agentcoord_hooks::install::Gap;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::{Page, Render, Tone};
 use serde::Serialize;
-
-use crate::exit::Exit;
-use crate::output::{Page, Render, Tone};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]

@@ -5,13 +5,13 @@ mod reference;
 mod settings;
 
 use agentcoord_util::suggest;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::{Page, Render};
 use clap::{Arg, Command};
 use serde::Serialize;
 
 pub(crate) use self::overview::render_everything;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::{Page, Render};
 
 /// The text for an agent's instruction file.
 const AGENT_GUIDE: &str = include_str!("agents.md");
@@ -44,13 +44,13 @@ impl Render for View {
 ///
 /// # Errors
 /// `INVALID` if there's no such command.
-pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
+pub(crate) async fn run(_: &Context, args: Args, root: clap::Command) -> Result<View, CliError> {
     let text = match &args.topic[..] {
-        [] if args.all => render_everything((context.command_line)()),
+        [] if args.all => render_everything(root),
         [topic] if topic == "agents" => AGENT_GUIDE.to_owned(),
         [topic] if topic == "settings" => settings::render_markdown(),
-        [topic] if topic == "reference" => reference::render_markdown((context.command_line)()),
-        words => render_command_help((context.command_line)(), words)?,
+        [topic] if topic == "reference" => reference::render_markdown(root),
+        words => render_command_help(root, words)?,
     };
     Ok(View { text })
 }

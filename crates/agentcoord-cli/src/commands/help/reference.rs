@@ -1,9 +1,7 @@
 //! `help reference`: generates the Markdown CLI reference from the same declarations that parse the command line.
 
+use agentcoord_views::exit::EXIT_CODE_TABLE;
 use clap::{Arg, Command};
-
-/// The source file that contains the exit code table.
-const EXIT_SOURCE: &str = include_str!("../../exit.rs");
 
 pub(super) fn render_markdown(mut root: Command) -> String {
     root.build();
@@ -25,14 +23,7 @@ pub(super) fn render_markdown(mut root: Command) -> String {
 
     out.push_str("\n## Exit codes\n\n");
     // The table lives in the module docs of `exit.rs`, next to the codes themselves.
-    for row in EXIT_SOURCE
-        .lines()
-        .filter_map(|line| line.strip_prefix("//! "))
-        .filter(|line| line.starts_with('|'))
-    {
-        out.push_str(row);
-        out.push('\n');
-    }
+    out.push_str(EXIT_CODE_TABLE);
 
     for command in root.get_subcommands().filter(|command| !command.is_hide_set()) {
         write_command(&mut out, command, "agentcoord", 2);

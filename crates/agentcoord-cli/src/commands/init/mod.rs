@@ -13,14 +13,15 @@ use agentcoord_hooks::install::{
 };
 use agentcoord_hooks::integrations::{INTEGRATIONS, Integration};
 use agentcoord_hooks::open_snapshots;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::losses::LossView;
+use agentcoord_views::output::{Page, Render, Tone};
 use serde::Serialize;
 
 use self::proposal::{describe_choices, describe_proposal};
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::losses::LossView;
-use crate::output::{self, Page, Render, Tone};
+use crate::terminal::{self, input};
 
 /// The coding agents whose permission prompts can be answered from elsewhere.
 const AGENTS_WITH_PROMPTS: [&str; 2] = ["Claude Code", "Codex"];
@@ -140,7 +141,7 @@ pub(crate) async fn run(context: &Context, mut args: Args) -> Result<View, CliEr
     }
     view.hints.extend(choose_hint(settings, &view.report));
     let may_want_waking = !view.was_listed && !args.wake && waking::should_offer(settings, &view.report.files);
-    if may_want_waking && output::stdout_is_terminal() {
+    if may_want_waking && terminal::stdout_is_terminal() {
         view.hints.push(waking::HINT);
     }
     if view.report.is_complete() {
@@ -271,7 +272,7 @@ fn choose_hint(settings: &Settings, report: &Report) -> Option<&'static str> {
     let is_useful = report.written && has_prompts && settings.permission_prompt_wait().is_none();
 
     // Only a person can follow the hint, so agents and scripts don't get it.
-    (is_useful && output::stdout_is_terminal()).then_some(PROMPTS_HINT)
+    (is_useful && terminal::stdout_is_terminal()).then_some(PROMPTS_HINT)
 }
 
 #[derive(Debug, Serialize)]

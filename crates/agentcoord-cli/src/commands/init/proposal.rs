@@ -7,11 +7,11 @@ use agentcoord::settings::keys::{CHECK, SETUP};
 use agentcoord_check::{Detected, Setup};
 use agentcoord_hooks::install::find_configured;
 use agentcoord_util::escape::escape_line;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 use anyhow::Context as _;
 
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::output;
+use crate::terminal::{self, input};
 
 /// The answer that stands for no command at all.
 const NONE: &str = "-";
@@ -36,7 +36,7 @@ pub(super) fn describe_choices(proposal: &Detected) -> &'static str {
 
 /// Asks for each command that isn't in the settings yet.
 pub(super) fn edit(context: &Context, proposal: &mut Detected) -> Result<(), CliError> {
-    output::say(&format!("Press Enter to keep a command, or type {NONE} for none.\n"));
+    terminal::say(&format!("Press Enter to keep a command, or type {NONE} for none.\n"));
 
     proposal.check = ask_for_command(context, "Run the tests with", proposal.check.as_deref())?;
     if proposal.check.is_none() || find_configured(context.settings(), SETUP).is_some() {
@@ -77,7 +77,7 @@ pub(super) fn try_out(context: &Context, proposal: &Detected) -> Result<(), CliE
         .current_dir(&settings.cwd)
         // As in a landing, a test runner mustn't start to watch files. Our own stdout is for the result of `init`.
         .stdin(Stdio::null())
-        .stdout(output::share_stderr());
+        .stdout(terminal::share_stderr());
 
     command.envs(CHECK.variable().zip(proposal.check.as_ref()));
     if find_configured(settings, SETUP).is_none() {
@@ -90,6 +90,6 @@ pub(super) fn try_out(context: &Context, proposal: &Detected) -> Result<(), CliE
 
     // It reports the result itself, and the person decides what follows.
     command.status().context("could not run `agentcoord try --head`")?;
-    output::write_stderr("\n");
+    terminal::write_stderr("\n");
     Ok(())
 }

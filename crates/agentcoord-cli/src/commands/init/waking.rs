@@ -4,9 +4,10 @@ use agentcoord::settings::keys::HOOKS_WAKE;
 use agentcoord::settings::{Origin, Settings, user_file_path};
 use agentcoord_caller::is_agent;
 use agentcoord_hooks::install::{Consumer, FileChange, turn_on_waking};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
-use crate::context::{Context, input};
-use crate::error::CliError;
+use crate::terminal::input;
 
 const QUESTION: &str = "\nAn idle Claude Code can be woken when it gets a message, an approval or a file that it's waiting \
                         for. We recommend that, but it spends tokens, in all your repositories.\nWake idle agents? [y/N]";

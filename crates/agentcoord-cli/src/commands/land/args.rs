@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use agentcoord_util::duration;
-
-use crate::error::LandFlags;
+use agentcoord_views::error::LandFlags;
 
 /// What to land, and how long to wait for it.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 #[command(
     after_help = "Run this in the branch's worktree, and run it again after fixing a conflict or a failed check. The \
         `check` command runs on the merged result, exactly as it will appear on main. If there's nothing new \

@@ -3,12 +3,12 @@
 use agentcoord_git::Operation;
 use agentcoord_land::{LandContext, Submission, Withdrawal};
 use agentcoord_system::quote::shell_quote;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 
 use super::follow::Follower;
 use super::view::View;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 use crate::operations::land_workers::resume_interrupted;
 
 /// Withdraws a submission, and waits to find out whether that was in time.

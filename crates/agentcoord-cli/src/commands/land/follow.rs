@@ -9,17 +9,18 @@ use agentcoord_caller::IfUnknown;
 use agentcoord_check::last_lines;
 use agentcoord_land::{LandContext, LandingFailure, Queue, State, Submission, list_steps};
 use agentcoord_system::signals::Signal;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::output::Render;
+use agentcoord_views::tasks::view::OneTask;
 use tokio::time::Instant;
 
 use super::interruption::interrupt;
 use super::view::{View, describe_position};
-use crate::commands::tasks::view::OneTask;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::tasks::lookup::find_task;
-use crate::output::{self, Render};
 use crate::process::Signals;
+use crate::terminal;
 
 /// A landing that takes less than this shows no progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
@@ -281,6 +282,6 @@ fn show_new_output(log: &Path, shown_bytes: &mut u64) {
     // An outcome from an older version has no log.
     if read.is_ok_and(|bytes| bytes > 0) {
         *shown_bytes += new.len() as u64;
-        output::write_stderr(&String::from_utf8_lossy(&new));
+        terminal::write_stderr(&String::from_utf8_lossy(&new));
     }
 }

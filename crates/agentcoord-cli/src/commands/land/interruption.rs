@@ -6,10 +6,10 @@ use std::time::Duration;
 use agentcoord::core::ids::Id;
 use agentcoord_land::{LandContext, LandError, State, Withdrawal, describe_outcome};
 use agentcoord_system::signals::Signal;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 use crate::operations::land_workers::resume_interrupted;
 
 /// How long Ctrl-C waits to confirm that the landing was cancelled.

@@ -8,7 +8,6 @@ mod args;
 mod cancel;
 mod follow;
 mod interruption;
-pub(crate) mod listing;
 mod run;
 mod submit;
 pub(crate) mod view;
@@ -22,30 +21,43 @@ use agentcoord_caller::variables::{TASK_ID, TEAM};
 use agentcoord_caller::{IfUnknown, is_agent};
 use agentcoord_land::{LandContext, NextClaim};
 use agentcoord_system::quote::shell_quote;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::{CliError, Next};
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::agents::{AgentScope, list_agents};
+use agentcoord_views::operations::landings::Repository;
+use agentcoord_views::operations::runs::list_waiting_runs;
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::output::{Colour, Format, IntoAnswer, Render};
 use tokio::time::Instant;
 
-pub(crate) use self::args::Args;
 use self::cancel::cancel;
 use self::follow::Follower;
 use self::run::land_run;
 use self::submit::land;
-pub(crate) use self::view::View;
-use crate::commands::tasks::view::claim::MaybeTask;
-use crate::context::Context;
-use crate::error::{CliError, Next};
-use crate::exit::Exit;
-use crate::operations::agents::{AgentScope, list_agents};
-use crate::operations::landings::Repository;
-use crate::operations::runs::list_waiting_runs;
+use crate::commands::Running;
+use crate::commands::tasks::view::MaybeTask;
 use crate::operations::tasks::claimed::list_own_claims;
-use crate::operations::tasks::lookup::find_task;
 use crate::operations::tasks::next::{ClaimOutcome, claim_next_task};
-use crate::output::{self, Colour, Format, Page, Render};
+use crate::terminal;
+use crate::terminal::create_page;
+
+pub(crate) use self::args::Args;
+pub(crate) use self::view::View;
 
 /// The default wait in a coding agent's shell.
 const AGENT_WAIT: Duration = Duration::from_secs(50);
 /// A worker stops at once, unless it has to find out what became of a push.
 const CANCEL_WAIT: Duration = Duration::from_secs(90);
+
+/// Lands a team's run with the default options, for the dashboard.
+pub(crate) fn start_landing_run<'a>(context: &'a Context, branch: &str) -> Running<'a> {
+    let args = Args {
+        run: Some(branch.to_owned()),
+        ..Args::default()
+    };
+    Box::pin(async move { Ok(run(context, args).await?.into_answer()) })
+}
 
 /// Lands this worktree's branch.
 ///
@@ -201,9 +213,9 @@ fn tell_worker_why(context: &Context, view: &View) {
 
 /// Writes the first line of a report to stderr.
 fn complain_with_summary(view: &View) {
-    let mut page = Page::for_terminal(Colour::Never);
+    let mut page = create_page(Colour::Never);
     view.table(&mut page);
     if let Some(line) = page.finish().lines().next() {
-        output::write_stderr(&format!("{line}\n"));
+        terminal::write_stderr(&format!("{line}\n"));
     }
 }

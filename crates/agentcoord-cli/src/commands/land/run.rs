@@ -6,16 +6,16 @@ use agentcoord_team::{
     Delivery, Fate, Handover, Landing, NextStep, PlanOutcome, RunState, TaskName, TeamError, read_brief_state,
 };
 use agentcoord_util::text::{summarize, summarize_paths};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::{Attempt, CliError};
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::runs::{read_run, refresh_report};
+use agentcoord_views::run_report::RunReport;
 
 use super::args::Args;
 use super::view::View;
-use crate::context::Context;
-use crate::error::{Attempt, CliError};
-use crate::exit::Exit;
-use crate::operations::runs::{read_run, refresh_report};
-use crate::output::live::LiveRow;
 use crate::process::Signals;
-use crate::run_report::RunReport;
+use crate::terminal::live::LiveRow;
 
 const MAX_TITLES: usize = 10;
 

@@ -8,18 +8,18 @@ use agentcoord_land::{
     AutoMergeScope, LandContext, LandError, Options, Plan, Queue, Request, Seen, Submission, TaskChoice,
     describe_outcome,
 };
+use agentcoord_views::context::Context;
+use agentcoord_views::error::{Attempt, CliError};
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::output::Render;
 
 use super::args::Args;
 use super::follow::Follower;
 use super::view::View;
-use crate::context::Context;
-use crate::error::{Attempt, CliError};
-use crate::exit::Exit;
 use crate::operations::checks::missing_check_error;
 use crate::operations::land_workers::{resume_interrupted, start_worker};
 use crate::operations::tasks::claimed::assigned_claim;
-use crate::operations::tasks::lookup::find_task;
-use crate::output::Render;
 
 /// Even with `--wait 0`, it's worth a moment to learn of a conflict now rather than later.
 const MIN_FETCH_TIME: Duration = Duration::from_secs(2);

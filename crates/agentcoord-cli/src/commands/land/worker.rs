@@ -3,13 +3,13 @@
 
 use agentcoord_land::LandingWorker;
 use agentcoord_system::signals::detach_from_terminal;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::{Attempt, CliError, LandFlags};
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::landings::Repository;
+use agentcoord_views::operations::locks::committed::committed_locks;
 
-use crate::context::Context;
-use crate::error::{Attempt, CliError, LandFlags};
-use crate::exit::Exit;
-use crate::operations::landings::Repository;
-use crate::operations::locks::committed::committed_locks;
-use crate::output;
+use crate::terminal;
 
 /// Which submission to land. The queue has everything else.
 #[derive(Debug, clap::Args)]
@@ -27,12 +27,12 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Exit, CliError>
     detach_from_terminal();
 
     // The agent doesn't read our log, so its news and messages have to stay unread.
-    let context = &Context::silent(context.settings().clone(), context.options().clone());
+    let context = &context.silent(context.settings().clone(), context.options().clone());
     let repository = Repository::open(context)?;
     let queue = repository.land_context(context);
     let submission = queue.queue.get(&args.submission.parse()?)?;
     let worker = LandingWorker::start(queue, submission.id)?;
-    output::print("ready\n");
+    terminal::print("ready\n");
 
     // A submission with a home is a run's. It only gets here if the command that was landing it has been killed.
     let branch = &submission.branch;

@@ -7,19 +7,20 @@ use agentcoord_caller::{IfUnknown, LockOwner, Reservation, ScriptLocks};
 use agentcoord_commit::to_repo_paths;
 use agentcoord_git::{Git, RecentCommit};
 use agentcoord_util::duration;
-use serde::Serialize;
-
-use super::view::GrantView;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::locks::any::{PartialAcquire, acquire_first, acquire_free, add_free_files};
-use crate::operations::locks::committed::{release_committed, release_committed_during};
-use crate::operations::locks::conflicts::{
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::locks::view::GrantView;
+use agentcoord_views::operations::locks::committed::{release_committed, release_committed_during};
+use agentcoord_views::operations::locks::conflicts::{
     ConflictView, Refusal, check_outcome, describe_blockers, quote_paths, view_conflicts,
 };
+use agentcoord_views::output::{Page, Render, Stamp, Taken, Tone, ago};
+use serde::Serialize;
+
+use crate::operations::locks::any::{PartialAcquire, acquire_first, acquire_free, add_free_files};
 use crate::operations::locks::scripts::wait_for_scripts;
 use crate::operations::locks::suggest::warn_about_typos;
-use crate::output::{Page, Render, Stamp, Taken, Tone, ago};
+use crate::operations::waiting::interruptible;
 
 /// What to lock, and how long to wait for it.
 #[derive(Debug, clap::Args)]
@@ -265,7 +266,7 @@ async fn wait_for_locks(
     };
     let waiting = release_committed_during(context, &body.paths, acquire);
     let waiting = context.invocation().excusing_task(waiting);
-    let outcome = context.interruptible(&blockers, max_wait, waiting).await?;
+    let outcome = interruptible(context, &blockers, max_wait, waiting).await?;
 
     // With `--any`, the first outcome ends the wait, and the requests for the other files are still queued.
     if let Err(error) = connection.settle().await {

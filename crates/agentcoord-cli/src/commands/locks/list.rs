@@ -1,9 +1,10 @@
 //! `locks list`.
 
-use super::listing::LockList;
-use crate::context::Context;
-use crate::context::agent_filter::AgentFilter;
-use crate::error::CliError;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::locks::listing::LockList;
+
+use crate::operations::agent_filter::AgentFilter;
 
 /// Which locks to list.
 #[derive(Debug, clap::Args)]

@@ -2,18 +2,15 @@
 
 mod acquire;
 mod list;
-pub(crate) mod listing;
 mod release;
 mod renew;
 mod revoke;
-mod run;
+pub(crate) mod run;
 mod run_in_slot;
 mod selection;
 mod show;
 mod verify;
-pub(crate) mod view;
 mod wait;
-mod worktrees;
 
 super::noun! {
     /// The `locks` subcommands.

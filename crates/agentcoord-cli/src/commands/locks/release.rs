@@ -6,12 +6,12 @@ use agentcoord::core::lock::{LockPath, ReleaseLock};
 use agentcoord_caller::{ScriptLocks, is_agent};
 use agentcoord_hooks::CommittedLocks;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::locks::committed::committed_locks;
+use agentcoord_views::output::Fact;
 
 use super::selection::{LockSelector, SelectedLock};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::locks::committed::committed_locks;
-use crate::output::Fact;
 
 /// What to release.
 #[derive(Debug, clap::Args)]

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use agentcoord::core::lock::RenewLock;
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::locks::view::GrantView;
+use agentcoord_views::output::{Page, Render, items};
 use serde::Serialize;
 
 use super::selection::{LockSelector, SelectedLock};
-use super::view::GrantView;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::{Page, Render, items};
 
 /// What to renew, and for how long.
 #[derive(Debug, clap::Args)]

@@ -5,11 +5,11 @@ use std::time::Duration;
 use agentcoord::core::lock::LockMode;
 use agentcoord_build_queue::{SLOT_PREFIX, find_slot_name};
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 
 use super::run_in_slot::{QueuedCommand, run_in_slot};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 use crate::operations::locks::guard::{LockRequest, OnLoss, with_locks};
 use crate::{number, process};
 

@@ -18,15 +18,15 @@ use agentcoord_build_queue::{
 use agentcoord_caller::shell_principal;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::outcomes::{record_outcome, record_slot_wait};
 use tokio::process::Command;
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 use crate::operations::locks::guard::OnLoss;
-use crate::operations::outcomes::{record_outcome, record_slot_wait};
-use crate::output;
 use crate::process::{self, Signals};
+use crate::terminal;
 
 /// A keeper needs a time limit, so this stands in for "no limit".
 const UNLIMITED_WAIT: Duration = Duration::from_secs(365 * 24 * 3_600);
@@ -136,7 +136,7 @@ async fn monitor_slot(queue: BuildQueue<'_>, token: Option<Token>, queued: &Queu
     let Some(token) = token else { return pending().await };
     queue.wait_for_loss(token).await;
 
-    output::write_stderr(&format!(
+    terminal::write_stderr(&format!(
         "warning: the command has lost its {SLOT_PREFIX}{} slot, so another command may be using it\n",
         queued.slot_name
     ));

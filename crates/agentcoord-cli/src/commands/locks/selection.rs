@@ -8,11 +8,10 @@ use agentcoord::core::op::Actor;
 use agentcoord::internal::Spelling;
 use agentcoord::{Error, Noun};
 use agentcoord_caller::IfUnknown;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 use serde_json::json;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 
 /// Some of the caller's locks.
 #[derive(Debug, clap::Args)]

@@ -1,11 +1,10 @@
 //! `locks verify`: checks whether a fencing token still protects a path.
 
 use agentcoord::core::ids::Token;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::{Fact, Tone};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::{Fact, Tone};
 
 /// Arguments for `locks verify`.
 #[derive(Debug, clap::Args)]

@@ -8,14 +8,15 @@ use agentcoord::core::lock::{Acquire, AcquireLock, LockPath, WaitLock};
 use agentcoord::core::op::Actor;
 use agentcoord_caller::{IfUnknown, Reservation};
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::locks::committed::{release_committed, release_committed_during};
+use agentcoord_views::operations::locks::conflicts::{check_outcome, describe_blockers};
+use agentcoord_views::output::Fact;
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::locks::committed::{release_committed, release_committed_during};
-use crate::operations::locks::conflicts::{check_outcome, describe_blockers};
 use crate::operations::locks::scripts::wait_for_scripts;
 use crate::operations::session::close_session;
-use crate::output::Fact;
+use crate::operations::waiting::interruptible;
 
 /// What to wait for, and how long.
 #[derive(Debug, clap::Args)]
@@ -109,7 +110,7 @@ async fn wait_in_session(context: &Context, session: &Id, body: WaitLock, words:
     let paths = body.paths.clone();
     let free = release_committed_during(context, &paths, connection.wait_free(&actor, body));
     let free = context.invocation().excusing_task(free);
-    let outcome = context.interruptible(&blockers, max_wait, free).await?;
+    let outcome = interruptible(context, &blockers, max_wait, free).await?;
     require_free(context, session, outcome, words).await
 }
 

@@ -2,16 +2,15 @@
 
 use agentcoord::core::principal::Principal;
 use agentcoord::settings::keys::COMMIT_TRAILER;
-use agentcoord_commit::CommitCredits;
-use agentcoord_commit::to_repo_paths;
+use agentcoord_commit::{CommitCredits, to_repo_paths};
 use agentcoord_git::{Git, LogEntry, LogQuery};
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::Stamp;
 
 use super::entry::Entry;
 use super::query::Query;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::Stamp;
 
 /// The trailer that names a commit's agent, unless the settings name another one.
 const DEFAULT_TRAILER: &str = "Agent";

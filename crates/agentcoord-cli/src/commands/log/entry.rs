@@ -3,9 +3,8 @@
 use agentcoord::core::principal::Principal;
 use agentcoord_history::story;
 use agentcoord_util::escape::shorten_principal;
+use agentcoord_views::output::Stamp;
 use serde::Serialize;
-
-use crate::output::Stamp;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Entry {

@@ -8,13 +8,13 @@ use agentcoord::core::record::Event;
 use agentcoord::monitoring::outcome::{LandingResult, Outcome, Record};
 use agentcoord_history::narration::{Description, Narrator, affects_agent};
 use agentcoord_history::records::written_records;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::Stamp;
 
 use super::entry::Entry;
 use super::folding::FoldedEntries;
 use super::query::Query;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::Stamp;
 
 /// How many events to read at a time.
 const PAGE_SIZE: u64 = 1_000;

@@ -10,18 +10,18 @@ use agentcoord::core::ids::Csn;
 use agentcoord::core::task::TaskDetail;
 use agentcoord_history::narration::Detail;
 use agentcoord_history::story::Story;
+use agentcoord_views::clock::moment;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::output::{Grid, Page, Render, Stamp, Tone, json};
 use serde::Serialize;
 
 use self::entry::Entry;
 use self::query::Query;
-use crate::clock::moment;
-use crate::context::Context;
-use crate::context::agent_filter::AgentFilter;
-use crate::error::CliError;
-use crate::exit::Exit;
+use crate::operations::agent_filter::AgentFilter;
 use crate::operations::locks::suggest::warn_about_typos;
-use crate::operations::tasks::lookup::find_task;
-use crate::output::{Grid, Page, Render, Stamp, Tone, json};
 
 /// Which files, which agent, and since when.
 #[derive(Debug, clap::Args)]

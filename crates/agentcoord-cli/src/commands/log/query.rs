@@ -3,9 +3,9 @@
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::principal::Principal;
 use agentcoord_history::narration::Detail;
+use agentcoord_views::output::Stamp;
 
 use super::entry::Entry;
-use crate::output::Stamp;
 
 #[derive(Debug)]
 pub(super) struct Query {

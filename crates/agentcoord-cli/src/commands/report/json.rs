@@ -4,9 +4,8 @@ use agentcoord::core::principal::Principal;
 use agentcoord_history::report::{
     AgentTime, Collision, CollisionKind, FailureKind, LandedBranch, Report, ReportedFailure, TaskName, WaitCause,
 };
+use agentcoord_views::output::Stamp;
 use serde::Serialize;
-
-use crate::output::Stamp;
 
 #[derive(Serialize)]
 pub(super) struct ReportJson<'a> {

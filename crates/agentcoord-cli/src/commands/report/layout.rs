@@ -1,7 +1,7 @@
 //! Lays the report's headings and tables out, either for a terminal or as Markdown.
 
-use crate::output::markdown::escape;
-use crate::output::{Grid, Page, Tone};
+use agentcoord_views::output::markdown::escape;
+use agentcoord_views::output::{Grid, Page, Tone};
 
 /// How many rows of a section are shown in a terminal.
 const MAX_ROWS: usize = 10;

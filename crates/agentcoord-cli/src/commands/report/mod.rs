@@ -8,16 +8,16 @@ use agentcoord_history::History;
 use agentcoord_history::report::Report;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::RunState;
+use agentcoord_views::clock::moment;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::runs::{REPORT_FILE, list_waiting_runs, read_run};
+use agentcoord_views::output::{Format, Page, Render, Stamp};
+use agentcoord_views::run_report::RunReport;
 use serde::{Serialize, Serializer};
 
 use self::layout::Layout;
-use crate::clock::moment;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::runs::{REPORT_FILE, list_waiting_runs, read_run};
-use crate::output::{Format, Page, Render, Stamp};
-use crate::run_report::RunReport;
 
 /// The range, and the format.
 #[derive(Debug, clap::Args)]

@@ -11,10 +11,10 @@ use agentcoord_history::report::{
     AgentTime, Collision, CollisionKind, FailureKind, Report, ReportedFailure, TaskName, WaitCause,
 };
 use agentcoord_util::escape::{excerpt, shorten_principal};
+use agentcoord_views::output::text::{brief, count};
+use agentcoord_views::output::{Stamp, Tone};
 
 use super::layout::Layout;
-use crate::output::text::{brief, count};
-use crate::output::{Stamp, Tone};
 
 /// How many digits of a commit's ID are shown.
 const SHORT_COMMIT: usize = 7;

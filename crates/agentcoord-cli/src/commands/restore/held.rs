@@ -5,11 +5,10 @@ use agentcoord_caller::IfUnknown;
 use agentcoord_commit::{EndangeredFile, list_endangered_files};
 use agentcoord_snapshots::{Outcome, Restoration, RestoredFile};
 use agentcoord_util::text::summarize;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 use serde_json::json;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 
 const MAX_LISTED_FILES: usize = 5;
 

@@ -12,14 +12,14 @@ use agentcoord_hooks::{are_snapshots_on, open_snapshots};
 use agentcoord_snapshots::{RestoreRequest, Snapshots};
 use agentcoord_system::files::{normalize, real};
 use agentcoord_system::quote::shell_quote;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::losses::LossView;
+use agentcoord_views::output::{Answer, IntoAnswer};
 
 use self::held::refuse_if_held;
 use self::view::{Deleted, Dismissed, Listing, Restored};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::losses::LossView;
-use crate::output::{Answer, IntoAnswer};
 
 const AFTER_HELP: &str = "\
 Hooks save uncommitted files before an agent's command or edit could erase them.

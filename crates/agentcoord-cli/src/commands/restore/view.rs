@@ -5,13 +5,12 @@ use agentcoord_commit::to_argument;
 use agentcoord_git::RepoPath;
 use agentcoord_snapshots::{Outcome, Restoration, RestoreRequest, RestoredFile};
 use agentcoord_util::escape::quote_path;
+use agentcoord_views::clock::ago;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::losses::LossView;
+use agentcoord_views::output::text::count;
+use agentcoord_views::output::{Grid, Page, Render, Tone, items};
 use serde::Serialize;
-
-use crate::clock::ago;
-use crate::exit::Exit;
-use crate::output::losses::LossView;
-use crate::output::text::count;
-use crate::output::{Grid, Page, Render, Tone, items};
 
 const MAX_ROWS: usize = 50;
 const MAX_OTHER_ROWS: usize = 15;

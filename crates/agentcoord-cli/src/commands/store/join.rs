@@ -6,12 +6,11 @@ use agentcoord::backend::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord::core::agent::AgentRegistry;
 use agentcoord_caller::require_person;
 use agentcoord_util::escape::escape_line;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::Fact;
 use serde_json::json;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::Fact;
 
 /// Whether to join.
 #[derive(Debug, clap::Args)]

@@ -8,13 +8,12 @@ use agentcoord::core::op::Actor;
 use agentcoord_caller::{person_name, require_person};
 use agentcoord_hooks::prune_hook_state;
 use agentcoord_util::duration;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::runs::save_run_outcomes;
-use crate::operations::tasks::lookup::resolve_task_ids;
-use crate::output::text::count;
-use crate::output::{Fact, logging};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::runs::save_run_outcomes;
+use agentcoord_views::operations::tasks::lookup::resolve_task_ids;
+use agentcoord_views::output::Fact;
+use agentcoord_views::output::text::count;
 
 /// What to keep.
 #[derive(Debug, clap::Args)]
@@ -137,7 +136,7 @@ async fn erase_tasks(context: &Context, actor: &Actor, typed_ids: &[String]) -> 
         .collect::<Result<Vec<_>, _>>()?;
 
     save_run_outcomes(context).await;
-    logging::start(context.options().verbose);
+    context.start_logging();
     let Pruned { tasks, approvals, .. } = context.connection().await?.erase_tasks(actor, &ids).await?;
 
     let lines = vec![

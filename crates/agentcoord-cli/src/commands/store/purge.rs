@@ -8,13 +8,12 @@ use agentcoord::settings::keys::NAMESPACE;
 use agentcoord::settings::{Origin, Settings};
 use agentcoord_caller::require_person;
 use agentcoord_system::quote::shell_quote;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::Fact;
+use agentcoord_views::output::text::count;
 use serde_json::json;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::Fact;
-use crate::output::text::count;
 
 /// The flag that must name the namespace.
 const NAMESPACE_FLAG: &str = "--namespace";

@@ -2,10 +2,9 @@
 
 use agentcoord::backend::{Connection, ProcessLifetime};
 use agentcoord_caller::{require_person, shell_principal};
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::Fact;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::Fact;
 
 /// No arguments.
 #[derive(Debug, clap::Args)]

@@ -3,11 +3,10 @@
 use agentcoord::backend::{Config, Connection, ProcessLifetime};
 use agentcoord::core::engine::EngineKind;
 use agentcoord_caller::{require_person, shell_principal};
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::Fact;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::Fact;
 
 /// Which workspace.
 #[derive(Debug, clap::Args)]

@@ -5,12 +5,11 @@ use agentcoord::backend::outage::name_server;
 use agentcoord::internal::RedisNow;
 use agentcoord_caller::BackendStatus;
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::text::count;
+use agentcoord_views::output::{Page, Render};
 use serde::Serialize;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::output::text::count;
-use crate::output::{Page, Render};
 
 /// No arguments.
 #[derive(Debug, clap::Args)]

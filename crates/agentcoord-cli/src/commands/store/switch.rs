@@ -4,11 +4,11 @@ use agentcoord::Error;
 use agentcoord::backend::{BackendChoice, Connection, ProcessLifetime};
 use agentcoord::core::engine::EngineKind;
 use agentcoord_caller::shell_principal;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::Fact;
 
-use crate::context::Context;
-use crate::context::progress::Progress;
-use crate::error::CliError;
-use crate::output::Fact;
+use crate::terminal::progress::Progress;
 
 /// The backend to move to.
 #[derive(Debug, clap::Args)]

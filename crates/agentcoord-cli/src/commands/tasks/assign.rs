@@ -1,14 +1,9 @@
 //! `tasks assign`: lets a person assign a task to an agent.
 
-use agentcoord::core::agent::{AgentState, SessionKind};
-use agentcoord_caller::require_person;
-
-use super::view::OneTask;
-use crate::commands::agents::view::idle_hint;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::tasks::lookup::assign_task;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::tasks::assign::reassign_task;
+use agentcoord_views::tasks::view::OneTask;
 
 /// Arguments for `tasks assign`.
 #[derive(Debug, clap::Args)]
@@ -19,33 +14,6 @@ pub(crate) struct Args {
     agent: String,
 }
 
-/// Assigns the task to the agent, even if another agent has claimed it.
-///
-/// # Errors
-/// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND` for an unknown task or agent, or `WRONG_STATE` if the task can't be
-/// claimed or the agent has left.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<OneTask, CliError> {
-    require_person(context.settings(), "tasks assign")?;
-
-    let name = args.agent.strip_prefix('@').unwrap_or(&args.agent);
-    let agent = context.store().await?.agents().find(name).await?;
-    if agent.state == AgentState::Gone {
-        let message = format!("{} has no live session, so it can't work on the task", agent.name);
-        return Err(CliError::new(Exit::Refused, "WRONG_STATE", message).next("list live agents", "agentcoord agents"));
-    }
-
-    // Hooks notify coding agents of a new task, but other programs don't have hooks.
-    if agent.kind == SessionKind::Process {
-        context.note(&format!(
-            "{} won't be notified; it has to check for assigned tasks itself",
-            agent.name
-        ));
-    }
-    if let Some(hint) = idle_hint(&agent) {
-        context.note(&hint);
-    }
-
-    assign_task(context, &args.id, Some(agent.session))
-        .await
-        .map(OneTask::brief)
+    reassign_task(context, &args.id, &args.agent).await
 }

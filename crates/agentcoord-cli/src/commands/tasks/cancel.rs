@@ -1,24 +1,23 @@
 //! `tasks cancel`.
 
-use agentcoord::core::task::{CancelTask, Task, TaskStatus};
+use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord_caller::IfUnknown;
-use agentcoord_team::{Dropped, make_cancellable};
-use serde::Serialize;
-
-use super::view::OneTask;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::feedback::{
+use agentcoord_team::Dropped;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::feedback::{
     describe_dropped, drop_result, find_task_to_change, render_how_to_continue, require_person_outside_team,
 };
-use crate::operations::runs::point_to_feedback;
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::operations::tasks::search::criteria::select_tags;
+use agentcoord_views::output::text::count;
+use agentcoord_views::output::{Answer, Fact, IntoAnswer, Page, Render, Tone};
+use agentcoord_views::tasks::cancel::cancel_task;
+use serde::Serialize;
+
 use crate::operations::tasks::bulk;
-use crate::operations::tasks::lookup::{change_task, find_task};
-use crate::operations::tasks::scope::select_tags;
-use crate::output::live::LiveRow;
-use crate::output::text::count;
-use crate::output::{Answer, Fact, IntoAnswer, Page, Render, Tone};
 use crate::process::Signals;
+use crate::terminal::live::LiveRow;
 
 /// Arguments for `tasks cancel`.
 #[derive(Debug, clap::Args)]
@@ -94,19 +93,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>
         }
     }
 
-    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    make_cancellable(context.connection().await?, &actor, &task).await?;
-
-    let reason = args.reason;
-    match change_task(context, &actor, &task.key, |key| CancelTask::new(key, reason)).await {
-        Ok(cancelled) => {
-            if args.revert {
-                context.note("that task wasn't finished, so there's nothing to revert");
-            }
-            Ok(OneTask::brief(cancelled).into_answer())
-        }
-        Err(error) => Err(point_to_feedback(error, &task)),
+    let cancelled = cancel_task(context, &task, args.reason).await?;
+    if args.revert {
+        context.note("that task wasn't finished, so there's nothing to revert");
     }
+    Ok(cancelled.into_answer())
 }
 
 async fn cancel_several(context: &Context, args: Args) -> Result<Fact, CliError> {

@@ -7,15 +7,15 @@ use agentcoord::core::task::{ClaimTask, Task};
 use agentcoord_caller::IfUnknown;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::landings::Repository;
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::output::Render;
+use agentcoord_views::output::text::task_label;
 
-use super::view::claim::MaybeTask;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::landings::Repository;
-use crate::operations::tasks::lookup::find_task;
+use super::view::MaybeTask;
 use crate::operations::tasks::next::{Wait, claim_task};
-use crate::output::Render;
-use crate::output::text::task_label;
 
 /// Which task, and how long to wait for it.
 #[derive(Debug, clap::Args)]

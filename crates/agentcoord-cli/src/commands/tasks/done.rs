@@ -3,18 +3,19 @@
 use agentcoord::core::task::{CompleteTask, SettleTask};
 use agentcoord_caller::{CallerError, IfUnknown};
 use agentcoord_land::NextClaim;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::tasks::lookup::change_task;
+use agentcoord_views::output::text::task_label;
+use agentcoord_views::output::{Page, Render, Taken};
+use agentcoord_views::tasks::view::OneTask;
 use serde::Serialize;
 
-use super::view::OneTask;
-use super::view::claim::{MaybeTask, print_done_and_next};
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::exit::Exit;
+use super::view::{MaybeTask, print_done_and_next};
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask, FindClaimError};
-use crate::operations::tasks::lookup::change_task;
 use crate::operations::tasks::next::claim_next_task;
-use crate::output::text::task_label;
-use crate::output::{Page, Render, Taken};
+use crate::terminal::input;
 
 /// Arguments for `tasks done`.
 #[derive(Debug, clap::Args)]

@@ -4,11 +4,12 @@ use agentcoord::core::task::EditTask;
 use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_caller::IfUnknown;
 use agentcoord_util::priority;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::tasks::view::OneTask;
 
-use super::view::OneTask;
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::operations::tasks::lookup::find_task;
+use crate::terminal::input;
 
 /// Which task, and what to change.
 #[derive(Debug, clap::Args)]

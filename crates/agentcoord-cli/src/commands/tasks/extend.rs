@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use agentcoord::core::task::ExtendTask;
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::tasks::view::OneTask;
 
-use super::view::OneTask;
-use crate::context::Context;
-use crate::error::CliError;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 
 /// Arguments for `tasks extend`.

@@ -3,10 +3,10 @@
 use agentcoord::audit::Entry;
 use agentcoord::core::task::FailTask;
 use agentcoord::internal::redact_error;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::tasks::view::OneTask;
 
-use super::view::OneTask;
-use crate::context::Context;
-use crate::error::CliError;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 
 /// Arguments for `tasks fail`.

@@ -5,10 +5,11 @@ use std::time::Duration;
 use agentcoord::core::limits;
 use agentcoord::core::task::{Backoff, NewTask};
 use agentcoord_util::{duration, priority};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
-use crate::context::{Context, input};
-use crate::error::CliError;
 use crate::number;
+use crate::terminal::input;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct TaskFields {

@@ -1,9 +1,9 @@
 //! `tasks find`.
 
-use super::view::OneTask;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::tasks::lookup::find_task;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::tasks::view::OneTask;
 
 /// Arguments for `tasks find`.
 #[derive(Debug, clap::Args)]

@@ -7,16 +7,18 @@ use agentcoord::monitoring::task_state::TaskState;
 use agentcoord::task::{Chunk, StreamReader};
 use agentcoord_team::{Action, ActionReader};
 use agentcoord_util::text::shorten_title;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::output::{Format, Tone, json};
+use agentcoord_views::story::{LogFile, Placement, StreamPrinter, catch_up, print_action, print_session_command};
 use serde_json::Value;
 
-use crate::context::Context;
-use crate::error::CliError;
 use crate::events::retry_while_unavailable;
-use crate::exit::Exit;
-use crate::operations::tasks::lookup::find_task;
-use crate::output::{self, Format, Page, Tone, json};
 use crate::process::StopConditions;
-use crate::story::{LogFile, Placement, StreamPrinter, catch_up, print_action, print_session_command};
+use crate::terminal;
+use crate::terminal::create_page;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A log has at most this many actions, unless a plain command prints nothing but very short lines.
@@ -77,7 +79,7 @@ impl Follower<'_> {
                         .collect()
                 }
             };
-            if let Some(exit) = output::write(&text).break_value() {
+            if let Some(exit) = terminal::write(&text).break_value() {
                 return Ok(exit);
             }
             // A finished task's stream is read until it's empty, since only that shows whether its end is missing.
@@ -122,7 +124,7 @@ impl Follower<'_> {
         placement: Option<String>,
     ) -> String {
         let task = &detail.task;
-        let mut page = Page::for_terminal(self.context.options().colour);
+        let mut page = create_page(self.context.options().colour);
         if !self.has_heading {
             page.wrapped(
                 Tone::Strong,
@@ -151,7 +153,7 @@ impl Follower<'_> {
 
     fn describe_progress(&mut self, detail: &TaskDetail, placement: Option<String>) -> String {
         let task = &detail.task;
-        let mut page = Page::for_terminal(self.context.options().colour);
+        let mut page = create_page(self.context.options().colour);
         let state = TaskState::of(task);
         let is_news = self.last_state != Some(state) || is_over(detail);
         self.last_state = Some(state);

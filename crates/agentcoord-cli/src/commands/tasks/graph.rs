@@ -1,14 +1,14 @@
 //! `tasks graph`: shows task dependencies and overall progress.
 
 use agentcoord_plan::{GraphProgress, Node, NodeState, Omitted, TaskGraph};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::tasks::lookup::resolve_task_ids;
+use agentcoord_views::output::text::{count, task_label};
+use agentcoord_views::output::{Page, Render, Tone, items};
 use serde::Serialize;
 
-use crate::context::Context;
-use crate::error::CliError;
 use crate::number;
-use crate::operations::tasks::lookup::resolve_task_ids;
-use crate::output::text::{count, task_label};
-use crate::output::{Page, Render, Tone, items};
 
 const DEFAULT_LIMIT: usize = 100;
 

@@ -1,17 +1,17 @@
 //! `tasks list`.
 
 use agentcoord::core::task::{TaskFilter, TaskStatus};
+use agentcoord_views::clock::{Stamp, moment};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::tasks::search::criteria::select_tags;
+use agentcoord_views::operations::tasks::search::{Criteria, StateFilter};
+use agentcoord_views::output::Format;
+use agentcoord_views::tasks::listing::TaskList;
 
-use super::listing::TaskList;
-use crate::clock::{Stamp, moment};
-use crate::context::Context;
-use crate::context::agent_filter::AgentFilter;
-use crate::error::CliError;
 use crate::number;
+use crate::operations::agent_filter::AgentFilter;
 use crate::operations::tasks::bulk;
-use crate::operations::tasks::scope::select_tags;
-use crate::operations::tasks::search::{Criteria, StateFilter};
-use crate::output::Format;
 
 /// Which tasks to list.
 #[derive(Clone, Debug, clap::Args)]

@@ -15,8 +15,6 @@ mod graph;
 mod import;
 pub(crate) mod limiters;
 mod list;
-pub(crate) mod listing;
-mod outcome_view;
 mod pause;
 mod progress;
 mod release;

@@ -1,14 +1,11 @@
 //! `tasks pause`.
 
-use agentcoord::core::task::{TaskFilter, TaskStatus};
-use agentcoord::flow::TaskScope;
-use agentcoord_caller::IfUnknown;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::Fact;
+use agentcoord_views::tasks::pause::pause_tasks;
 
-use crate::context::Context;
-use crate::error::CliError;
 use crate::operations::tasks::scope::ScopeArgs;
-use crate::output::pause::resume_command;
-use crate::output::{Fact, Tone, logging};
 
 /// Arguments for `tasks pause`.
 #[derive(Debug, clap::Args)]
@@ -21,44 +18,6 @@ pub(crate) struct Args {
     reason: Option<String>,
 }
 
-/// Pauses tasks.
-///
-/// # Errors
-/// `INVALID` for a bad name or reason.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
-    let scope = TaskScope::from(args.scope);
-    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    let connection = context.connection().await?;
-
-    logging::start(context.options().verbose);
-    let has_changed = connection.pause_tasks(&actor, &scope, args.reason).await?;
-
-    let line = if has_changed {
-        format!("paused {scope}; any that are running will finish")
-    } else {
-        format!("{scope} were already paused")
-    };
-    let mut lines = vec![line];
-    // This only helps to spot a typo, so it mustn't fail a pause that has taken effect.
-    if scope != TaskScope::All && matches_nothing(context, &scope).await.unwrap_or(false) {
-        lines.push(format!("there are no unfinished {scope} at the moment"));
-    }
-
-    let fact = Fact::from_lines(lines, [("changed", has_changed.into())]);
-    Ok(fact.with_last(Tone::Faint, format!("To continue: {}", resume_command(&scope))))
-}
-
-/// Returns whether a tag or a group is known to have no unfinished tasks. To stay cheap, it only scans one page.
-async fn matches_nothing(context: &Context, scope: &TaskScope) -> Result<bool, CliError> {
-    let filter = TaskFilter {
-        statuses: TaskStatus::ALL
-            .into_iter()
-            .filter(|status| !status.is_final())
-            .collect(),
-        tags: vec![scope.to_tag()?],
-        limit: 1,
-        ..TaskFilter::default()
-    };
-    let page = context.store().await?.tasks().list(&filter).await?;
-    Ok(page.items.is_empty() && page.cursor.is_none())
+    pause_tasks(context, args.scope.into(), args.reason).await
 }

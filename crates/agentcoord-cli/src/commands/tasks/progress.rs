@@ -1,10 +1,10 @@
 //! `tasks progress`.
 
 use agentcoord::core::task::ProgressTask;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::tasks::view::OneTask;
 
-use super::view::OneTask;
-use crate::context::Context;
-use crate::error::CliError;
 use crate::number;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 

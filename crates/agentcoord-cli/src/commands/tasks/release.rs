@@ -6,12 +6,12 @@ use agentcoord::core::task::{ReleaseTask, SnoozeTask, TaskReason};
 use agentcoord::internal::redact_error;
 use agentcoord_caller::is_agent;
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::tasks::lookup::assign_task;
+use agentcoord_views::tasks::view::OneTask;
 
-use super::view::OneTask;
-use crate::context::Context;
-use crate::error::CliError;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
-use crate::operations::tasks::lookup::assign_task;
 
 /// Arguments for `tasks release`.
 #[derive(Debug, clap::Args)]

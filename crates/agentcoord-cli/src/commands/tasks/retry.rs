@@ -4,22 +4,21 @@ use std::collections::HashSet;
 
 use agentcoord::Error;
 use agentcoord::core::op::Actor;
-use agentcoord::core::task::{RedriveTask, Task};
-use agentcoord::core::workflow::RestartTask;
+use agentcoord::core::task::RedriveTask;
 use agentcoord::flow::{Retry, TaskSelection};
 use agentcoord_caller::IfUnknown;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::tasks::lookup::{find_task, resolve_task_ids};
+use agentcoord_views::operations::tasks::search::criteria::select_tags;
+use agentcoord_views::output::text::{count, task_label};
+use agentcoord_views::output::{Answer, IntoAnswer, Page, Render, Total, items};
+use agentcoord_views::tasks::retry::{RetryFrom, retry_one, suggest_alternatives};
+use agentcoord_views::tasks::view::{TaskView, build_grid};
 use serde::Serialize;
 use serde_json::json;
 
-use super::view::{OneTask, TaskView, build_grid};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::runs::{note_how_to_continue, point_to_feedback};
 use crate::operations::tasks::bulk;
-use crate::operations::tasks::lookup::{change_task, find_task, resolve_task_ids};
-use crate::operations::tasks::scope::select_tags;
-use crate::output::text::{count, task_label};
-use crate::output::{Answer, IntoAnswer, Page, Render, Total, items};
 
 /// How many of the skipped tasks are explained. JSON has them all.
 const MAX_LISTED_SKIPS: usize = 5;
@@ -120,39 +119,17 @@ impl Render for View {
 /// `NOT_FOUND` for an unknown task, `WRONG_STATE` if one is unfinished or completed, or `REFUSED` if its retry would build
 /// on undone or outdated work.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Box<dyn Answer>, CliError> {
-    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-
-    match args.ids.as_slice() {
-        [id] => Ok(retry_one(context, &actor, id, &args).await?.into_answer()),
-        _ => Ok(retry_several(context, &actor, args).await?.into_answer()),
-    }
-}
-
-async fn retry_one(context: &Context, actor: &Actor, id: &str, args: &Args) -> Result<OneTask, CliError> {
-    let known = find_task(context, id).await?.task;
-    let retried = if let Some(step) = &args.from_step {
-        let connection = context.connection().await?;
-        let request = connection.plan_redo(&known.key, step).await?;
-        let redone = change_task(context, actor, &known.key, |_| request).await;
-        connection.finish_cancelling().await;
-        redone
-    } else if args.from_start {
-        let restarted = change_task(context, actor, &known.key, |key| RestartTask { key }).await;
-        context.connection().await?.finish_cancelling().await;
-        restarted
-    } else {
-        change_task(context, actor, &known.key, |key| RedriveTask {
-            key,
-            resume: args.resume,
-        })
-        .await
+    let [id] = args.ids.as_slice() else {
+        let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
+        return Ok(retry_several(context, &actor, args).await?.into_answer());
     };
-    let retried = retried.map_err(|error| suggest_alternatives(error, &known))?;
 
-    if retried.task.facts().is_part_of_run() {
-        note_how_to_continue(context, &retried.task).await;
-    }
-    Ok(OneTask::brief(retried))
+    let from = match &args.from_step {
+        Some(step) => RetryFrom::Step(step),
+        None if args.from_start => RetryFrom::Start,
+        None => RetryFrom::Failure { resume: args.resume },
+    };
+    Ok(retry_one(context, id, from).await?.into_answer())
 }
 
 /// Retries the selected tasks, or the ones that were named. A task that can't be retried doesn't stop the others.
@@ -238,19 +215,6 @@ async fn choose_tasks(
         bulk::confirm(context, "retry", &tasks)?;
     }
     Ok(tasks.into_iter().map(|task| task.key).collect())
-}
-
-/// Says what to do instead with a task that couldn't be retried.
-fn suggest_alternatives(error: CliError, task: &Task) -> CliError {
-    let Some(wait) = task.facts().wait() else {
-        return point_to_feedback(error, task);
-    };
-    error
-        .notes(vec![format!("it's {wait}, and will continue by itself")])
-        .next(
-            "to start it over",
-            format!("agentcoord tasks retry {} --from-start", task.key),
-        )
 }
 
 /// Builds an error that also says what became of the other tasks.

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use agentcoord::flow::Scheduler;
 use agentcoord_caller::IfUnknown;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::{Fact, Stamp};
 
 use super::fields::TaskFields;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::{Fact, Stamp, logging};
 use crate::process::Signals;
 
 /// Someone may be waiting for this command to exit after `tasks unschedule`.
@@ -44,7 +44,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError>
         .skip_if_unfinished(args.skip_if_unfinished)
         .check_every(CHECK_INTERVAL);
 
-    logging::start(context.options().verbose);
+    context.start_logging();
     let mut signals = Signals::catch_termination()?;
     let connection = context.long_lived_connection().await?;
     let actor = context.invocation().principal(IfUnknown::Register).await?.actor;

@@ -2,12 +2,13 @@
 
 use agentcoord::core::workflow::{SendToTask, Sent};
 use agentcoord_caller::IfUnknown;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::output::Fact;
+use agentcoord_views::output::text::task_label;
 
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::operations::tasks::lookup::find_task;
-use crate::output::Fact;
-use crate::output::text::task_label;
+use crate::terminal::input;
 
 /// Arguments for `tasks send`.
 #[derive(Debug, clap::Args)]

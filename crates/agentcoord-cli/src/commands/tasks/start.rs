@@ -1,10 +1,10 @@
 //! `tasks start`.
 
 use agentcoord::core::task::StartTask;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::tasks::view::OneTask;
 
-use super::view::OneTask;
-use crate::context::Context;
-use crate::error::CliError;
 use crate::operations::tasks::claimed::{ClaimSelector, ClaimedTask};
 
 /// Arguments for `tasks start`.

@@ -5,13 +5,13 @@ use std::time::Duration;
 use agentcoord_plan::Obstacle;
 use agentcoord_util::duration;
 use agentcoord_util::escape::mention;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::text::{count, task_label};
+use agentcoord_views::output::{Page, Render, Tone};
 
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 use crate::operations::tasks::tick::{SkippedTask, Ticked, TickedPlan, tick_plans};
-use crate::output::text::{count, task_label};
-use crate::output::{Page, Render, Tone};
 
 /// Which plan to tick.
 #[derive(Debug, clap::Args)]

@@ -2,11 +2,10 @@
 
 use agentcoord::core::schedule::RemoveSchedule;
 use agentcoord_caller::IfUnknown;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::Fact;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::Fact;
 
 /// Arguments for `tasks unschedule`.
 #[derive(Debug, clap::Args)]

@@ -6,16 +6,17 @@ use agentcoord::task::{OutcomeKind, TaskOutcome};
 use agentcoord_caller::IfUnknown;
 use agentcoord_hooks::{TaskActivity, track_tasks};
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::tasks::lookup::resolve_task_ids;
+use agentcoord_views::operations::tasks::titles::read_titles;
+use agentcoord_views::output::text::count;
+use agentcoord_views::output::{Page, Render, json};
+use agentcoord_views::tasks::outcome_view::{OutcomeView, print_outcomes};
 use serde::Serialize;
 
-use super::outcome_view::{OutcomeView, print_outcomes};
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::tasks::lookup::resolve_task_ids;
-use crate::operations::tasks::titles::read_titles;
-use crate::output::text::count;
-use crate::output::{Page, Render, json};
+use crate::operations::waiting::interruptible;
 
 /// Arguments for `tasks wait`.
 #[derive(Debug, clap::Args)]
@@ -83,7 +84,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     }
 
     let subject = count(keys.len() as u64, "task");
-    let outcomes = context.interruptible(&subject, args.timeout, wait.into_future()).await;
+    let outcomes = interruptible(context, &subject, args.timeout, wait.into_future()).await;
     let outcomes = outcomes.map_err(explain_interruption)?;
 
     let finished = outcomes.iter().filter(|outcome| outcome.is_finished()).count();

@@ -7,11 +7,10 @@ use agentcoord_git::{Git, RepoPath};
 use agentcoord_plan::Phases;
 use agentcoord_team::{Agent, Limits, PRODUCTS, Product};
 use agentcoord_util::duration;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::process::search::is_installed;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::programs::is_installed;
 
 /// An agent's *seats* are how many copies of it may run at once.
 const MAX_SEATS: u16 = 64;

@@ -4,12 +4,12 @@ use agentcoord_land::LandContext;
 use agentcoord_team::{EarlierWork, Outlook, Team, TeamError};
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::summarize;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
 
 use super::proposal::{Proposal, describe_earlier_work, describe_split};
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output;
+use crate::terminal::{self, input};
 
 const MAX_LISTED_FAILURES: usize = 5;
 
@@ -185,6 +185,6 @@ fn refuse(message: &str) -> CliError {
 
 pub(super) fn print(lines: &[String]) {
     for line in lines {
-        output::say(&format!("{line}\n"));
+        terminal::say(&format!("{line}\n"));
     }
 }

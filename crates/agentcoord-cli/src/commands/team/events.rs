@@ -7,12 +7,13 @@ use agentcoord_team::{ActionReader, Event, TaskName};
 use agentcoord_util::duration::format_short;
 use agentcoord_util::escape::{escape_line, excerpt};
 use agentcoord_util::text::{shorten_title, truncate};
+use agentcoord_views::clock::Stamp;
+use agentcoord_views::context::Context;
+use agentcoord_views::output::Format;
+use agentcoord_views::story::{LogFile, summarize_action};
 
-use crate::clock::Stamp;
-use crate::context::Context;
-use crate::output::live::{self, LiveRow};
-use crate::output::{self, Format};
-use crate::story::{LogFile, summarize_action};
+use crate::terminal;
+use crate::terminal::live::{self, LiveRow};
 
 const MAX_TITLE_CHARS: usize = 60;
 const MAX_QUESTION_LINES: usize = 20;
@@ -61,7 +62,7 @@ impl<'a> Printer<'a> {
             return None;
         }
         if !live::is_supported() {
-            output::say(&format!("{}\n", escape_line(activity)));
+            terminal::say(&format!("{}\n", escape_line(activity)));
         }
         Some(LiveRow::new(activity, options.colour))
     }
@@ -70,7 +71,7 @@ impl<'a> Printer<'a> {
     pub(super) fn print(&mut self, event: &Event) {
         let options = self.context.options();
         if options.format == Format::Jsonl {
-            output::print(&format!("{}\n", serde_json::json!(event)));
+            terminal::print(&format!("{}\n", serde_json::json!(event)));
             return;
         }
         if options.quiet {
@@ -97,7 +98,7 @@ impl<'a> Printer<'a> {
                 _ => {}
             }
         }
-        output::say(&format!("{}\n", describe(event)));
+        terminal::say(&format!("{}\n", describe(event)));
     }
 
     /// Shows that an agent is working on a task, and starts following its log.

@@ -9,11 +9,11 @@ use agentcoord_land::LandContext;
 use agentcoord_team::LockedTeam;
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::truncate;
+use agentcoord_views::error::CliError;
 
 use super::events::Printer;
-use crate::error::CliError;
-use crate::output::live::{self, LiveRow};
-use crate::output::write_stderr;
+use crate::terminal::live::{self, LiveRow};
+use crate::terminal::write_stderr;
 
 const MAX_LINE_CHARS: usize = 200;
 const ROW_INTERVAL: Duration = Duration::from_secs(1);

@@ -15,10 +15,15 @@ use agentcoord_land::{LandContext, LandError};
 use agentcoord_plan::Preview;
 use agentcoord_system::signals::Signal;
 use agentcoord_team::{Listener, Options, Outlook, RunState, StartedRun, Team, TeamError};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::landings::Repository;
+use agentcoord_views::operations::runs::{REPORT_FILE, refresh_report, save_report};
+use agentcoord_views::output::{Format, Render};
 use anyhow::Context as _;
 use tokio::sync::{mpsc, oneshot};
 
-pub(crate) use self::args::Args;
 use self::args::{SplitChoice, list_arguments_to_continue};
 use self::consent::{Consent, print};
 use self::events::Printer;
@@ -26,14 +31,12 @@ use self::plan::{import_tasks, preview_import, read_plan, read_plan_excerpt, rea
 use self::proposal::{Proposal, describe_earlier_work, describe_split};
 use self::view::{Ended, View};
 use crate::commands::Dispatch;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
 use crate::operations::checks::missing_check_error;
-use crate::operations::landings::Repository;
-use crate::operations::runs::{REPORT_FILE, refresh_report, save_report};
-use crate::output::{self, Format, Page, Render};
 use crate::process::Signals;
+use crate::terminal;
+use crate::terminal::create_page;
+
+pub(crate) use self::args::Args;
 
 /// How often the live rows look for their agents' latest actions.
 const ACTION_INTERVAL: Duration = Duration::from_millis(250);
@@ -76,7 +79,7 @@ pub(crate) async fn run(context: &Context, args: Args, dispatch: Dispatch) -> Re
 
 fn build_options(context: &Context, args: &Args, land: LandContext<'_>) -> Result<Options, CliError> {
     let plan = args.plan.as_deref();
-    let is_interactive = output::stderr_is_terminal() && !context.options().no_input;
+    let is_interactive = terminal::stderr_is_terminal() && !context.options().no_input;
 
     Ok(Options {
         arguments: list_arguments_to_continue(),
@@ -208,14 +211,14 @@ async fn follow_and_serve(
             return Ok(view);
         }
 
-        let mut page = Page::for_terminal(context.options().colour);
+        let mut page = create_page(context.options().colour);
         view.table(&mut page);
         page.line(match listener {
             Some(_) => "Review it in the dashboard. The team waits for your feedback.",
             None => "The dashboard has this report too.",
         });
         page.line("Press Ctrl-C to stop it.");
-        output::print(&page.finish());
+        terminal::print(&page.finish());
 
         started = tokio::select! {
             biased;
@@ -231,7 +234,7 @@ async fn wait_for_feedback(context: &Context, land: LandContext<'_>, listener: O
         let mut printer = Printer::new(context);
         match listener.wait(land, &mut |event| printer.print(&event)).await {
             Ok(started) => return started,
-            Err(reason) => output::say(&format!("The team takes no more feedback, because {reason}.\n")),
+            Err(reason) => terminal::say(&format!("The team takes no more feedback, because {reason}.\n")),
         }
     }
     std::future::pending().await
@@ -239,7 +242,7 @@ async fn wait_for_feedback(context: &Context, land: LandContext<'_>, listener: O
 
 fn stays_for_review(context: &Context, args: &Args) -> bool {
     let options = context.options();
-    args.serve && output::stderr_is_terminal() && options.format == Format::Table && !options.no_input
+    args.serve && terminal::stderr_is_terminal() && options.format == Format::Table && !options.no_input
 }
 
 /// Runs the team, and saves the report.
@@ -331,7 +334,7 @@ async fn follow(
                 }
 
                 drop(interrupt.take());
-                output::say("stopping the agents and saving their work; press Ctrl-C again to exit at once\n");
+                terminal::say("stopping the agents and saving their work; press Ctrl-C again to exit at once\n");
                 signal = Some(exit);
             }
         }

@@ -6,10 +6,10 @@ use agentcoord::core::ids::IdPrefix;
 use agentcoord_caller::IfUnknown;
 use agentcoord_plan::{Diff, Import, PlanError, PlanFile, Preview, Reporter, Source, TaskIds, ValidLines};
 use agentcoord_team::{Agent, Split, Team, TeamError, Work, list_open_tasks};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 use super::args::{Args, SplitChoice};
-use crate::context::Context;
-use crate::error::CliError;
 use crate::operations::tasks::import::ImportReporter;
 
 /// How much of the plan is read for the agents' prompts.

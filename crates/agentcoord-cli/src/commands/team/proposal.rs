@@ -6,11 +6,10 @@ use agentcoord_system::quote::shell_quote;
 use agentcoord_team::{Agent, Outlook, PlannedTask, Team, Treatment};
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::summarize;
+use agentcoord_views::output::Page;
+use agentcoord_views::output::text::count;
+use agentcoord_views::run_report::describe_left_out;
 use serde::Serialize;
-
-use crate::output::Page;
-use crate::output::text::count;
-use crate::run_report::describe_left_out;
 
 /// The most headings to list when parts of the plan's text belong to no task.
 const MAX_HEADINGS: usize = 20;

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use agentcoord_team::{Ending, Fate, RunState};
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::{Page, Render, Tone};
+use agentcoord_views::run_report::RunReport;
 use serde::Serialize;
 
 use super::proposal::{NOTHING_NEW, Proposal};
-use crate::exit::Exit;
-use crate::output::{Page, Render, Tone};
-use crate::run_report::RunReport;
 
 #[derive(Debug, Serialize)]
 #[serde(untagged)]

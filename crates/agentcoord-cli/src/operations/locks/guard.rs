@@ -17,18 +17,19 @@ use agentcoord_caller::variables::PERMIT;
 use agentcoord_caller::{LockOwner, Reservation, ScriptLocks, lock_variables, workspace_variables};
 use agentcoord_system::signals::OrphanGuard;
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::locks::committed::{release_committed, release_committed_during};
+use agentcoord_views::operations::locks::conflicts::{Refusal, check_outcome, describe_blockers};
+use agentcoord_views::operations::outcomes::record_lock_refusal;
 use tokio::process::Command;
 
-use super::committed::{release_committed, release_committed_during};
-use super::conflicts::{Refusal, check_outcome, describe_blockers};
 use super::scripts::wait_for_scripts;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::outcomes::record_lock_refusal;
 use crate::operations::session::close_session;
-use crate::output;
+use crate::operations::waiting::interruptible;
 use crate::process::{self, Signals};
+use crate::terminal;
 
 /// What to lock, and on what terms.
 #[derive(Debug)]
@@ -165,7 +166,7 @@ async fn request_lock(
         let blockers = describe_blockers(&connection.store().await?, &body.paths, session).await?;
         let wait = release_committed_during(context, &body.paths, connection.acquire(&actor, body.clone()));
         let wait = context.invocation().excusing_task(wait);
-        let outcome = context.interruptible(&blockers, max_wait, wait).await?;
+        let outcome = interruptible(context, &blockers, max_wait, wait).await?;
         let (Acquire::Granted(grant), Some(parent)) = (&outcome, parent) else {
             return Ok(outcome);
         };
@@ -236,7 +237,7 @@ async fn acquire_permit(
 
     let awaited = format!("a free {name} slot");
     let unless_busy = context.invocation().excusing_task(unless_busy);
-    if let Some(permit) = context.interruptible(&awaited, request.max_wait, unless_busy).await? {
+    if let Some(permit) = interruptible(context, &awaited, request.max_wait, unless_busy).await? {
         return Ok(permit);
     }
 
@@ -399,7 +400,7 @@ impl MonitoredLock<'_> {
             Ok(_) => {}
             Err(Error::Stale { .. }) if self.last_reported == Standing::Ended => {}
             Err(Error::Stale { .. }) => self.report(Standing::Ended),
-            Err(error) => output::write_stderr(&format!(
+            Err(error) => terminal::write_stderr(&format!(
                 "warning: could not release the lock ({error}); it will be released when its session ends\n"
             )),
         }
@@ -409,7 +410,7 @@ impl MonitoredLock<'_> {
         let paths: Vec<&str> = self.grant.paths.iter().map(|path| path.as_str()).collect();
         let paths = paths.join(", ");
 
-        output::write_stderr(&match standing {
+        terminal::write_stderr(&match standing {
             Standing::Live => format!("the backend is responding again; the lock on {paths} was never lost\n"),
             Standing::InDoubt => format!(
                 "warning: the lock on {paths} may be lost, because the backend isn't responding; other agents may \

@@ -1,8 +1,6 @@
 //! Lock operations shared by several commands.
 
 pub(crate) mod any;
-pub(crate) mod committed;
-pub(crate) mod conflicts;
 pub(crate) mod guard;
 pub(crate) mod scripts;
 pub(crate) mod suggest;

@@ -7,9 +7,10 @@ use agentcoord::core::lock::AcquireLock;
 use agentcoord_caller::{Clearance, LockOwner, Reservation, ScriptLocks};
 use agentcoord_util::duration;
 use agentcoord_util::escape::mention;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
-use crate::context::Context;
-use crate::error::CliError;
+use crate::operations::waiting::interruptible;
 
 /// Nothing announces that a script has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -54,7 +55,7 @@ pub(crate) async fn wait_for_scripts(
     let paths: Vec<String> = first.conflicts.iter().map(|conflict| mention(&conflict.path)).collect();
     let subject = format!("{} (another script run by {})", paths.join(", "), mention(&owner.name));
     let poll = context.invocation().excusing_task(poll);
-    let clearance = context.interruptible(&subject, max_wait, poll).await?;
+    let clearance = interruptible(context, &subject, max_wait, poll).await?;
 
     request.wait = max_wait.map(|max_wait| duration::millis(max_wait.saturating_sub(started.elapsed())));
     Ok(clearance)

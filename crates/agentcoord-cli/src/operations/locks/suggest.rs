@@ -6,9 +6,8 @@
 use std::path::Path;
 
 use agentcoord_system::quote::shell_quote;
-
-use crate::context::Context;
-use crate::error::CliError;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
 
 /// Characters that often surround a path that was copied from prose or Markdown.
 const SURROUNDING_PUNCTUATION: &str = "`'\"<>()[]“”‘’ ";

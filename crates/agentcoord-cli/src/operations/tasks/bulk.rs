@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::flow::TaskSelection;
-use agentcoord::monitoring::attention::{error_matches, identify_cause};
+use agentcoord::monitoring::attention::identify_cause;
 use agentcoord::monitoring::task_state::TaskState;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::output::text::count;
 
-use crate::context::{Context, input};
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::tasks::lookup::find_task;
-use crate::output::text::count;
+use crate::terminal::input;
 
 /// Refuses a blank filter, which usually comes from an unset variable, and would select everything.
 pub(crate) fn parse_filter(text: &str) -> Result<String, &'static str> {
@@ -21,10 +21,6 @@ pub(crate) fn parse_filter(text: &str) -> Result<String, &'static str> {
     } else {
         Ok(text.to_owned())
     }
-}
-
-pub(crate) fn has_error(task: &TaskRecord, pattern: Option<&str>) -> bool {
-    pattern.is_none_or(|pattern| task.error.as_ref().is_some_and(|error| error_matches(error, pattern)))
 }
 
 /// Builds the selection for `--tag`, `--error` and `--like`.

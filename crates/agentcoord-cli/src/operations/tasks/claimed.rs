@@ -5,14 +5,13 @@ use agentcoord::core::op::Verb;
 use agentcoord::core::task::{Task, TaskChanged, TaskDetail};
 use agentcoord_caller::variables::{SESSION, TASK_ID, TASK_TOKEN};
 use agentcoord_caller::{Caller, CallerError, IfUnknown};
-
-use super::id::{explain_lookup_error, resolve_task_id};
-use super::lookup::find_task;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::operations::landings::list_queued_tasks;
-use crate::output::text::task_label;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::landings::list_queued_tasks;
+use agentcoord_views::operations::tasks::id::{explain_lookup_error, resolve_task_id};
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::output::text::task_label;
 
 /// Identifies a claim on a task.
 #[derive(Debug, clap::Args)]

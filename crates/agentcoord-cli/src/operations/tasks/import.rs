@@ -1,9 +1,9 @@
 //! Reads a file for an import, and shows the import's warnings as notes and its progress as a bar.
 
 use agentcoord_plan::{Import, Phases, PlanError, ProgressBar, Reporter, Source, Stage, Warning};
+use agentcoord_views::context::Context;
 
-use crate::context::Context;
-use crate::context::progress::Progress;
+use crate::terminal::progress::Progress;
 
 /// Reads a file, or stdin if its name is `-`.
 pub(crate) fn read_import(context: &Context, file: &str, ignores_phases: bool) -> Result<Import, PlanError> {

@@ -2,13 +2,9 @@
 
 pub(crate) mod bulk;
 pub(crate) mod claimed;
-pub(crate) mod id;
 pub(crate) mod import;
-pub(crate) mod lookup;
 pub(crate) mod next;
 pub(crate) mod overlap;
 pub(crate) mod remaining;
 pub(crate) mod scope;
-pub(crate) mod search;
 pub(crate) mod tick;
-pub(crate) mod titles;

@@ -9,12 +9,13 @@ use agentcoord_caller::Caller;
 use agentcoord_hooks::{TaskActivity, track_tasks};
 use agentcoord_land::{NextClaim, record_claim};
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::landings::{list_queued_tasks, wait_for_failed_landing};
 
 use super::overlap::{Overlap, find_overlaps};
 use super::remaining::RemainingTasks;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::landings::{list_queued_tasks, wait_for_failed_landing};
+use crate::operations::waiting::interruptible;
 
 /// How long to wait for a task. The default doesn't wait.
 #[derive(Clone, Copy, Debug, Default)]
@@ -117,7 +118,7 @@ pub(crate) async fn claim_task(
         let claimed = connection.claim_and_read(&caller.actor, last_try).await;
         Ok(ClaimReply::from(claimed))
     };
-    let claimed = match context.interruptible("a task", wait.limit, claim).await? {
+    let claimed = match interruptible(context, "a task", wait.limit, claim).await? {
         ClaimReply::Task(task) => Some(task),
         ClaimReply::NoTask => None,
         ClaimReply::Refused(refusal) => return Ok(Err(refusal)),

@@ -6,12 +6,11 @@ use agentcoord::core::lock::LockPath;
 use agentcoord::core::task::{Task, TaskFilter};
 use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_git::Git;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::landings::open_queue;
+use agentcoord_views::output::text::{brief, task_label};
 use serde::Serialize;
-
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::landings::open_queue;
-use crate::output::text::{brief, task_label};
 
 /// More than this would only bury the task.
 const MAX_OVERLAPS: usize = 5;

@@ -6,10 +6,9 @@ use agentcoord::backend::Store;
 use agentcoord::core::task::{TaskFilter, TaskStatus};
 use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_caller::Caller;
+use agentcoord_views::output::pause::{PauseView, describe_pauses};
+use agentcoord_views::output::text::{count, task_label};
 use serde::Serialize;
-
-use crate::output::pause::{PauseView, describe_pauses};
-use crate::output::text::{count, task_label};
 
 const MAX_CLAIMS_NAMED: usize = 5;
 const MAX_CLAIMS_READ: usize = 100;

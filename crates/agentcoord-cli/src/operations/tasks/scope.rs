@@ -21,11 +21,3 @@ impl From<ScopeArgs> for TaskScope {
         }
     }
 }
-
-/// Returns the tags to filter by, for a command that takes either `--tag` or `--group`.
-pub(crate) fn select_tags(tags: Vec<String>, group: Option<String>) -> agentcoord::Result<Vec<String>> {
-    match group {
-        Some(name) => Ok(vec![TaskScope::Group(name).to_tag()?]),
-        None => Ok(tags),
-    }
-}

@@ -8,12 +8,12 @@ use agentcoord_plan::{
     CompletedTask, Obstacle, PlanError, PlanOrigin, TickError, Ticks, TrackedPart, find_plan_origins,
 };
 use agentcoord_util::escape::mention;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::runs::{list_tracked_parts, save_run_outcomes};
 use serde::Serialize;
 
-use crate::context::Context;
-use crate::error::CliError;
 use crate::operations::locks::guard::{LockRequest, with_locks};
-use crate::operations::runs::{list_tracked_parts, save_run_outcomes};
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Ticked {

@@ -10,14 +10,15 @@ use agentcoord_land::{
     AutoMerge, CheckRun, Claim, ConflictKind, Conflicts, LandingFailure, Position, ReviewFailure, State, Submission,
     Withdrawal, describe_outcome,
 };
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::{Page, Render, Taken};
+use agentcoord_views::tasks::view::OneTask;
 use serde::Serialize;
 
-pub(crate) use self::wording::{describe_position, format_estimate};
-use crate::commands::tasks::view::OneTask;
-use crate::commands::tasks::view::claim::MaybeTask;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::output::{Page, Render, Taken};
+use crate::commands::tasks::view::MaybeTask;
+
+pub(crate) use self::wording::describe_position;
 
 #[derive(Debug, Serialize)]
 pub(crate) struct View {

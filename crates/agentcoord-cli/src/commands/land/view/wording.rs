@@ -4,11 +4,12 @@ use agentcoord_land::{CheckRun, ConflictKind, Position, ReviewFailure};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration;
 use agentcoord_util::escape::{escape_block, escape_line};
+use agentcoord_views::merge_queue::listing::format_estimate;
+use agentcoord_views::output::Page;
+use agentcoord_views::output::text::{count, task_label};
 
 use super::{ConflictStage, ConflictedFile, FailedCheck, MergedFile, QueuedTask, Status, View};
-use crate::commands::tasks::view::claim::print_done_and_next;
-use crate::output::Page;
-use crate::output::text::{count, task_label};
+use crate::commands::tasks::view::print_done_and_next;
 
 impl View {
     pub(super) fn show_status(&self, page: &mut Page) {
@@ -248,15 +249,6 @@ pub(crate) fn describe_position(position: &Position, onto: &str) -> String {
     match position.estimated_wait {
         Some(wait) => format!("{progress} About {} left.", format_estimate(wait.as_secs())),
         None => progress,
-    }
-}
-
-/// Formats an estimate, rounded to the nearest minute once it's longer than one.
-pub(crate) fn format_estimate(seconds: u64) -> String {
-    if seconds < 60 {
-        format!("{seconds}s")
-    } else {
-        format!("{}m", seconds.saturating_add(30) / 60)
     }
 }
 

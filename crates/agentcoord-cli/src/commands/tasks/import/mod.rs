@@ -6,14 +6,14 @@ use agentcoord::core::boxed;
 use agentcoord::core::op::Actor;
 use agentcoord_caller::IfUnknown;
 use agentcoord_plan::{Import, JsonLines, Phases, Plan, PlanFile, TaskIds};
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::operations::runs::list_tracked_parts;
+use agentcoord_views::output::Format;
+use agentcoord_views::output::text::count;
 
 use self::view::View;
-use crate::context::Context;
-use crate::error::CliError;
-use crate::operations::runs::list_tracked_parts;
 use crate::operations::tasks::import::{ImportReporter, read_import};
-use crate::output::Format;
-use crate::output::text::count;
 
 /// Explains the formats and their fields.
 const HELP: &str = "\

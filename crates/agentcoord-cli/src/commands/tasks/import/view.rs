@@ -1,9 +1,8 @@
 //! Renders what an import did, or would do.
 
 use agentcoord_plan::{Action, PlannedChange, Preview, Report};
+use agentcoord_views::output::{Grid, Page, Render, Tone};
 use serde::Serialize;
-
-use crate::output::{Grid, Page, Render, Tone};
 
 #[derive(Debug, Serialize)]
 pub(crate) struct View {

@@ -15,22 +15,22 @@ use agentcoord::worker::WorkerSummary;
 use agentcoord_caller::workspace_variables;
 use agentcoord_system::supervisor::Supervisor;
 use agentcoord_util::duration;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::landings::open_queue;
+use agentcoord_views::operations::programs::find_program;
+use agentcoord_views::output::{Page, Render};
 use agentcoord_work::{ExitCodes, Job, ResultFormat, Shutdown, SnoozeRule};
 use serde::Serialize;
 
 use self::report::{
     Console, announce_shutdown, report_crashed_tasks, report_fate, report_pauses, report_stuck_tasks, summarize,
 };
-use crate::context::Context;
-use crate::error::CliError;
-use crate::exit::Exit;
-use crate::number;
 use crate::operations::land_workers::supervise_workers;
-use crate::operations::landings::open_queue;
 use crate::operations::session::close_session;
-use crate::output::{self, Page, Render};
-use crate::process::search::find_program;
 use crate::process::{self, Signals};
+use crate::{number, terminal};
 
 /// Which tasks, and what to run.
 #[derive(Debug, clap::Args)]
@@ -237,11 +237,11 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
     // If stdout belongs to the commands, the summary goes to stderr instead.
     let commands_own_stdout = result_format.is_none();
     if commands_own_stdout && !is_quiet {
-        output::write_stderr(&format!("{}\n", summarize(&worked)));
+        terminal::write_stderr(&format!("{}\n", summarize(&worked)));
     }
 
     let exit = match job.shutdown.cause() {
-        Some(cause) => Exit::from(cause),
+        Some(cause) => report::to_exit(cause),
         None if has_crashed_task || worked.failed > 0 => Exit::CheckFailed,
         None => Exit::Done,
     };

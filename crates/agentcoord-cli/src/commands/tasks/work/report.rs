@@ -12,15 +12,15 @@ use agentcoord::task::{Fate, TaskOutcome};
 use agentcoord::worker::WorkerSummary;
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::{duration, text};
+use agentcoord_views::context::Context;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::pause::{PauseView, describe_pauses};
+use agentcoord_views::output::text::count;
+use agentcoord_views::tasks::view::TaskView;
 use agentcoord_work::{Cause, FrontEnd, Stream};
 
-use crate::commands::tasks::view::TaskView;
-use crate::context::Context;
-use crate::exit::Exit;
-use crate::output;
-use crate::output::pause::{PauseView, describe_pauses};
-use crate::output::text::count;
 use crate::process::start_failure_exit;
+use crate::terminal;
 
 const MAX_LISTED_TASKS: usize = 5;
 
@@ -47,7 +47,7 @@ impl FrontEnd for Console {
     }
 
     fn report_start_failure(&self, error: &std::io::Error) {
-        output::write_stderr(&format!(
+        terminal::write_stderr(&format!(
             "error: could not start {}: {error}\n",
             escape_line(&self.program)
         ));
@@ -55,13 +55,13 @@ impl FrontEnd for Console {
 
     fn is_terminal(&self, stream: Stream) -> bool {
         match stream {
-            Stream::Stdout => output::stdout_is_terminal(),
-            Stream::Stderr => output::stderr_is_terminal(),
+            Stream::Stdout => terminal::stdout_is_terminal(),
+            Stream::Stderr => terminal::stderr_is_terminal(),
         }
     }
 
     async fn relay(&self, stream: Stream, bytes: Vec<u8>) -> std::io::Result<()> {
-        output::relay(stream == Stream::Stdout, bytes).await
+        terminal::relay(stream == Stream::Stdout, bytes).await
     }
 }
 
@@ -71,26 +71,24 @@ pub(super) fn announce_shutdown(commands: u32, time_limit: Option<Duration>) {
         None => "to finish; press Ctrl-C or send another signal to stop sooner".to_owned(),
     };
     if commands > 0 {
-        output::write_stderr(&format!(
+        terminal::write_stderr(&format!(
             "stopping: waiting for {} {what_for}\n",
             count(commands, "command")
         ));
     }
 }
 
-impl From<&Cause> for Exit {
-    fn from(cause: &Cause) -> Self {
-        match *cause {
-            Cause::Signal(signal) => signal.into(),
-            Cause::OutputClosed(status) => status.into(),
-            Cause::NotStarted(kind) => start_failure_exit(&kind.into()),
-        }
+pub(super) fn to_exit(cause: &Cause) -> Exit {
+    match *cause {
+        Cause::Signal(signal) => signal.into(),
+        Cause::OutputClosed(status) => status.into(),
+        Cause::NotStarted(kind) => start_failure_exit(&kind.into()),
     }
 }
 
 /// Prints a line about a task.
 fn report_task(task: &Task, message: &str) {
-    output::write_stderr(&format!(
+    terminal::write_stderr(&format!(
         "{} {}: {}\n",
         task.id(),
         escape_line(task.title()),
@@ -133,7 +131,7 @@ pub(super) async fn report_crashed_tasks(context: &Context, tags: Vec<String>, s
 
     for task in &tasks {
         let title = escape_line(&task.title);
-        output::write_stderr(&format!(
+        terminal::write_stderr(&format!(
             "{} {title}: dead after losing {} workers\n",
             task.key, task.crashes
         ));
@@ -158,7 +156,7 @@ pub(super) async fn report_stuck_tasks(store: &Store, tags: &[String]) {
     }
 
     if !stuck.is_empty() {
-        output::write_stderr(&format!(
+        terminal::write_stderr(&format!(
             "{} can't start, because {} didn't complete; see `agentcoord status`\n",
             count(stuck.len() as u64, "task"),
             text::summarize(causes, MAX_LISTED_TASKS)
@@ -171,7 +169,7 @@ pub(super) async fn report_pauses(store: &Store) {
     // This isn't worth failing for either.
     let pauses = store.pauses().await.unwrap_or_default();
     for line in describe_pauses(&Vec::from_iter(pauses.into_iter().map(PauseView::from))) {
-        output::write_stderr(&format!("still paused: {line}\n"));
+        terminal::write_stderr(&format!("still paused: {line}\n"));
     }
 }
 

@@ -1,0 +1,190 @@
+//! Validates and runs the action that a form submits.
+
+use agentcoord::core::task::NewTask;
+use agentcoord::flow::TaskScope;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::exit::Exit;
+use agentcoord_views::output::grid::RowKind;
+use agentcoord_views::output::text::count;
+use agentcoord_views::panes::Pane;
+use agentcoord_views::panes::actions::{Access, ActionKind, RETRY_CHOICES, available_actions};
+use agentcoord_views::panes::request::Request;
+use agentcoord_views::tasks::add;
+use agentcoord_views::tasks::pause::pause_tasks;
+use agentcoord_views::tasks::resume::resume_tasks;
+use maud::Markup;
+use serde::Deserialize;
+
+use crate::failures::{Remedy, resolve_failures};
+use crate::html::feedback::{DROP, LAND, TELL};
+use crate::html::flow::{LIMITER, PAUSE, RESUME};
+use crate::html::forms::{ADD_TASK, render_failure, render_success, success_label};
+use crate::html::incidents::{CANCEL_ALL, RETRY_ALL};
+use crate::review::{LandRun, drop_task, land_run, send_message};
+use crate::view::View;
+
+/// `--digest` accepts a prefix of any length, and a short one would match many actions.
+const MIN_DIGEST_DIGITS: usize = 16;
+
+/// What a form submits.
+#[derive(Deserialize)]
+pub(crate) struct ActionForm {
+    /// The name of the action.
+    action: String,
+    /// The digest of the approval that the page showed. A vote only counts for that exact action. To land a run, it's
+    /// the commit that the page showed, and for a group of failures, the time of the latest.
+    digest: Option<String>,
+    /// The title of the row, to repeat in the confirmation. For a group of failures, it's their cause.
+    #[serde(default)]
+    title: String,
+    /// What the user entered.
+    #[serde(default)]
+    text: String,
+    /// The description of a new task, whose title is `text`.
+    #[serde(default)]
+    description: String,
+    /// Which tasks to pause or resume: `all`, or the `tag` or `group` that has this name. A `limiter` can be resumed too.
+    #[serde(default)]
+    scope: String,
+    #[serde(default)]
+    name: String,
+    /// Whether to send a message even though it seems to have a secret.
+    #[serde(default)]
+    allow_secrets: bool,
+}
+
+/// How an action went, as HTML to show on the page.
+pub(crate) enum ActionOutcome {
+    Done(Markup),
+    Failed(Markup),
+}
+
+/// Runs an action on the row or the list that `view` shows.
+pub(crate) async fn run_action(
+    context: &Context,
+    access: Access,
+    land: LandRun,
+    view: &View,
+    form: &ActionForm,
+) -> ActionOutcome {
+    match try_run_action(context, access, land, view, form).await {
+        Ok(confirmation) => ActionOutcome::Done(confirmation),
+        Err(error) => ActionOutcome::Failed(render_failure(&error)),
+    }
+}
+
+async fn try_run_action(
+    context: &Context,
+    access: Access,
+    land: LandRun,
+    view: &View,
+    form: &ActionForm,
+) -> Result<Markup, CliError> {
+    if access == Access::ReadOnly {
+        let message = "this dashboard is read-only; restart the server with --allow-changes";
+        return Err(CliError::new(Exit::Refused, "READ_ONLY", message));
+    }
+
+    match view {
+        View::Details {
+            row_kind: RowKind::Task,
+            id,
+        } if form.action == TELL => send_message(context, id, &form.text, form.allow_secrets).await,
+        View::Details {
+            row_kind: RowKind::Task,
+            id,
+        } if form.action == DROP => drop_task(context, id).await,
+        View::Run(branch) if form.action == TELL => send_message(context, branch, &form.text, form.allow_secrets).await,
+        View::Run(branch) if form.action == LAND => land_run(context, land, branch, form.digest.as_deref()).await,
+        View::Details { row_kind, id } => act_on_row(context, *row_kind, id, form).await,
+        View::Pane(Pane::Inbox) if [RETRY_ALL, CANCEL_ALL].contains(&form.action.as_str()) => {
+            act_on_failures(context, form).await
+        }
+        View::Pane(Pane::Tasks) if form.action == ADD_TASK => add_task(context, form).await,
+        View::Flow if [PAUSE, RESUME].contains(&form.action.as_str()) => pause_or_resume(context, form).await,
+        _ => Err(CliError::invalid(format!("this page has no action `{}`", form.action))),
+    }
+}
+
+async fn add_task(context: &Context, form: &ActionForm) -> Result<Markup, CliError> {
+    let title = form.text.trim();
+    let mut task = NewTask::titled(title);
+    task.description = non_empty(&form.description);
+
+    add::add_task(context, task).await?;
+    Ok(render_success("Added", title))
+}
+
+async fn pause_or_resume(context: &Context, form: &ActionForm) -> Result<Markup, CliError> {
+    let name = form.name.trim();
+    let scope = match form.scope.as_str() {
+        "all" => TaskScope::All,
+        "tag" => TaskScope::tag(name),
+        "group" => TaskScope::group(name),
+        LIMITER if form.action == RESUME => {
+            resume_tasks(context, TaskScope::All, Some(name.to_owned())).await?;
+            return Ok(render_success("Resumed", &format!("the limiter {name}")));
+        }
+        _ => return Err(CliError::invalid("the form must say which tasks it's for")),
+    };
+
+    let subject = scope.to_string();
+    if form.action == PAUSE {
+        pause_tasks(context, scope, non_empty(&form.text)).await?;
+        Ok(render_success("Paused", &subject))
+    } else {
+        resume_tasks(context, scope, None).await?;
+        Ok(render_success("Resumed", &subject))
+    }
+}
+
+fn non_empty(text: &str) -> Option<String> {
+    Some(text.trim().to_owned()).filter(|text| !text.is_empty())
+}
+
+async fn act_on_failures(context: &Context, form: &ActionForm) -> Result<Markup, CliError> {
+    let latest = form.digest.as_ref().and_then(|time| time.parse().ok());
+    let latest = latest.ok_or_else(|| CliError::invalid("the form must include the time of the latest failure"))?;
+    let (kind, remedy) = match form.action.as_str() {
+        RETRY_ALL => (ActionKind::Retry, Remedy::Retry),
+        _ => (
+            ActionKind::Cancel,
+            Remedy::Cancel {
+                reason: form.text.trim(),
+            },
+        ),
+    };
+
+    let (changed, skipped) = resolve_failures(context, &form.title, latest, remedy).await?;
+    let mut summary = count(changed, "task");
+    if let Some(first) = skipped.first() {
+        summary = format!("{summary}. Skipped {}: {first}", count(skipped.len() as u64, "task"));
+    }
+    Ok(render_success(success_label(kind), &summary))
+}
+
+async fn act_on_row(context: &Context, row_kind: RowKind, id: &str, form: &ActionForm) -> Result<Markup, CliError> {
+    // Ignore the row's state. It may have changed since the page was shown, and the operation explains that best.
+    let action = available_actions(row_kind, None)
+        .into_iter()
+        .chain(RETRY_CHOICES.into_iter().filter(|_| row_kind == RowKind::Task))
+        .find(|action| action.kind.form_value() == form.action)
+        .ok_or_else(|| CliError::invalid(format!("unknown action `{}`", form.action)))?;
+
+    let digest = form.digest.as_deref();
+    if action.kind.is_vote() && digest.is_none_or(|digest| digest.len() < MIN_DIGEST_DIGITS) {
+        return Err(CliError::invalid(
+            "a vote must include the digest of the action that was shown",
+        ));
+    }
+
+    let request = Request {
+        action,
+        id: id.to_owned(),
+        digest: form.digest.clone(),
+        text: form.text.trim().to_owned(),
+    };
+    request.run(context).await?;
+    Ok(render_success(success_label(action.kind), &form.title))
+}

@@ -1,0 +1,347 @@
+//! Loads the content of each view.
+
+mod flow;
+mod overview;
+mod task_page;
+mod tasks;
+
+use agentcoord_history::story::Subject;
+use agentcoord_views::audit;
+use agentcoord_views::context::Context;
+use agentcoord_views::error::CliError;
+use agentcoord_views::events::Line;
+use agentcoord_views::locks::listing::LockList;
+use agentcoord_views::operations::tasks::lookup::find_task;
+use agentcoord_views::output::grid::{Row, RowKind};
+use agentcoord_views::output::inbox::Inbox;
+use agentcoord_views::output::page::Part;
+use agentcoord_views::output::{Answer, Grid};
+use agentcoord_views::panes::actions::{Access, Action, Input, approval_digest, available_actions};
+use agentcoord_views::panes::{MAX_SEARCHED_ROWS, Pane, read_details};
+use agentcoord_views::tasks::view::step::WholeStep;
+use jiff::tz::TimeZone;
+use maud::{Markup, html};
+use tokio::sync::watch;
+
+use crate::commits::load_commits;
+use crate::histories::Histories;
+use crate::html::decisions::{DEAD_LETTER, render_decisions, render_filters};
+use crate::html::forms::ActionForms;
+use crate::html::graph::render_graph;
+use crate::html::layout::Content;
+use crate::html::merge_queue::render_merge_queue;
+use crate::html::output::{self, DetailsPage};
+use crate::html::story::render_agent_story;
+use crate::html::timeline::render_timeline;
+use crate::html::{lists, locks, log, table};
+use crate::merge_queue::MergeQueue;
+use crate::monitor::Observed;
+use crate::runs::RunLoader;
+use crate::timeline::Chart;
+use crate::view::{View, ViewParams};
+
+const MAX_RESULTS_PER_LIST: usize = 10;
+const MAX_DECISIONS: u16 = 100;
+/// A search runs again with every change, so it can't read a long log to its start.
+const MAX_SEARCHED_DECISIONS: u64 = 3_000;
+
+/// Loads the content of views for one refresh.
+pub(crate) struct ContentLoader<'a> {
+    pub(crate) context: &'a Context,
+    pub(crate) access: Access,
+    /// What needs a person, which all views share.
+    pub(crate) inbox: &'a Result<Inbox, CliError>,
+    /// Recent events, newest first.
+    pub(crate) log: &'a [Line],
+    pub(crate) histories: &'a Histories,
+    pub(crate) observed: &'a watch::Receiver<Observed>,
+}
+
+impl ContentLoader<'_> {
+    pub(crate) async fn load(&self, view: &View, params: &ViewParams) -> Result<Content, CliError> {
+        if params.search.is_empty() {
+            return self.load_view(view, params).await;
+        }
+
+        // A list keeps its matching rows. Any other page makes way for the results.
+        let own = match view {
+            View::Details { .. } | View::Commits(_) | View::Run(_) | View::Step(_) | View::Flow => Content::default(),
+            _ => self.load_view(view, params).await?,
+        };
+        let elsewhere = self.search_elsewhere(view, params).await?;
+        let is_empty = own.body.0.is_empty() && elsewhere.0.is_empty();
+
+        Ok(Content {
+            heading: Some(format!("Results for “{}”", params.search)),
+            body: html! {
+                (own.body)
+                (elsewhere)
+                @if is_empty { p.faint { "nothing found" } }
+                @if *view != View::Log { (log::render_limit()) }
+            },
+        })
+    }
+
+    async fn load_view(&self, view: &View, params: &ViewParams) -> Result<Content, CliError> {
+        match view {
+            View::Overview => self.load_overview(params).await,
+            View::Pane(Pane::Inbox) => self.load_inbox(view, params, usize::MAX).await,
+            View::Pane(Pane::Locks) => self.load_locks(params).await.map(Content::without_heading),
+            View::Pane(Pane::Tasks) => self.load_task_list(params).await.map(Content::without_heading),
+            View::Pane(pane) => self.load_pane(*pane, params).await.map(Content::without_heading),
+            View::Flow => self.load_flow().await.map(Content::without_heading),
+            View::Step(id) => self.load_step(id, &params.step).await,
+            View::Timeline => self.load_timeline(params).await.map(Content::without_heading),
+            View::Graph => self.load_graph(params).await.map(Content::without_heading),
+            View::MergeQueue => self.load_merge_queue(params).await.map(Content::without_heading),
+            View::Decisions => {
+                let found = self.find_decisions(params, MAX_DECISIONS).await?;
+                Ok(Content::without_heading(
+                    html! { (render_filters(params)) (render_decisions(&found, params)) },
+                ))
+            }
+            View::Log => Ok(Content::without_heading(log::render_log(self.log, params))),
+            View::Commits(range) => load_commits(self.context, range),
+            View::Run(branch) => self.runs().load_run(branch).await,
+            View::Details {
+                row_kind: RowKind::Task,
+                id,
+            } => self.load_task_page(id).await,
+            View::Details { row_kind, id } => {
+                let mut content = self.load_details(*row_kind, id).await?;
+                if *row_kind == RowKind::Agent {
+                    content.body.0 += &self.load_agent_story(id).await?.0;
+                }
+                Ok(content)
+            }
+        }
+    }
+
+    fn runs(&self) -> RunLoader<'_> {
+        RunLoader {
+            context: self.context,
+            histories: self.histories,
+            access: self.access,
+        }
+    }
+
+    /// Lists the first matches in each list that the view doesn't show itself.
+    async fn search_elsewhere(&self, view: &View, params: &ViewParams) -> Result<Markup, CliError> {
+        let mut sections = Vec::new();
+
+        if ![View::Pane(Pane::Tasks), View::Graph].contains(view) {
+            sections.push(self.search_tasks(&params.search, MAX_RESULTS_PER_LIST).await?);
+        }
+        for pane in [Pane::Agents, Pane::Locks, Pane::Board] {
+            if *view == View::Pane(pane) {
+                continue;
+            }
+
+            let page = output::to_full_page(pane.read(self.context).await?.as_ref());
+            let Some(grid) = output::find_grid(&page) else { continue };
+            let rows: Vec<&Row> = grid.rows().iter().filter(|row| params.matches(&row.cells)).collect();
+            let (shown, hidden) = rows.split_at(rows.len().min(MAX_RESULTS_PER_LIST));
+
+            sections.push(html! {
+                @if !rows.is_empty() {
+                    h2 { (pane.title()) " " b { (rows.len()) } }
+                    (table::render_table(grid, shown))
+                    (render_more_link(&View::Pane(pane), params, hidden.len()))
+                }
+                @if grid.len() >= MAX_SEARCHED_ROWS {
+                    p.faint { "Only the first " (grid.len()) " " (pane.subcommand()) " were searched in full." }
+                }
+            });
+        }
+        if *view != View::Decisions {
+            let params = ViewParams {
+                search: params.search.clone(),
+                ..ViewParams::default()
+            };
+            let found = self.find_decisions(&params, MAX_RESULTS_PER_LIST as u16).await?;
+            if !found.items.is_empty() || found.cursor.is_some() {
+                sections.push(html! { h2 { "Decisions" } (render_decisions(&found, &params)) });
+            }
+        }
+
+        let events = self
+            .log
+            .iter()
+            .filter(|line| params.matches(std::slice::from_ref(&line.text)));
+        let events: Vec<&Line> = events.take(MAX_RESULTS_PER_LIST).collect();
+
+        Ok(html! {
+            @for section in sections { (section) }
+            @if !events.is_empty() && *view != View::Log {
+                h2 { a href=(View::Log.url_with(&params.collapsed())) { "Log" } }
+                (log::render_lines(&events))
+            }
+        })
+    }
+
+    async fn find_decisions(&self, params: &ViewParams, limit: u16) -> Result<audit::list::View, CliError> {
+        let search = audit::list::Search {
+            decision_type: Some(params.noun.clone()).filter(|kind| !kind.is_empty()),
+            text: Some(params.search.clone()),
+            // A bad deploy would bury everything that people have decided.
+            except_type: (params.noun.is_empty() && params.search.is_empty()).then_some(DEAD_LETTER),
+            cursor: params.before.parse().ok(),
+            limit,
+            max_searched: Some(MAX_SEARCHED_DECISIONS),
+            ..Default::default()
+        };
+        audit::list::search_log(self.context, search).await
+    }
+
+    async fn load_step(&self, id: &str, name: &str) -> Result<Content, CliError> {
+        let task = find_task(self.context, id).await?.task;
+        let step = WholeStep::read(&self.context.store().await?, &task, name).await?;
+        let page = output::to_full_page(&step);
+        let DetailsPage { title, body } = output::render_details(&page, None, id);
+
+        Ok(Content {
+            heading: Some(title.to_owned()),
+            body: html! { article.step { div { (body) } } },
+        })
+    }
+
+    async fn load_agent_story(&self, id: &str) -> Result<Markup, CliError> {
+        let context = self.context;
+        let agent = context.store().await?.agents().find(id).await?;
+        let name = agent.name;
+        let since = agent.started_at;
+        let subject = Subject::Agent { name, since };
+        self.histories.with_story(context, subject, render_agent_story).await
+    }
+
+    /// Returns the branch of the run whose review a thread asks for.
+    fn find_reviewed_branch(&self, row_kind: RowKind, id: &str) -> Option<&str> {
+        let mut needs = self.inbox.as_ref().ok()?.requests();
+        let need = needs.find(|need| row_kind == RowKind::Thread && need.id.starts_with(id))?;
+        need.branch.as_deref()
+    }
+
+    async fn load_pane(&self, pane: Pane, params: &ViewParams) -> Result<Markup, CliError> {
+        let list = pane.read(self.context).await?;
+
+        Ok(render_with_search(list.as_ref(), params, |grid, rows| match pane {
+            Pane::Agents => lists::render_agents(grid, rows, usize::MAX),
+            _ => table::render_table(grid, &rows),
+        }))
+    }
+
+    async fn load_locks(&self, params: &ViewParams) -> Result<Markup, CliError> {
+        let list = LockList::read(self.context, None, MAX_SEARCHED_ROWS).await?;
+
+        Ok(html! {
+            (locks::render_locks(&list.items, params))
+            @if !list.total.is(list.items.len()) { p.faint { (list.items.len()) " of " (list.total) } }
+        })
+    }
+
+    async fn load_timeline(&self, params: &ViewParams) -> Result<Markup, CliError> {
+        let store = self.context.store().await?;
+        let timeline = self.histories.timeline(&store, params.range).await?;
+
+        Ok(render_timeline(
+            &Chart::new(&timeline, params, TimeZone::system()),
+            params,
+        ))
+    }
+
+    async fn load_graph(&self, params: &ViewParams) -> Result<Markup, CliError> {
+        let store = self.context.store().await?;
+        Ok(render_graph(self.histories.graph(&store).await?, params))
+    }
+
+    async fn load_merge_queue(&self, params: &ViewParams) -> Result<Markup, CliError> {
+        let context = self.context;
+        let store = context.store().await?;
+        let timeline = self.histories.timeline(&store, params.range).await?;
+
+        let queue = MergeQueue::read(context, Some(&timeline), params).await?;
+        Ok(render_merge_queue(&queue, params))
+    }
+
+    /// Loads one row in full, with a form for each action on it.
+    async fn load_details(&self, row_kind: RowKind, id: &str) -> Result<Content, CliError> {
+        let details = read_details(self.context, row_kind, id).await?;
+        let page = output::to_full_page(details.as_ref());
+        let DetailsPage { title, body } = output::render_details(&page, Some(row_kind), id);
+
+        let review = self.find_reviewed_branch(row_kind, id);
+        let actions = match self.access {
+            // A reply would only dismiss it.
+            Access::ReadWrite if review.is_some() => Vec::new(),
+            Access::ReadWrite => available_actions(row_kind, page.state()),
+            Access::ReadOnly => Vec::new(),
+        };
+        let agent_names = self.list_agent_names(&actions).await?;
+
+        let digest = approval_digest(details.as_ref());
+        let forms = ActionForms {
+            row_kind,
+            id,
+            title,
+            digest: digest.as_deref(),
+            agent_names: &agent_names,
+        };
+
+        Ok(Content {
+            heading: Some(title.to_owned()),
+            body: html! {
+                article class=(row_kind.noun()) {
+                    div { (body) }
+                    @if let Some(branch) = review { p { a.link href=(View::Run(branch.to_owned()).url()) { "Review the run" } } }
+                    (forms.render(&actions))
+                }
+            },
+        })
+    }
+
+    /// Lists the agents to choose from, if one of these actions takes an agent.
+    async fn list_agent_names(&self, actions: &[Action]) -> Result<Vec<String>, CliError> {
+        if actions.iter().all(|action| action.input != Some(Input::AgentName)) {
+            return Ok(Vec::new());
+        }
+
+        let agents = Pane::Agents.read(self.context).await?;
+        let page = output::to_full_page(agents.as_ref());
+
+        let rows = output::find_grid(&page).map_or(&[][..], Grid::rows);
+        Ok(rows
+            .iter()
+            .filter_map(|row| Some(row.subject.as_ref()?.id.clone()))
+            .collect())
+    }
+}
+
+/// Renders a command's output, passing the table rows that match the search to `render_rows`.
+fn render_with_search(
+    list: &dyn Answer,
+    params: &ViewParams,
+    render_rows: impl Fn(&Grid, Vec<&Row>) -> Markup,
+) -> Markup {
+    let page = output::to_full_page(list);
+
+    html! {
+        @for part in page.parts() {
+            @if let Part::Table(grid, _) = part {
+                @let rows: Vec<&Row> = grid.rows().iter().filter(|row| params.matches(&row.cells)).collect();
+                @if rows.is_empty() && !params.search.is_empty() { p.faint { "nothing found" } }
+                (render_rows(grid, rows))
+            } @else {
+                (output::render_part(part))
+            }
+        }
+    }
+}
+
+/// Links to the view that has the rest of the rows, if any were left out.
+fn render_more_link(view: &View, params: &ViewParams, hidden_rows: usize) -> Markup {
+    html! {
+        @if hidden_rows > 0 {
+            p.more { a href=(view.url_with(&params.collapsed())) { (hidden_rows) " more" } }
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! Renders the forms for the actions on a row, and the messages that say how an action went.
+
+use agentcoord_util::escape::{escape_block, escape_line};
+use agentcoord_views::error::CliError;
+use agentcoord_views::output::grid::RowKind;
+use agentcoord_views::panes::Pane;
+use agentcoord_views::panes::actions::{Action, ActionKind, Input};
+use maud::{Markup, html};
+
+use super::prose::render_prose;
+use crate::view::{View, details_url};
+
+/// The action that the form for a new task submits.
+pub(crate) const ADD_TASK: &str = "add";
+
+/// The row that the forms act on.
+pub(crate) struct ActionForms<'a> {
+    pub(crate) row_kind: RowKind,
+    pub(crate) id: &'a str,
+    pub(crate) title: &'a str,
+    /// Only approvals have a digest.
+    pub(crate) digest: Option<&'a str>,
+    /// The choices for an action that takes an agent.
+    pub(crate) agent_names: &'a [String],
+}
+
+impl ActionForms<'_> {
+    /// Renders a form for each action. Those that need input are folded away behind their label.
+    pub(crate) fn render(&self, actions: &[Action]) -> Markup {
+        // A form that's already open invites a click, so only a harmless one may start that way.
+        let starts_open = matches!(actions, [only] if !is_destructive(only));
+
+        html! {
+            @if !actions.is_empty() {
+                div.actions {
+                    @for action in actions {
+                        @if action.input.is_some() {
+                            details open[starts_open] {
+                                summary { (button_label(action.kind)) "…" }
+                                (self.render_form(action))
+                            }
+                        } @else {
+                            (self.render_form(action))
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// Renders the form for one action, including the command that it runs.
+    fn render_form(&self, action: &Action) -> Markup {
+        let command = action.command(self.id, self.digest, "…");
+
+        html! {
+            form
+                action=(details_url(self.row_kind, self.id))
+                data-action=(action.kind.form_value())
+                data-title=(escape_line(self.title))
+                data-digest=[self.digest]
+            {
+                @if let Some(input) = action.input { (self.render_input(input)) }
+                button.danger[is_destructive(action)] { (button_label(action.kind)) }
+                @if action.input.is_some() { " " button type="reset" { "go back" } }
+                code { (escape_line(&command.to_string())) }
+            }
+        }
+    }
+
+    fn render_input(&self, input: Input) -> Markup {
+        match input {
+            Input::Reason => render_text_area("Reason (the agent will see it)"),
+            Input::Message => render_text_area("Your message"),
+            Input::StepName => {
+                html! { input name="text" required placeholder="Step" aria-label="Step" autocomplete="off"; }
+            }
+            Input::AgentName => html! {
+                select name="text" aria-label="Agent" {
+                    @for name in self.agent_names { option value=(name) { (escape_line(name)) } }
+                }
+            },
+        }
+    }
+}
+
+/// Renders the form that adds a task, folded away behind its label.
+pub(crate) fn render_add_task_form() -> Markup {
+    html! {
+        div.actions.add-task {
+            details {
+                summary { "add task…" }
+                form action=(View::Pane(Pane::Tasks).url()) data-action=(ADD_TASK) {
+                    input name="text" required placeholder="Title" aria-label="Title" autocomplete="off";
+                    textarea name="description" placeholder="Description (optional)" aria-label="Description" {}
+                    button { "add task" } " " button type="reset" { "go back" }
+                    code { "agentcoord tasks add …" }
+                }
+            }
+        }
+    }
+}
+
+/// Confirms what was done to the row with this title.
+pub(crate) fn render_success(label: &str, title: &str) -> Markup {
+    html! { p { strong { (label) ":" } " " (escape_line(title)) } }
+}
+
+pub(crate) fn render_failure(error: &CliError) -> Markup {
+    html! {
+        p.bad { strong { "Failed:" } " " (render_prose(&error.message)) }
+        @if !error.notes.is_empty() { pre { (escape_block(&error.notes.join("\n"))) } }
+        @for next in &error.next { p.faint { (escape_line(&next.purpose)) " " code.inline { (escape_line(&next.command)) } } }
+        @if error.is_about_secret { button #allow-secrets { "Send anyway" } }
+    }
+}
+
+fn render_text_area(label: &str) -> Markup {
+    html! { textarea name="text" required placeholder=(label) aria-label=(label) {} }
+}
+
+/// Whether an action stops someone's work. Those are the ones that ask for a reason.
+fn is_destructive(action: &Action) -> bool {
+    action.input == Some(Input::Reason)
+}
+
+fn button_label(kind: ActionKind) -> &'static str {
+    match kind {
+        // On its own, "Cancel" would read as the way to close the form.
+        ActionKind::Cancel => "cancel task",
+        ActionKind::Evict => "evict agent",
+        ActionKind::Revoke => "revoke lock",
+        _ => kind.label(),
+    }
+}
+
+pub(crate) fn success_label(kind: ActionKind) -> &'static str {
+    match kind {
+        ActionKind::Approve => "Approved",
+        ActionKind::Reject => "Rejected",
+        ActionKind::Message | ActionKind::Reply => "Sent",
+        ActionKind::Snooze => "Alerts snoozed",
+        ActionKind::Evict => "Evicted",
+        ActionKind::Revoke => "Revoked",
+        ActionKind::Retry | ActionKind::Resume | ActionKind::Restart | ActionKind::Redo => "Queued for retry",
+        ActionKind::Requeue => "Requeued",
+        ActionKind::Assign => "Reassigned",
+        ActionKind::Cancel => "Cancelled",
+    }
+}

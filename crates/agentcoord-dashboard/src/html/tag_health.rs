@@ -1,0 +1,68 @@
+//! Renders how each tag's recent runs have ended.
+
+use agentcoord_util::duration::format_short;
+use agentcoord_util::escape::escape_line;
+use agentcoord_views::output::ago;
+use agentcoord_views::output::grid::RowKind;
+use agentcoord_views::output::tags::{TagView, name_tag};
+use maud::{Markup, html};
+
+use crate::view::{ViewParams, details_url};
+
+pub(crate) fn render_unwell_tags(tags: &[&TagView]) -> Markup {
+    html! {
+        @if !tags.is_empty() {
+            ul.list.unwell {
+                @for tag in tags {
+                    li {
+                        span.kind { "unwell" } " "
+                        a.link href=(ViewParams::for_tag(&tag.tag).tasks_url("")) { (escape_line(name_tag(&tag.tag))) } ": "
+                        (escape_line(tag.concern.as_deref().unwrap_or_default()))
+                        @if tag.latest_reason.is_some() { div.reason { (render_reason(tag)) } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+pub(crate) fn render_recent_runs(tags: &[TagView]) -> Markup {
+    html! {
+        @if !tags.is_empty() {
+            h2 { "Recent runs" }
+            table.recent-runs {
+                thead {
+                    tr {
+                        @for name in ["tag", "last completed", "how they ended", "longest running", "latest reason"] {
+                            th scope="col" { (name) }
+                        }
+                    }
+                }
+                tbody { @for tag in tags { (render_row(tag)) } }
+            }
+        }
+    }
+}
+
+fn render_row(tag: &TagView) -> Markup {
+    html! {
+        tr {
+            td { (escape_line(name_tag(&tag.tag))) }
+            td data-label="last completed" { (tag.last_completed.map(ago).unwrap_or_default()) }
+            td.warn[tag.concern.is_some()] { (tag.describe_runs()) }
+            td data-label="running for" {
+                @if let Some((task, millis)) = tag.running_task.as_ref().zip(tag.running_for_ms).filter(|(_, millis)| *millis >= 1_000) {
+                    span { a.link href=(details_url(RowKind::Task, task)) { (format_short(millis)) } }
+                }
+            }
+            td.error { (render_reason(tag)) }
+        }
+    }
+}
+
+fn render_reason(tag: &TagView) -> Markup {
+    html! {
+        @if let Some(task) = &tag.latest_task { span { a.link href=(details_url(RowKind::Task, task)) { (task) } } " " }
+        (escape_line(tag.latest_reason.as_deref().unwrap_or_default()))
+    }
+}

@@ -1,0 +1,5 @@
+//! The audit log.
+
+pub mod list;
+pub mod log;
+pub mod view;

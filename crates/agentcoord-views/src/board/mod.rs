@@ -1,0 +1,7 @@
+//! The message board.
+
+pub mod list;
+pub mod mentions;
+pub mod reply;
+pub mod show;
+pub mod view;

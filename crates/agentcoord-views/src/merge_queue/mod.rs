@@ -1,0 +1,4 @@
+//! The merge queue.
+
+pub mod listing;
+pub mod view;

@@ -1,0 +1,4 @@
+//! Steps that deal with locks.
+
+pub mod committed;
+pub mod conflicts;

@@ -1,0 +1,6 @@
+//! Steps that find tasks and change them.
+
+pub mod id;
+pub mod lookup;
+pub mod search;
+pub mod titles;

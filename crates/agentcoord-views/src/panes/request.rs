@@ -1,0 +1,88 @@
+//! Carries out an action that a person has chosen.
+
+use std::time::Duration;
+
+use agentcoord::core::approval::Verdict;
+use agentcoord_caller::require_person;
+
+use super::actions::{Action, ActionKind};
+use super::command_line::CommandLine;
+use crate::agents::evict::evict_agent;
+use crate::agents::snooze::snooze_alerts;
+use crate::agents::tell::tell_agent;
+use crate::approvals::vote::{Voting, cast_votes};
+use crate::board::reply::{ReplyOptions, post_reply};
+use crate::context::Context;
+use crate::error::CliError;
+use crate::locks::revoke::revoke_lock;
+use crate::operations::tasks::lookup::{assign_task, find_task};
+use crate::operations::tasks::titles::add_titles;
+use crate::tasks::assign::reassign_task;
+use crate::tasks::cancel::cancel_task;
+use crate::tasks::retry::{RetryFrom, retry_one};
+
+const SNOOZE_TIME: Duration = Duration::from_secs(3600);
+
+/// An action on one row.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Request {
+    pub action: Action,
+    pub id: String,
+    /// Identifies the approval that the person saw, so that any other is refused.
+    pub digest: Option<String>,
+    /// What the person entered.
+    pub text: String,
+}
+
+impl Request {
+    /// Returns the command that does the same.
+    pub fn command(&self) -> CommandLine {
+        self.action.command(&self.id, self.digest.as_deref(), &self.text)
+    }
+
+    /// Carries out the action. If it fails because of a task, the error gets that task's title.
+    pub async fn run(&self, context: &Context) -> Result<(), CliError> {
+        match self.apply(context).await {
+            Ok(()) => Ok(()),
+            Err(error) => Err(add_titles(context, error).await),
+        }
+    }
+
+    async fn apply(&self, context: &Context) -> Result<(), CliError> {
+        let id = self.id.as_str();
+        let text = self.text.clone();
+        let retry = async |from| retry_one(context, id, from).await.map(drop);
+
+        match self.action.kind {
+            ActionKind::Approve => self.vote(context, Verdict::Approve, None).await,
+            ActionKind::Reject => self.vote(context, Verdict::Reject, Some(text)).await,
+            ActionKind::Message => tell_agent(context, id, text).await.map(drop),
+            ActionKind::Reply => post_reply(context, id, text, ReplyOptions::default()).await.map(drop),
+            ActionKind::Snooze => snooze_alerts(context, id, SNOOZE_TIME).await.map(drop),
+            ActionKind::Evict => evict_agent(context, id, text, true, None).await.map(drop),
+            ActionKind::Revoke => revoke_lock(context, id, text, None).await.map(drop),
+            ActionKind::Retry => retry(RetryFrom::Failure { resume: false }).await,
+            ActionKind::Resume => retry(RetryFrom::Failure { resume: true }).await,
+            ActionKind::Restart => retry(RetryFrom::Start).await,
+            ActionKind::Redo => retry(RetryFrom::Step(&self.text)).await,
+            ActionKind::Requeue => {
+                require_person(context.settings(), "tasks release")?;
+                assign_task(context, id, None).await.map(drop)
+            }
+            ActionKind::Assign => reassign_task(context, id, &text).await.map(drop),
+            ActionKind::Cancel => {
+                let task = find_task(context, id).await?.task;
+                cancel_task(context, &task, Some(text)).await.map(drop)
+            }
+        }
+    }
+
+    async fn vote(&self, context: &Context, verdict: Verdict, note: Option<String>) -> Result<(), CliError> {
+        let voting = Voting {
+            ids: vec![self.id.clone()],
+            digest: self.digest.clone(),
+            ..Voting::default()
+        };
+        cast_votes(context, verdict, voting, note).await.map(drop)
+    }
+}
