@@ -45,12 +45,13 @@ pub(crate) const HISTORIES: [&str; 4] = [
 ];
 
 /// The other tests that do more at full size, each as its module and the start of its name.
-const SIZED: [&str; 16] = [
+const SIZED: [&str; 17] = [
     "conformance::scripts_agree",
     "conformance::sqlite_matches",
     "differential::derived_rows",
     "groups::no_group_exceeds",
     "interruptions::killed_landings",
+    "many_steps::",
     "matrix::",
     "races::",
     "ranges::",

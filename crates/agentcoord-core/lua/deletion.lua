@@ -43,10 +43,10 @@ function deletion.delete_task(key, pass)
         return 'postponed'
     end
 
-    -- These go at the same time as the task, or a retry could continue from half of them.
-    for _, step_key in ipairs(workflow.list_steps(limits.SAVED_STEPS + 1, record.id)) do
-        workflow.delete_step(record.id, step_key)
+    if workflow.list_steps(1, record.id)[1] then
         pass.has_freed = true
+        -- With 0 as its place in the list, a long task is the first that `delete_leftovers` looks at.
+        workflow.forget_steps(key, record.id, 0, {})
     end
     workflow.delete_call_log(record.id)
     workflow.delete_messages(record.id)
@@ -72,6 +72,29 @@ function deletion.delete_task(key, pass)
     deletion.delete_blobs('task', record, {'payload', 'result'})
     delete('task', key)
     return 'deleted'
+end
+
+-- Deletes some of the steps of a long task that either release has deleted. Returns whether there may be more.
+function deletion.delete_leftovers()
+    for _, listed in ipairs(key_table.list_all(key_kinds.LongTask, limits.WORK_PER_STEP)) do
+        local key, id = string.match(listed, '([^/]*)/([^/]*)$')
+        local record = get('task', key)
+        if not record or record.id ~= id then
+            if is_full() then
+                return true
+            end
+
+            local steps = workflow.list_steps(limits.PRUNE_READS, id)
+            for _, step_key in ipairs(steps) do
+                workflow.delete_step(id, step_key)
+            end
+            if #steps == 0 then
+                delete('key', listed)
+            end
+            return true
+        end
+    end
+    return false
 end
 
 -- Returns whether a task may still run. That includes a failed or cancelled one, which can be retried.

@@ -204,15 +204,14 @@ do
         end
 
         local waits, last_seq = {}, 0
-        for _, step_key in ipairs(workflow.list_steps(limits.SAVED_STEPS + 1, record.id)) do
-            local step = workflow.get_step(step_key)
-            local kind, name = string.match(step_key, '^[^/]*/[^/]*/([^/]*)/(.*)$')
-            if kind ~= 'retry' then
+        for _, kind in ipairs({'step', 'approval', 'subtasks', 'sleep'}) do
+            for _, step_key in ipairs(workflow.list_steps(limits.STEPS_AT_ONCE, record.id, kind)) do
+                local step = workflow.get_step(step_key)
                 last_seq = math.max(last_seq, step.seq)
-            end
-            if kind == 'subtasks' then
-                step.name = name
-                waits[#waits + 1] = step
+                if kind == 'subtasks' then
+                    step.name = string.match(step_key, '^[^/]*/[^/]*/[^/]*/(.*)$')
+                    waits[#waits + 1] = step
+                end
             end
         end
 

@@ -25,11 +25,14 @@ function workflow.has_history(id)
     return get('key', key_kinds.CallLog.prefix .. id) ~= nil or workflow.list_steps(1, id)[1] ~= nil
 end
 
--- Returns the keys of a task's steps, apart from those whose names are in the set `keep`. `kind` is optional.
+-- Returns the keys of a task's steps, apart from those that are named in `keep`. `kind` is optional.
 function workflow.list_except(keep, id, kind)
-    local keys = {}
-    for _, key in ipairs(workflow.list_steps(limits.SAVED_STEPS + 1, id, kind)) do
-        if not keep[string.match(key, '^[^/]*/[^/]*/[^/]*/(.*)$')] then
+    local keys, is_kept = {}, {}
+    for _, name in ipairs(keep) do
+        is_kept[name] = true
+    end
+    for _, key in ipairs(workflow.list_steps(limits.STEPS_AT_ONCE + 1, id, kind)) do
+        if not is_kept[string.match(key, '^[^/]*/[^/]*/[^/]*/(.*)$')] then
             keys[#keys + 1] = key
         end
     end
@@ -91,6 +94,24 @@ function workflow.put_step(id, key, step)
     step.seq = next_seq()
     step.at = wall
     put('key', key, workflow.encode_step(step))
+end
+
+-- Gives a task its tail, and lists it as long, in the order of `seq`. See src/workflow/long.rs.
+function workflow.mark_long(key, id, seq, keep)
+    local tail = {targets = table.concat(keep, '\n'), ends = 0, total = 0, blob = ''}
+    workflow.put_step(id, workflow.step_key(id, 'tail', ''), tail)
+    local listed = key_kinds.LongTask.prefix .. pad(seq) .. '/' .. key .. '/' .. id
+    put('key', listed, {key = '', digest = '', expires = limits.NEVER})
+end
+
+-- Deletes a task's steps, apart from those that are named in `keep`, or leaves them all behind a tail.
+function workflow.forget_steps(key, id, seq, keep)
+    if #workflow.list_steps(limits.STEPS_AT_ONCE + 2, id) > limits.STEPS_AT_ONCE + 1 then
+        return workflow.mark_long(key, id, seq, keep)
+    end
+    for _, step_key in ipairs(workflow.list_except(keep, id)) do
+        workflow.delete_step(id, step_key)
+    end
 end
 
 -- Saves a step of a claimed task. Returns the reply, or nil and a refusal, in which case nothing has changed.
@@ -352,10 +373,7 @@ function workflow.start_over(typed_id, keep)
 
     key_table.delete_if_stored(workflow.wait_key(key))
     workflow.cancel_outstanding(key, record.id, 'restarted', keep)
-    -- These go all at once, however many there are, or an ordinary retry could continue from half of them.
-    for _, step_key in ipairs(workflow.list_except(keep, record.id)) do
-        workflow.delete_step(record.id, step_key)
-    end
+    workflow.forget_steps(key, record.id, record.seq, keep)
     workflow.delete_call_log(record.id)
     task.outdate_run(key)
 

@@ -28,6 +28,7 @@ use crate::{check, limits};
 /// - `pruning_by_count_takes_completed_tasks_first`.
 /// - `pruning_skips_the_failures_that_it_has_spared`, until they're old or there are too many.
 /// - `a_chain_of_cancelled_tasks_is_deleted_in_one_prune`.
+/// - `a_long_task_is_deleted_before_its_steps`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PruneHistory {
     /// Deletes records that finished at least this many milliseconds ago.

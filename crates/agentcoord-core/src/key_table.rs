@@ -69,7 +69,7 @@ key_kinds! {
     /// `history/TABLE/AGE/COUNT` says how far a prune has come. See `machine/history/pass.rs`.
     PrunePass = "history/",
     /// `saved/TASK_ID/KIND/NAME` is a saved step. See `workflow/record.rs`. A release can't replay a task that has an
-    /// unknown kind of step, so nothing else may go here.
+    /// unknown kind of step, so only add a kind to stop it from doing so.
     SavedStep = "saved/",
     /// `wait/TASK` is the wait that a task is parked in. See `machine/workflow/waits.rs`.
     Wait = "wait/",
@@ -92,6 +92,8 @@ key_kinds! {
     Roster = "roster/",
     /// `parked/TASK` lists a parked task. An earlier release leaves it behind when it cancels the task.
     Parked = "parked/",
+    /// `long/SEQ/TASK/TASK_ID` lists a task whose steps may outlive it. See `workflow/long.rs`.
+    LongTask = "long/",
 
     // Typed records. New kinds go here.
 

@@ -60,7 +60,9 @@ pub const DEPENDENCIES: usize = 256;
 
 /// Maximum saved steps per task, including its waits and sections. Failed tries don't count. A task gets a warning once
 /// it has used four fifths of them.
-pub const SAVED_STEPS: usize = 2_000;
+pub const SAVED_STEPS: usize = 25_000;
+/// Maximum approvals and `subtasks` calls among those. It's also the most steps that one transaction deletes.
+pub const STEPS_AT_ONCE: usize = 2_000;
 /// Maximum size of the result of a task or a step. The same limit applies to all of a task's saved failures together.
 pub const STEP_BYTES: usize = 8 << 20; // bytes
 /// Maximum size of the saved steps that a worker keeps in memory between runs. One task can use half of that.

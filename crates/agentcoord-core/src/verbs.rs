@@ -66,6 +66,7 @@ macro_rules! with_all_verbs {
             workflow/log: SaveCallLog,
             workflow/restart: RestartTask,
             workflow/redo: RedoStep,
+            workflow/discard: DiscardSteps,
             audit/append: AppendAudit (adds_content),
             audit/seal: SealAudit,
             limiter/admit: AdmitCalls,

@@ -2,6 +2,7 @@
 
 mod call_log;
 mod known_steps;
+mod long;
 mod messages;
 mod record;
 mod save_many;
@@ -9,6 +10,9 @@ mod save_many;
 pub use call_log::{CallLogRecord, FailureSite, RedoStep, SaveCallLog};
 #[doc(hidden)]
 pub use known_steps::KnownSteps;
+#[doc(hidden)]
+pub use long::DiscardSteps;
+pub(crate) use long::tail_key;
 pub(crate) use messages::{LetterRecord, MailboxRecord, letter_name};
 pub use messages::{SendToTask, Sent, TaskMessage};
 #[doc(hidden)]
@@ -128,7 +132,9 @@ impl Verb for SaveStep {
     fn validate(&self) -> Result<()> {
         check_name(&self.name)?;
         check::range("took", self.took, 0, limits::DURATION)?;
-        check::range("subtasks", self.total.into(), 0, limits::SUBTASKS as u64)?;
+        if self.kind == StoredKind::Subtasks {
+            check::range("subtasks", self.total.into(), 0, limits::SUBTASKS as u64)?;
+        }
         if let Some(timeout) = self.timeout.filter(|timeout| *timeout > limits::DURATION) {
             return Err(Error::invalid("duration", format!("{timeout} ms"), "at most ten years"));
         }
@@ -315,6 +321,7 @@ impl Verb for ParkTask {
 /// # Behavior
 /// - `restart_cancels_what_is_outstanding_and_forgets_the_steps`.
 /// - `an_ordinary_retry_keeps_the_steps`.
+/// - `a_long_task_forgets_its_steps_at_once_and_deletes_them_later`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestartTask {
     /// The task's ID, as the user typed it.

@@ -233,5 +233,6 @@ return run_transaction(function(request)
     for _, pass in ipairs({approvals, tasks}) do
         pruned.more = close_pass(pass, is_complete, tasks.has_freed) or pruned.more
     end
+    pruned.more = deletion.delete_leftovers() or pruned.more
     return pruned
 end)

@@ -3,13 +3,8 @@
 -- returns {key, status}
 
 return run_transaction(function(request)
-    local keep = {}
-    for _, name in ipairs(request.keep) do
-        keep[name] = true
-    end
-
     local earlier = key_table.get(key_kinds.CallLog, request.id)
-    local reply, id = workflow.start_over(request.id, keep)
+    local reply, id = workflow.start_over(request.id, request.keep)
     -- Without `ended_by`, the retry would reopen the last call that's left.
     local log = {blob = request.blob, ended_by = {request.name}, has_stream = earlier and earlier.has_stream or false}
     key_table.put(key_kinds.CallLog, id, log, limits.NEVER)

@@ -1,6 +1,6 @@
 //! Reads a task's saved steps, skipping whatever the reader already has.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use futures_util::future::try_join;
 
@@ -14,7 +14,7 @@ use crate::table::Keyed;
 use crate::task::TaskRecord;
 use crate::time::{Deadline, WallMs};
 use crate::workflow::{
-    CallLogRecord, KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, StoredKind, step_key, steps_of,
+    CallLogRecord, KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, StoredKind, step_key, steps_of, tail_key,
 };
 
 impl Store {
@@ -67,11 +67,13 @@ impl Store {
     async fn read_steps(&self, task: &Id, mut earlier: KnownSteps) -> Result<(Vec<SavedStep>, KnownSteps)> {
         let mut records = self.read_unsettled(task, &mut earlier).await?;
         records.extend(earlier.settled.drain().map(|(key, record)| Keyed { key, record }));
+        let forgotten = self.remove_forgotten(task, &mut records).await?;
         records.sort_by_key(|record| record.seq);
         let mut values = self.complete_values(task, &records, earlier.into_values()).await?;
 
         let latest = records.last().map(|record| record.seq);
         let mut known = KnownSteps::default();
+        known.forgotten = forgotten;
         let mut steps = Vec::with_capacity(records.len());
         let mut step_records = Vec::with_capacity(records.len());
         for Keyed { key, record } in records {
@@ -89,6 +91,26 @@ impl Store {
             known.remember(key, record, step);
         }
         Ok((steps, known))
+    }
+
+    /// Removes a long task's tail, and the steps that a retry has forgotten. Returns those that have to be deleted.
+    async fn remove_forgotten(&self, task: &Id, records: &mut Vec<Keyed<StepRecord>>) -> Result<Vec<String>> {
+        let tail_key = tail_key(task);
+        let Some(index) = records.iter().position(|record| record.key == tail_key) else {
+            return Ok(Vec::new());
+        };
+        let tail = records.swap_remove(index);
+        if self.call_log(task).await?.is_long {
+            return Ok(Vec::new());
+        }
+
+        // The record of the retry has an empty name.
+        let keep: HashSet<&str> = tail.record.targets.lines().chain([""]).collect();
+        let skip_parts = |key: &str, count: usize| key.splitn(count + 1, '/').last().unwrap_or_default().to_owned();
+        let forgotten = records.extract_if(.., |record| !keep.contains(skip_parts(&record.key, 3).as_str()));
+        // The tail goes last, or the steps that are left would count again.
+        let keys = forgotten.map(|record| record.key).chain([tail_key]);
+        Ok(keys.map(|key| skip_parts(&key, 2)).collect())
     }
 
     /// Reads every record that isn't settled. If the settled records are stale, it discards and rereads them too.

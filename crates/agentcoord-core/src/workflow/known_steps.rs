@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::{RETRY_KIND, SaveStep, SavedStep, StepRecord, StoredKind, step_key};
+use super::{RETRY_KIND, SaveStep, SavedStep, StepRecord, StoredKind, step_key, tail_key};
 use crate::ids::Id;
 use crate::limits;
 use crate::table::Keyed;
@@ -28,6 +28,8 @@ pub struct KnownSteps {
     /// By the name of their blob.
     values: HashMap<String, String>,
     value_bytes: usize,
+    /// The steps that a retry has left for the next run to delete, as `KIND/NAME` and in the order to do so.
+    pub forgotten: Vec<String>,
 }
 
 impl KnownSteps {
@@ -77,7 +79,9 @@ impl KnownSteps {
     /// Lists the keys to read again: those that may have changed, and the two that vouch for the rest.
     pub(crate) fn keys_to_check(&self, task: &Id) -> Vec<String> {
         let keys = self.unsettled.iter().chain(self.newest_settled().map(|(key, _)| key));
-        keys.cloned().chain([step_key(task, RETRY_KIND, "")]).collect()
+        keys.cloned()
+            .chain([tail_key(task), step_key(task, RETRY_KIND, "")])
+            .collect()
     }
 
     /// Returns whether the settled records still hold, given what was found under [`Self::keys_to_check`].

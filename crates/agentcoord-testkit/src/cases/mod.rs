@@ -31,6 +31,7 @@ pub mod lock_queue;
 pub mod lock_waits;
 pub mod locks;
 pub mod long_tasks;
+pub mod many_steps;
 pub mod names;
 pub mod outcomes;
 pub mod overlaps;

@@ -183,7 +183,7 @@ pub async fn restart_cancels_what_is_outstanding_and_forgets_the_steps(scene: Sc
     let eve = scene.human("eve").await;
     let run = ada.start_workflow().await;
     let blob = run.save("plan", "1").await;
-    for number in 3..crate::size::pick(limits::WORK_PER_STEP + 6, limits::SAVED_STEPS) {
+    for number in 3..crate::size::pick(limits::WORK_PER_STEP + 6, limits::STEPS_AT_ONCE) {
         run.save(&format!("step {number}"), "1").await;
     }
     let old = run.spawn("parts", numbered_tasks(9 * limits::WORK_PER_STEP)).await;

@@ -14,8 +14,8 @@ use agentcoord_core::task::{
     WaitCause, WakeTask,
 };
 use agentcoord_core::workflow::{
-    AskApproval, CallLogRecord, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SaveSteps, SendToTask,
-    SpawnSubtasks, StepKind, StoredKind, Wait,
+    AskApproval, CallLogRecord, DiscardSteps, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SaveSteps,
+    SendToTask, SpawnSubtasks, StepKind, StoredKind, Wait,
 };
 
 use super::flow::CLEANUP_TAG;
@@ -221,6 +221,12 @@ impl Generator {
         body.log.has_stream = body.log.revision > 1;
         body.log.reaction = body.log.warnings.get(1).cloned();
         body.log.refused_call = body.log.warnings.first().cloned();
+        body.log.is_long = body.log.refunded_attempts == 1;
+        if body.log.revision == 3 && body.log.refunded_attempts == 5 {
+            let steps = ["step/plan", "tail/"].map(str::to_owned).to_vec();
+            let (id, token) = (body.id, body.token);
+            return self.encode(handler.actor, DiscardSteps { id, token, steps });
+        }
         self.encode(handler.actor, body)
     }
 

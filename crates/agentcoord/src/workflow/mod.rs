@@ -39,8 +39,8 @@ mod wait;
 use std::sync::Arc;
 
 use agentcoord_core::ids::Id;
-use agentcoord_core::workflow::{CallLogRecord, KnownSteps, SaveCallLog, SaveStep};
-use agentcoord_core::{Result, Store, boxed};
+use agentcoord_core::workflow::{CallLogRecord, DiscardSteps, KnownSteps, SaveCallLog, SaveStep};
+use agentcoord_core::{Result, Store, boxed, limits};
 use agentcoord_system::polling::keep_polling;
 pub use approval::TaskApprovalBuilder;
 pub use error::{ApprovalOutcome, WorkflowError};
@@ -180,7 +180,7 @@ impl Task {
             let read = || async {
                 let store = client.store().await?;
                 let known = worker.map(|worker| worker.steps.lock().take(&id));
-                let (mut history, known) = if is_new {
+                let (mut history, mut known) = if is_new {
                     (
                         History::new(Vec::new(), CallLogRecord::default(), None)?,
                         KnownSteps::default(),
@@ -188,6 +188,11 @@ impl Task {
                 } else {
                     read_history(&store, &id, known.unwrap_or_default()).await?
                 };
+                // New steps may reuse their names.
+                for batch in std::mem::take(&mut known.forgotten).chunks(limits::PRUNE_READS) {
+                    let (id, steps) = (id.clone(), batch.to_vec());
+                    client.run(DiscardSteps { id, token, steps }).await?;
+                }
                 approval::read_verdicts(&store, &mut history).await?;
                 if let Some(saved) = history.saved_if_streamed() {
                     let stream = StreamWriter::resume(client.connection(), &key, token, saved).await?;

@@ -81,7 +81,7 @@ impl Task {
     ///
     /// The other errors end the run, so a worker drops the handler instead of returning them:
     /// - `Fatal` if this run has already used the name, if the saved result isn't a `T`, or if the task has more than
-    ///   2,000 steps.
+    ///   25,000 steps.
     /// - `Fatal` if the result isn't JSON or exceeds 8 MiB. The step still counts as done, so an ordinary retry fails
     ///   again, unless you've since made `T` an `Option`.
     /// - `Backend` if the claim has been lost. That's checked before `function` is called.

@@ -74,6 +74,7 @@ pub(super) fn prune(txn: &mut Transaction<'_>, request: PruneHistory) -> Transac
     for pass in [approvals, tasks] {
         pruned.more |= pass.close(txn, is_complete, has_freed)?;
     }
+    pruned.more |= tasks::delete_leftovers(txn)?;
     Ok(pruned)
 }
 
@@ -92,7 +93,7 @@ pub(super) fn erase(txn: &mut Transaction<'_>, request: EraseRecord) -> Transact
     } else if txn.get::<TaskRecord>(key)?.is_none_or(|task| task.status.is_final()) {
         let visit = tasks::visit(txn, key, &mut 0, &mut false)?;
         pruned.tasks = matches!(visit, Visit::Deleted).into();
-        pruned.more = matches!(visit, Visit::Postponed);
+        pruned.more = matches!(visit, Visit::Postponed) || tasks::delete_leftovers(txn)?;
     }
     Ok(pruned)
 }

@@ -3,10 +3,12 @@
 use super::cutoff::Cutoff;
 use super::pass::{Visit, may_be_replayed, may_run_again};
 use crate::history::PrunedImport;
+use crate::ids::Id;
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::{task, workflow};
-use crate::record::{DependencyRecord, FailedAttemptRecord, TaskRecord};
+use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
 use crate::table::{Entry, Range, index};
 use crate::task::TaskStatus;
 use crate::time::NEVER;
@@ -111,10 +113,10 @@ fn delete_task(
         return Ok(Visit::Postponed);
     }
 
-    // These go at the same time as the task, or a retry could continue from half of them.
-    for entry in txn.scan(&steps_of(&task.id), limits::SAVED_STEPS + 1)? {
-        workflow::delete_step(txn, &task.id, entry.key())?;
+    if !txn.scan(&steps_of(&task.id), 1)?.is_empty() {
         *has_freed = true;
+        // With 0 as its place in the list, a long task is the first that `delete_leftovers` looks at.
+        workflow::forget_steps(txn, key, &task.id, 0, &[])?;
     }
     workflow::delete_call_log(txn, &task.id)?;
     workflow::delete_messages(txn, &task.id)?;
@@ -137,4 +139,30 @@ fn delete_task(
     }
     txn.delete::<TaskRecord>(key)?;
     Ok(Visit::Deleted)
+}
+
+/// Deletes some of the steps of a long task that either release has deleted. Returns whether there may be more.
+pub(super) fn delete_leftovers(txn: &mut Transaction<'_>) -> TransactionResult<bool> {
+    for listed in txn.scan(&KeyKind::LongTask.all_entries(), limits::WORK_PER_STEP)? {
+        let [_, _, key, id] = listed.key().split('/').collect::<Vec<_>>()[..] else {
+            continue;
+        };
+        let id = id.parse::<Id>()?;
+        if txn.get::<TaskRecord>(key)?.is_some_and(|task| task.id == id) {
+            continue;
+        }
+        if txn.is_full() {
+            return Ok(true);
+        }
+
+        let steps = txn.scan(&steps_of(&id), limits::PRUNE_READS)?;
+        for entry in &steps {
+            workflow::delete_step(txn, &id, entry.key())?;
+        }
+        if steps.is_empty() {
+            txn.delete::<KeyRecord>(listed.key())?;
+        }
+        return Ok(true);
+    }
+    Ok(false)
 }

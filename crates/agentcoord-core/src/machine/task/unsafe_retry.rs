@@ -9,7 +9,7 @@ use crate::machine::formats;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::task::TaskStatus;
-use crate::workflow::{CallLogRecord, Origin, RETRY_KIND, StepRecord, StoredKind, steps_of, steps_of_kind};
+use crate::workflow::{CallLogRecord, Origin, StepRecord, StoredKind, steps_of_kind};
 
 /// A task whose saved steps may have been undone.
 pub(in crate::machine) struct Undone {
@@ -143,19 +143,17 @@ fn list_repeated_subtasks(
 
     let mut waits = Vec::new();
     let mut last_seq = 0;
-    for entry in txn.scan(&steps_of(&task.id), limits::SAVED_STEPS + 1)? {
-        let Some(stored) = txn.get::<KeyRecord>(entry.key())? else {
-            continue;
-        };
-        let step = StepRecord::decode(entry.key(), stored)?;
-        let mut parts = entry.key().splitn(4, '/').skip(2);
-        let (kind, name) = (parts.next(), parts.next().unwrap_or_default());
-
-        if kind != Some(RETRY_KIND) {
+    // A long task's last step may not be among these, so a wait that came before it may be checked too.
+    for kind in StoredKind::ALL {
+        for entry in txn.scan(&steps_of_kind(&task.id, kind), limits::STEPS_AT_ONCE)? {
+            let Some(stored) = txn.get::<KeyRecord>(entry.key())? else {
+                continue;
+            };
+            let step = StepRecord::decode(entry.key(), stored)?;
             last_seq = last_seq.max(step.seq);
-        }
-        if kind == Some(StoredKind::Subtasks.word()) {
-            waits.push((name.to_owned(), step));
+            if kind == StoredKind::Subtasks {
+                waits.push((entry.key().splitn(4, '/').last().unwrap_or_default().to_owned(), step));
+            }
         }
     }
     waits.retain(|(name, step)| log.stop().includes(name, !step.blob.is_empty(), step.seq == last_seq));

@@ -1,5 +1,6 @@
 //! Stores and deletes a task's call log.
 
+use super::steps::mark_long;
 use crate::error::Policy;
 use crate::ids::Id;
 use crate::key_table::KeyKind;
@@ -13,12 +14,16 @@ use crate::workflow::{CallLogRecord, SaveCallLog};
 pub(in crate::machine) fn log(txn: &mut Transaction<'_>, request: SaveCallLog) -> TransactionResult<TaskChanged> {
     let (key, task) = task::require_claim(txn, request.id.as_str(), request.token)?;
 
-    if let Some(earlier) = txn.get_typed::<CallLogRecord>(task.id.as_str())? {
+    let earlier = txn.get_typed::<CallLogRecord>(task.id.as_str())?;
+    if let Some(earlier) = &earlier {
         // A write that the handler has cancelled may arrive after the next one.
         if earlier.revision >= request.log.revision || earlier.blob == request.log.blob {
             return Err(Policy::KeyReused.refuse_value(&KeyKind::CallLog.key(&key)).into());
         }
         txn.delete_blob("task", &task.id, &earlier.blob);
+    }
+    if request.log.is_long && !earlier.is_some_and(|earlier| earlier.is_long) {
+        mark_long(txn, &key, &task.id, task.seq, &[])?;
     }
     txn.put_typed(task.id.as_str(), &request.log, NEVER)?;
     Ok(TaskChanged {

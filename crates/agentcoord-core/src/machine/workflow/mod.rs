@@ -12,7 +12,7 @@ mod waits;
 
 pub(super) use call_log::{delete_call_log, log};
 pub(super) use messages::{delete_messages, send};
-pub(super) use steps::{delete_step, save, save_many};
+pub(super) use steps::{delete_step, discard, forget_steps, save, save_many};
 pub(super) use waits::{find_deadline, park, recheck};
 
 use crate::approval::ApprovalRef;
@@ -141,10 +141,7 @@ fn start_over(txn: &mut Transaction<'_>, typed_id: &str, keep: &[String]) -> Tra
 
     waits::forget_wait(txn, &key)?;
     cancellation::cancel_outstanding(txn, &key, &task.id, "restarted", keep)?;
-    // These go all at once, however many there are, or an ordinary retry could continue from half of them.
-    for entry in steps::list_except(txn, &steps_of(&task.id), keep)? {
-        delete_step(txn, &task.id, entry.key())?;
-    }
+    forget_steps(txn, &key, &task.id, task.seq, keep)?;
     delete_call_log(txn, &task.id)?;
     task::outdate_run(txn, &key)?;
 

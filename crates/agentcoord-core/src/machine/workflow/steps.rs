@@ -1,15 +1,20 @@
 //! Stores and deletes saved steps.
 
+use std::collections::HashSet;
+
 use crate::error::{Policy, Refusal};
 use crate::ids::Id;
+use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::task;
 use crate::machine::transaction::{Transaction, TransactionError, TransactionResult};
 use crate::record::KeyRecord;
-use crate::table::{Entry, Range};
-use crate::task::TaskStatus;
+use crate::table::{Entry, Range, pad};
+use crate::task::{TaskChanged, TaskStatus};
 use crate::time::NEVER;
-use crate::workflow::{SaveStep, SaveSteps, StepRecord, StepSaved, StoredKind, step_key};
+use crate::workflow::{
+    DiscardSteps, SaveStep, SaveSteps, StepRecord, StepSaved, StoredKind, step_key, steps_of, tail_key,
+};
 
 pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> TransactionResult<StepSaved> {
     let (key, mut task) = if request.is_late {
@@ -84,12 +89,58 @@ pub(super) fn get_step(txn: &mut Transaction<'_>, key: &str) -> TransactionResul
 
 /// Lists the steps in a range, apart from those that are named in `keep`.
 pub(super) fn list_except(txn: &mut Transaction<'_>, range: &Range, keep: &[String]) -> TransactionResult<Vec<Entry>> {
-    let mut entries = txn.scan(range, limits::SAVED_STEPS + 1)?;
-    entries.retain(|entry| {
-        let name = entry.key().splitn(4, '/').last().unwrap_or_default();
-        !keep.iter().any(|kept| kept == name)
-    });
+    let keep: HashSet<&str> = keep.iter().map(String::as_str).collect();
+    let mut entries = txn.scan(range, limits::STEPS_AT_ONCE + 1)?;
+    entries.retain(|entry| !keep.contains(entry.key().splitn(4, '/').last().unwrap_or_default()));
     Ok(entries)
+}
+
+/// Deletes a task's steps, apart from those that are named in `keep`. If there are too many, it leaves them all behind a
+/// tail instead, so that a retry can't continue from half of them. The caller then deletes the call log.
+pub(in crate::machine) fn forget_steps(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    id: &Id,
+    seq: u64,
+    keep: &[String],
+) -> TransactionResult<()> {
+    // The record of a retry comes on top of the steps.
+    if txn.scan(&steps_of(id), limits::STEPS_AT_ONCE + 2)?.len() > limits::STEPS_AT_ONCE + 1 {
+        return mark_long(txn, key, id, seq, keep);
+    }
+    for entry in list_except(txn, &steps_of(id), keep)? {
+        delete_step(txn, id, entry.key())?;
+    }
+    Ok(())
+}
+
+/// Gives a task its tail, and lists it as long, in the order of `seq`. `workflow/long.rs` says why.
+pub(super) fn mark_long(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    id: &Id,
+    seq: u64,
+    keep: &[String],
+) -> TransactionResult<()> {
+    let tail = StepRecord {
+        targets: keep.join("\n"),
+        ..StepRecord::default()
+    };
+    put_step(txn, id, &tail_key(id), tail)?;
+    let listed = KeyKind::LongTask.key(format_args!("{}/{key}/{id}", pad(seq)));
+    txn.put_key_record(Some(listed), String::new(), String::new(), NEVER - txn.now)
+}
+
+pub(in crate::machine) fn discard(txn: &mut Transaction<'_>, request: DiscardSteps) -> TransactionResult<TaskChanged> {
+    let (key, task) = task::require_claim(txn, request.id.as_str(), request.token)?;
+    for step in &request.steps {
+        let step_key = KeyKind::SavedStep.key(format_args!("{}/{step}", task.id));
+        delete_step(txn, &task.id, &step_key)?;
+    }
+    Ok(TaskChanged {
+        key,
+        status: task.status,
+    })
 }
 
 /// Stores a record as the task's latest step, in place of any with the same key.

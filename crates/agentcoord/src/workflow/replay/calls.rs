@@ -10,9 +10,6 @@ use super::log::{Fault, Role};
 use super::open_calls::{Caller, Delivery, Method, OpenCall, Opened, Poller};
 use super::{Replay, Stage, WorkflowError};
 
-/// A task gets a warning once it has this many steps and waits.
-const MANY_STEPS: usize = limits::SAVED_STEPS * 4 / 5;
-
 impl Replay {
     /// Opens a call, unless that's a mistake or the run is over.
     pub(in crate::workflow) fn open(
@@ -33,7 +30,7 @@ impl Replay {
         let sections = self.join_section(name, &mut caller);
         let has_neighbors = self.open.calls.len() > sections.len() + usize::from(caller.enclosing.is_some());
         let mut is_concurrent = caller.poller == Poller::Spawned && caller.enclosing.is_none();
-        for (other_name, other) in &mut self.open.calls {
+        for (other_name, other) in self.open.calls.iter_mut().rev() {
             if other.caller.enclosing == caller.enclosing && !sections.contains(other_name) {
                 let is_being_saved = other.has_started && (other.has_result || other.method.is_wait());
                 if is_being_saved && !other.is_concurrent {
@@ -41,6 +38,10 @@ impl Replay {
                 }
                 other.is_concurrent = true;
                 is_concurrent = true;
+                // It did the same to the earlier calls when it was opened.
+                if other.caller.section == caller.section {
+                    break;
+                }
             }
         }
 
@@ -52,6 +53,7 @@ impl Replay {
 
         self.names.taken.insert(name.to_owned());
         if let Some(fingerprint) = caller.fingerprint.take() {
+            *self.course.digest_counts.entry(fingerprint.digest.clone()).or_default() += 1;
             self.course.fingerprints.insert(name.to_owned(), fingerprint);
         }
 
@@ -74,7 +76,9 @@ impl Replay {
             handled_failures: Vec::new(),
         };
         self.open.calls.insert(name.to_owned(), call);
-        self.record_blocked_wait(name);
+        if method.is_wait() {
+            self.record_blocked_wait(name);
+        }
         Ok(Opened {
             id,
             after_cancelled: self.open.last_cancelled.take(),
@@ -190,6 +194,7 @@ impl Replay {
 
         self.advance(Stage::Acting);
         self.keep_gates_closed();
+        self.drop_reached_lookalikes(name);
         self.waits.blocked.remove(name);
 
         let call = self.open.get_mut(name);
@@ -210,22 +215,39 @@ impl Replay {
         Ok(())
     }
 
-    /// Counts a call towards the task's limit.
+    /// Counts a call towards the task's limits.
     fn count_call(&mut self, name: &str) -> Result<(), WorkflowError> {
+        let method = self.open.get(name).method;
         if !self.history.earlier.contains_key(name) {
-            self.names.new.insert(name.to_owned());
+            self.names.new.insert(name.to_owned(), method);
+        }
+        let count = self.history.earlier.len() + self.names.new.len();
+        self.check_limit(name, count, limits::SAVED_STEPS, "steps and waits")?;
+        if count > limits::STEPS_AT_ONCE {
+            self.history.record_long();
         }
 
-        let limit = limits::SAVED_STEPS;
-        let count = self.history.earlier.len() + self.names.new.len();
+        // A cancellation reads all of these in one transaction.
+        let methods = [Method::Approval, Method::Subtasks];
+        if !methods.contains(&method) {
+            return Ok(());
+        }
+        let earlier = self.history.earlier.values();
+        let earlier = earlier.filter(|step| methods.iter().any(|method| method.saves(step.kind)));
+        let count = earlier.count() + self.names.new.values().filter(|new| methods.contains(*new)).count();
+        self.check_limit(name, count, limits::STEPS_AT_ONCE, "approvals and `subtasks` calls")
+    }
+
+    fn check_limit(&mut self, name: &str, count: usize, limit: usize, calls: &str) -> Result<(), WorkflowError> {
         if count > limit {
-            let reason = format!("a task can have at most {limit} steps and waits; move some of them into subtasks");
+            let reason = format!("a task can have at most {limit} {calls}; move some of them into subtasks");
             return Err(self.fail_task(name, reason));
         }
-        if count >= MANY_STEPS {
+        let many = limit * 4 / 5;
+        if count >= many {
             self.warn(&format!(
-                "the task has made {MANY_STEPS} steps and waits, and will fail after {limit}; continue in a new task, \
-                 or move some of them into subtasks"
+                "the task has made {many} {calls}, and will fail after {limit}; continue in a new task, or move some \
+                 of them into subtasks"
             ));
         }
         Ok(())

@@ -100,6 +100,17 @@ impl Replay {
         saved.map_or(&[], Vec::as_slice)
     }
 
+    /// Stops comparing calls with a new step's lookalikes once they've all been replayed unchanged. A loop that polls
+    /// can have thousands.
+    pub(super) fn drop_reached_lookalikes(&mut self, name: &str) {
+        let is_replayed = |saved: &String| self.has_reached(saved) && !self.has_changed(saved);
+        if self.list_lookalikes(name).iter().all(is_replayed)
+            && let Some(fingerprint) = self.course.fingerprints.get(name)
+        {
+            self.history.by_digest.remove(&fingerprint.digest);
+        }
+    }
+
     fn saved_fingerprint(&self, name: &str) -> Option<Fingerprint> {
         Fingerprint::read(self.history.earlier.get(name)?)
     }
@@ -201,10 +212,12 @@ impl Replay {
 
         // A healthy replay may make another call that looks the same without reaching this one first: if this one is
         // inside a step that has been saved, or if the other one was running beside it.
-        let has_twin = self.open.calls.iter().any(|(other, call)| {
-            let twin = self.course.fingerprints.get(other);
-            other != name && !call.has_result && twin.is_some_and(|twin| twin.digest == fingerprint.digest)
-        });
+        let is_repeated = self.course.digest_counts[&fingerprint.digest] > 1;
+        let has_twin = is_repeated
+            && self.open.calls.iter().any(|(other, call)| {
+                let twin = self.course.fingerprints.get(other);
+                other != name && !call.has_result && twin.is_some_and(|twin| twin.digest == fingerprint.digest)
+            });
         if has_twin || self.open.get(name).scope().is_some() {
             fingerprint.is_complete = false;
         }

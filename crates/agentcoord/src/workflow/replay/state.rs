@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use super::fingerprint::Fingerprint;
+use super::open_calls::Method;
 
 /// The facts that are fixed for the whole run.
 #[derive(Default)]
@@ -36,7 +37,7 @@ pub(super) struct Names {
     /// Those that can't be used again. A step gives its name back if it fails.
     pub(super) taken: HashSet<String>,
     /// The taken names that earlier runs hadn't saved.
-    pub(super) new: HashSet<String>,
+    pub(super) new: HashMap<String, Method>,
     pub(super) ended: HashSet<String>,
 }
 
@@ -59,6 +60,8 @@ pub(super) struct Waits {
 pub(super) struct Course {
     /// By the name of their call.
     pub(super) fingerprints: HashMap<String, Fingerprint>,
+    /// How many calls have had each digest.
+    pub(super) digest_counts: HashMap<String, u32>,
     /// The saved calls whose arguments have changed, and now match another saved call's.
     pub(super) moved: Vec<String>,
 }

@@ -152,7 +152,7 @@ async fn repeated_failures_take_no_room() {
 
     for is_down in [true, false] {
         let task = claim(&agent).await;
-        for _ in 0..=limits::SAVED_STEPS {
+        for _ in 0..=limits::STEPS_AT_ONCE {
             let tried = fail_if(&task, "poll", is_down).await;
             assert!(matches!(tried, Err(WorkflowError::Failed { .. })));
         }

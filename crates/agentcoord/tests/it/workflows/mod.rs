@@ -7,6 +7,7 @@ mod endings;
 mod failures;
 mod first_runs;
 mod handover;
+mod many_steps;
 mod messages;
 mod oracle;
 mod races;

@@ -158,32 +158,6 @@ async fn call_whose_result_is_lost_is_only_repeated_on_request(env: &TestEnv) {
     );
 }
 
-#[tokio::test]
-async fn a_task_has_a_limited_number_of_steps() {
-    let env = TestEnv::sqlite();
-    let agent = env.session("worker").await.unwrap();
-    let id = agent.create_task("job").await.unwrap().key;
-
-    let task = run_once(&agent, &id, async |task| {
-        for number in 0..=limits::SAVED_STEPS {
-            task.step(format!("turn-{number}"), ask_model).await?;
-        }
-        Ok(())
-    })
-    .await;
-
-    assert!(
-        task.error
-            .as_ref()
-            .unwrap()
-            .starts_with("step `turn-2000`: a task can have at most")
-    );
-    assert_eq!(step_names(&agent, &task).await.len(), limits::SAVED_STEPS);
-
-    let log = agent.store().await.unwrap().call_log(&task.id).await.unwrap();
-    assert!(matches!(&log.warnings_and_advice()[..], [warning] if warning.contains("has made 1600 steps")));
-}
-
 /// Skips whatever goes wrong, until it's told to stop. A loop that never yields is caught by its neighbor not running.
 async fn skip_errors(task: Arc<Task>) -> Result<(), Failure> {
     let neighbor_runs = AtomicU64::new(0);

@@ -42,9 +42,8 @@ impl History {
         place = place.min(start.unwrap_or(place));
         self.saved.truncate(place);
 
-        let Self {
-            saved, log, earlier, ..
-        } = &mut self;
+        let saved: HashSet<String> = self.saved.iter().cloned().collect();
+        let Self { log, earlier, .. } = &mut self;
         log.starts.retain(|_, start| *start < place);
         log.entries.retain(|entry| match entry {
             Entry::Failed(tried) => {

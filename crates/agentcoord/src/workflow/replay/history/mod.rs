@@ -36,6 +36,8 @@ pub(in crate::workflow) struct History {
     pub(super) earlier: HashMap<String, Arc<SavedStep>>,
     /// The steps that have succeeded and the waits that have begun, in order.
     pub(super) saved: Vec<String>,
+    /// Those among them that aren't in `earlier`.
+    newly_saved: HashSet<String>,
     /// The first of those that's a step or a list of subtasks.
     first_work: Option<String>,
     /// The names of the saved Python steps, by the digest of their function and arguments.
@@ -227,7 +229,7 @@ impl History {
     }
 
     pub(super) fn is_saved(&self, name: &str) -> bool {
-        self.saved.iter().any(|saved| saved == name)
+        self.earlier.contains_key(name) || self.newly_saved.contains(name)
     }
 
     /// Returns the saved calls in order, if the task has a stream.
@@ -238,6 +240,11 @@ impl History {
     pub(in crate::workflow) fn record_stream(&mut self) {
         self.changes += u64::from(!self.record.has_stream);
         self.record.has_stream = true;
+    }
+
+    pub(super) fn record_long(&mut self) {
+        self.changes += u64::from(!self.record.is_long);
+        self.record.is_long = true;
     }
 
     /// Returns the first call that was saved after the handler had learned how a wait went.
@@ -259,6 +266,7 @@ impl History {
         }
         if !self.is_saved(name) {
             self.saved.push(name.to_owned());
+            self.newly_saved.insert(name.to_owned());
             self.order.remove_scope(name);
             self.update_refund();
         }

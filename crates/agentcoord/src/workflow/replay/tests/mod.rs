@@ -1,6 +1,7 @@
 //! The tables and lists of `docs/reference/semantics/workflows.md`, row by row.
 #![allow(clippy::unwrap_used)]
 
+mod limits;
 mod script;
 
 use self::script::Player;
