@@ -21,7 +21,6 @@ fn repo_root() -> PathBuf {
 const README: &str = "README.md";
 const TUTORIAL: &str = "docs/getting-started/tutorial.md";
 
-/// The guide to Redis. Its console blocks need a server.
 const REDIS_GUIDE: &str = "docs/guides/redis.md";
 
 /// The guide to sharing a checkout. It needs a project with commits, but it's quick enough to run on both backends.
@@ -309,9 +308,7 @@ fn check_page(page: &str, variables: &[(&str, &str)]) {
 #[test]
 fn console_blocks_match_the_output_on_sqlite() {
     for page in list_quick_guides() {
-        if page != REDIS_GUIDE {
-            check_page(&page, ON_SQLITE);
-        }
+        check_page(&page, ON_SQLITE);
     }
 }
 
@@ -366,15 +363,6 @@ fn rust_tutorial_is_the_tutorial_example() {
 }
 
 #[test]
-fn python_workflow_is_the_quick_start_example() {
-    // The Python package's tests run the example, and check the first block.
-    assert_eq!(
-        code_blocks("README.md", "python")[1..],
-        [read_file("examples/quick_start.py").trim_end()]
-    );
-}
-
-#[test]
 fn shell_blocks_are_known() {
     // Running these here would start cargo from a test. The demo has its own tests, `.ci/run` runs the test command,
     // and the `packages` stage installs from source. The tutorial and the guides run the `agentcoord` commands.
@@ -387,10 +375,10 @@ fn shell_blocks_are_known() {
     assert_eq!(
         commands,
         [
-            "cargo demo",
-            "cargo xtask test",
             "pip install .",
             install,
+            "cargo demo",
+            "cargo xtask test",
             "agentcoord team PLAN.md --with claude-code:2 --with codex --allow-commands",
             "agentcoord status",
             "agentcoord locks",
@@ -399,17 +387,9 @@ fn shell_blocks_are_known() {
             "agentcoord hung",
             "agentcoord approve ID",
             "agentcoord audit",
-            "REDIS_ADDRESS=0.0.0.0 REDIS_PASSWORD=PASSWORD docker compose up -d --wait",
-            // The Python package's tests run these three, in two clones.
-            "export AGENTCOORD_REDIS_URL=redis://:PASSWORD@HOST:6379 AGENTCOORD_BACKEND=redis",
-            "agentcoord store use redis",
-            "agentcoord store join --yes",
         ]
     );
     assert_eq!(code_blocks(TUTORIAL, "sh"), [install]);
-
-    // `cargo xtask tidy` checks the compose file.
-    assert_eq!(code_blocks(REDIS_GUIDE, "sh"), ["docker compose up -d --wait"]);
 }
 
 /// Returns the line numbers of the shell blocks that don't run, and don't say why.

@@ -115,8 +115,8 @@ const ROWS: &[Row] = &[
     ("A timeout fires while", "+a +b -b -a c | +b a -a~ error | +b a -a~ error | +b a -a~ error | from:c | a", "a?"),
     ("The handler isn't polling", "+a +b =a | +a b skip:b -b -a c | +a +b -a -b -a", "a? b a"),
     ("A timeout has cancelled", "+a +b -a~ -b c | +a +b -b -a~", "b a~"),
-    ("An earlier release saved", "older +a +b -b -a | upgrade +a +b -a -b -a", "a? b a"),
-    ("An earlier release saved", "older +a +b -b -a! no:w | upgrade +a +b -a -b no:w -a", "a? b w? a!"),
+    ("Calls were open side by side", "older +a +b -b -a | upgrade +a +b -a -b -a", "a? b a"),
+    ("Calls were open side by side", "older +a +b -b -a! no:w | upgrade +a +b -a -b no:w -a", "a? b w? a!"),
 
     ("A replay skips an approval", "+yes:w | a", "fatal(step `a` would run without reaching the approval `w`…--from-step w…)"),
     ("A replay skips an approval", "no:w | subtasks:v", "fatal(step `v` would run without reaching…)"),
