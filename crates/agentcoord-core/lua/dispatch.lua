@@ -29,10 +29,12 @@ function task.store_claim(key, record, request)
     if record.has_default_attempts then
         record.max_attempts = request.default_attempts or limits.MAX_ATTEMPTS
     end
+    local has_never_run = record.has_never_run
+    record.has_never_run = nil
     put('task', key, record)
     claimed_tasks[#claimed_tasks + 1] = key
-    if not workflow.has_history(record.id) then
-        table.insert(workflow.new_claims, record.token)
+    if has_never_run or not workflow.has_history(record.id) then
+        workflow.new_claims[#workflow.new_claims + 1] = record.token
     end
     return {key = key, attempt = record.attempt, token = record.token or 0}
 end

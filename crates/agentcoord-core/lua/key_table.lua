@@ -103,12 +103,20 @@ do
         return members
     end
 
+    -- Returns a kind's members with their defaults, which are shared between calls.
+    local function get_defaults(kind)
+        kind.decoded_defaults = kind.decoded_defaults or cjson.decode(kind.defaults)
+        return kind.decoded_defaults
+    end
+
     -- Returns a typed record with these members, and the defaults for the rest.
     local function with_defaults(kind, members)
         local record = {}
-        for member, default in pairs(cjson.decode(kind.defaults)) do
+        for member, default in pairs(get_defaults(kind)) do
             if members[member] ~= nil then
                 record[member] = members[member]
+            elseif type(default) == 'table' then
+                record[member] = {unpack(default)}
             elseif default ~= cjson.null then
                 record[member] = default
             end
@@ -125,7 +133,7 @@ do
     -- Stores a typed record until `expires`. Any members that it leaves out get their defaults.
     function key_table.put(kind, name, record, expires)
         local key = kind.prefix .. name
-        local defaults = cjson.decode(kind.defaults)
+        local defaults = get_defaults(kind)
         for member, value in pairs(record) do
             if defaults[member] ~= cjson.null and type(value) ~= type(defaults[member]) then
                 fail('the record has no ' .. type(value) .. ' called ' .. member, key)

@@ -219,19 +219,15 @@ end
 
 -- Unpacks a record from an array of its fields. Another version may have stored more or fewer fields.
 local function unpack_record(kind, bytes, name)
-    local marker, high, low = string.byte(bytes, 1, 3)
-    local count
+    local marker = string.byte(bytes)
     local from = 1
-    if marker == 220 and low then
-        count, from = high * 256 + low, 3
-    elseif marker and marker >= 144 and marker < 160 then
-        count = marker - 144
-    else
+    if marker == 220 and #bytes >= 3 then
+        from = 3
+    elseif not marker or marker < 144 or marker >= 160 then
         fail_corrupt(name)
     end
 
-    local readers = shapes[kind].read
-    local ok, record = pcall(read_fields, readers[count] or readers.any, bytes, from)
+    local ok, record = pcall(read_fields, shapes[kind].read, bytes, from)
     if not ok then
         fail_corrupt(name)
     end
@@ -412,19 +408,6 @@ local function take(kind, key)
     return record
 end
 
--- Like take() for a claimed task, but it needn't be put back, so only fields that nothing is derived from may change.
--- The task is kept unpacked for its next call.
-local function amend_task(key)
-    local slot = load_record('task', key)
-    unpacked.forget(slot)
-    slot.is_kept = true
-    if not slot.is_dirty then
-        slot.is_dirty = true
-        dirty[#dirty + 1] = slot
-    end
-    return slot.record
-end
-
 -- Returns whether this transaction has put or deleted so many records that it should leave remaining work to later
 -- ones.
 local function is_full()
@@ -437,16 +420,18 @@ local function delete_blob(noun, id, field)
 end
 
 local function normalize_id(prefix)
-    -- Most IDs are already normal, and checking is much faster than replacing.
-    if prefix:find('^[0-9a-f]*$') then
-        return prefix
-    end
     return string.lower((string.gsub(prefix, '[-# ]', '')))
 end
 
 -- Returns the key and a read-only record for an ID prefix, which must be at least as long as a short ID. A key has to
 -- find its own record, even if another record's ID also starts with it.
 local function find(kind, prefix)
+    -- Workers send keys, which are already normal.
+    local found = #prefix == limits.SHORT_ID and get(kind, prefix)
+    if found then
+        return prefix, found
+    end
+
     prefix = normalize_id(prefix)
     local exact = #prefix >= limits.SHORT_ID and #prefix <= 2 * limits.SHORT_ID and get(kind, prefix)
     if exact then

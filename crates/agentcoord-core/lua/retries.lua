@@ -82,6 +82,8 @@ function task.requeue(key, record, resume)
     record.error = nil
     task.set_note(record, nil)
     record.percent = nil
+    -- A retry may be noted in its call log.
+    record.has_never_run = nil
 
     local status = task.enqueue(key, record)
     task.update_dependents(key)

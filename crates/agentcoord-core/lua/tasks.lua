@@ -58,6 +58,7 @@ function task.insert(new, created_by, options, holder)
     record.created_by = created_by
     record.created_at = wall
     record.reason = task.PLAIN
+    record.has_never_run = true
     record.definition = options and options.definition
     record.has_description = new.has_description or nil
     record.has_payload = new.has_payload or nil

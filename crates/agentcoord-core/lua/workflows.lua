@@ -139,16 +139,15 @@ function workflow.save_step(actor, request)
         ends_at = request.timeout and wall + request.timeout, fingerprint = request.fingerprint,
     })
 
-    if request.blob and not request.is_late then
-        if record.status ~= 'in_progress' then
-            record = take('task', key)
-            record.status = 'in_progress'
-            put('task', key, record)
-        end
-
-        record = amend_task(key)
+    local is_up_to_date = record.status == 'in_progress' and record.crashes == 0
+    if request.blob and not request.is_late and not is_up_to_date then
+        record = take('task', key)
         -- A task that gets further each time isn't what's killing its workers.
         record.crashes = 0
+        record.status = 'in_progress'
+        put('task', key, record)
+        -- Its next step reads it again.
+        find_cached('task', key).is_kept = true
     end
     return {['until'] = ends}
 end

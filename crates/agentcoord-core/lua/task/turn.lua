@@ -2,6 +2,8 @@
 -- withdrawn. Instead, its client repeats it and then releases the claimed tasks.
 -- request {ends, claim}
 -- returns {ends = {{Ok = {key, status}} | {Err = refusal} ..}, claims = {{key, attempt, token} ..}}
+--
+-- Each outcome and claim is an array of its fields. Rust reads that as it would a map, and it's much faster to pack.
 
 -- Finishes the tasks. Returns the replies, and whether any of them succeeded.
 local function end_tasks(actor, ends)
@@ -23,7 +25,7 @@ local function end_tasks(actor, ends)
         end
 
         any_ended = any_ended or answer ~= nil
-        answers[i] = answer and {Ok = answer} or {Err = refusal}
+        answers[i] = answer and {Ok = {answer.key, answer.status}} or {Err = refusal}
     end
     return answers, any_ended
 end
@@ -36,7 +38,8 @@ local function claim_best(actor, filter)
 
     local claims = {}
     for i, key in ipairs(keys or {}) do
-        claims[i] = task.assign_to_actor(actor, key, take('task', key), filter)
+        local claim = task.assign_to_actor(actor, key, take('task', key), filter)
+        claims[i] = {claim.key, claim.attempt, claim.token}
     end
     return claims
 end

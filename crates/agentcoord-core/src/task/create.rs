@@ -332,6 +332,7 @@ impl From<NewTask> for TaskRecord {
             touches: (!touches.is_empty()).then_some(touches),
             issue: new.issue,
             reason: Some(TaskReason::Plain),
+            has_never_run: Some(true),
             ..Self::default()
         }
     }

@@ -104,7 +104,10 @@ record! {
         /// Whether each claim sets `max_attempts`. A release that drops this keeps the number that's stored.
         has_default_attempts: bool,
         /// The name of the definition that built it. A release may drop this, so the index mustn't depend on it.
-        definition: String
+        definition: String,
+        /// Set while it can't have anything to replay. A release may drop this, which only costs its claim two reads.
+        #[doc(hidden)]
+        has_never_run: bool
     }
 }
 

@@ -83,7 +83,7 @@ async fn measure_turn(server: &Server, client: &Client, actor: &Actor, claims: &
 }
 
 #[tokio::test]
-async fn turn_costs_at_most_sixteen_calls_plus_four_per_extra_task() {
+async fn turn_costs_at_most_fourteen_calls_plus_two_per_extra_task() {
     let server = Server::start().await;
     let client = Client::create(&server).await;
     let (ann, _) = client.register("ann").await;
@@ -101,8 +101,7 @@ async fn turn_costs_at_most_sixteen_calls_plus_four_per_extra_task() {
 
         let calls = measure_turn(&server, &client, &ann, &mut claims).await;
         assert_eq!(claims.len(), count);
-        // Two of each task's calls look for a history, so that a replay can't complete by skipping all its calls.
-        assert!(calls <= 16 + 4 * (count as u64 - 1), "{calls} calls for {count} tasks");
+        assert!(calls <= 14 + 2 * (count as u64 - 1), "{calls} calls for {count} tasks");
     }
 }
 

@@ -3,7 +3,8 @@
 use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::error::Refusal;
 use agentcoord_core::op::Verb;
-use agentcoord_core::task::{ProgressTask, TaskStatus, WaitCause};
+use agentcoord_core::table::Table;
+use agentcoord_core::task::{AssignTask, NewTask, ProgressTask, TaskStatus, WaitCause};
 use agentcoord_core::workflow::{KnownSteps, Origin, RedoStep, SaveStep, SaveSteps, StepKind};
 use agentcoord_core::{Error, limits};
 
@@ -53,6 +54,42 @@ pub async fn saving_a_step_keeps_the_progress_note(scene: Scene) {
 
     let task = scene.task(run.key()).await;
     assert_eq!((task.note.as_deref(), task.percent), (Some("Session 3 of 9"), Some(30)));
+}
+
+/// Checks that a task is only written again if a step changes something in it.
+pub async fn only_a_runs_first_step_writes_its_task(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let run = ada.start_workflow().await;
+    let before = scene.csn().await;
+    for name in ["plan", "draft", "review"] {
+        run.save(name, "1").await;
+    }
+
+    let events = scene.events(before).await;
+    let images = events.iter().flat_map(|event| &event.images);
+    assert_eq!(images.filter(|image| image.table == Table::Task).count(), 1);
+    assert_eq!(scene.status(run.key()).await, TaskStatus::InProgress);
+}
+
+/// Checks that a later claim looks for a task's steps, however the task came by them.
+pub async fn a_claim_an_assignment_or_a_retry_may_leave_a_history(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let grace = scene.human("grace").await;
+    let keys = grace.create_copies(NewTask::titled("a workflow"), 4).await;
+
+    ada.start_run(&keys[0]).await;
+    let assign = AssignTask {
+        key: keys[1].clone(),
+        to: Some(ada.session().clone()),
+        fallback: None,
+    };
+    grace.run(assign).await.expect("pending");
+    grace.cancel(&keys[2], None).await.expect("pending");
+    grace.redrive(&keys[2]).await.expect("cancelled");
+
+    for (key, expected) in keys.iter().zip([None, None, None, Some(true)]) {
+        assert_eq!(scene.task(key).await.has_never_run, expected);
+    }
 }
 
 /// Checks that the next worker finds the steps in order, days later, and can't replace them.

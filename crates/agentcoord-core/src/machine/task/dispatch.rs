@@ -243,9 +243,10 @@ fn store_claim(
     if task.has_default_attempts.is_some() {
         task.max_attempts = terms.default_attempts;
     }
+    let has_never_run = task.has_never_run.take().is_some();
     txn.put(&key, &task)?;
     txn.claimed_tasks.push(key.clone());
-    if !has_history(txn, &task.id)? {
+    if has_never_run || !has_history(txn, &task.id)? {
         txn.new_claims.extend(task.token);
     }
 

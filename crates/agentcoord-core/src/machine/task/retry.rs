@@ -150,6 +150,8 @@ pub(in crate::machine) fn requeue(
     task.error = None;
     task.set_note(None);
     task.percent = None;
+    // A retry may be noted in its call log.
+    task.has_never_run = None;
 
     let status = enqueue(txn, key, task)?;
     // Dependents that had lost this dependency can wait for it again.

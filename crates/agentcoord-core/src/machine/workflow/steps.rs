@@ -44,7 +44,8 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> 
     };
     put_step(txn, &task.id, &record_key, record)?;
 
-    if request.blob.is_some() && !request.is_late {
+    let is_up_to_date = task.status == TaskStatus::InProgress && task.crashes == 0;
+    if request.blob.is_some() && !request.is_late && !is_up_to_date {
         // A task that gets further each time isn't what's killing its workers.
         task.crashes = 0;
         task.status = TaskStatus::InProgress;
