@@ -32,8 +32,12 @@ pub(crate) struct Options {
     /// Compare workflows' CPU time with the `agentcoord` package of this Python, such as an older one (an absolute path)
     #[arg(long, value_name = "PROGRAM", value_parser = parse_absolute_path)]
     pub(crate) against_python: Option<PathBuf>,
+    /// Compare throughput on Redis with this build of `benches/peers/slots.rs`, such as an older version's (an absolute
+    /// path)
+    #[arg(long, value_name = "PROGRAM", value_parser = parse_absolute_path)]
+    pub(crate) against_worker: Option<PathBuf>,
     /// Record the results, and update their rows in docs/performance.md
-    #[arg(long, conflicts_with_all = ["quick", "against", "against_python"])]
+    #[arg(long, conflicts_with_all = ["quick", "against", "against_python", "against_worker"])]
     pub(crate) write_docs: bool,
     /// Measure nothing, and only regenerate the tables from the recorded results, as after rewording a label
     #[arg(long, requires = "write_docs", conflicts_with = "rows")]

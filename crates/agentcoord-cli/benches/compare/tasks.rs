@@ -1,6 +1,7 @@
 //! Measures the task queue, alone and against other projects' queues.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use agentcoord::backend::BackendChoice;
@@ -226,6 +227,18 @@ pub(crate) async fn beside_bullmq(place: &Place, backend: Backend, slots: usize)
         require_fallback(&client).await?;
     }
     Ok(rounds)
+}
+
+/// Compares one process with another version's, which has a server of its own.
+pub(crate) async fn beside_other_build(place: &Place, program: &Path) -> Outcome<Rounds> {
+    let (server, other_server) = (place.redis()?, place.redis()?);
+    let mut command = Command::new(program);
+    command.args([other_server.url(), ON_REDIS.to_string()]);
+    let other = Process::start(command.current_dir(place.workspace("other")?))?;
+
+    let client = place.on_redis(&server, "ann").await?;
+    let work = async |tasks| work_in_slots(&client, ON_REDIS, tasks).await;
+    beside(place, &client, vec![other], place.many(), work).await
 }
 
 /// Compares many processes with one slot each.

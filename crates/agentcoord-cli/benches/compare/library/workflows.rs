@@ -2,8 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use agentcoord_testkit::redis_server::RedisServer;
-
 use crate::peers::{install_python, start_python};
 use crate::place::{Place, read_statistic, start_redis};
 use crate::postgres::Postgres;
@@ -68,17 +66,30 @@ pub(crate) async fn measure_durable(place: &Place, python: Option<PathBuf>) -> O
     Ok([sqlite_callers, redis_callers, sqlite_backlog, redis_backlog])
 }
 
+/// Where both builds keep their workflows.
+#[derive(Clone, Copy)]
+pub(crate) enum Storage {
+    /// With this `durability`.
+    Sqlite(&'static str),
+    Redis,
+}
+
 /// Returns the client's CPU time per workflow beside another build's: with a backlog, with asyncio, and with callers.
 pub(crate) async fn measure_cpu(
     place: &Place,
     python: Option<PathBuf>,
     other: &Path,
-    is_on_redis: bool,
+    storage: Storage,
 ) -> Outcome<[Rounds; 3]> {
     let python = python.map_or_else(install_python, Ok)?;
     let start_side = |python: &Path, name| -> Outcome<_> {
-        let server = is_on_redis.then(start_redis);
-        let storage = server.as_ref().map(RedisServer::url).unwrap_or_default();
+        let (storage, server) = match storage {
+            Storage::Sqlite(durability) => (durability.to_owned(), None),
+            Storage::Redis => {
+                let server = start_redis();
+                (server.url(), Some(server))
+            }
+        };
         Ok((
             start(python, &place.workspace(name)?, &["agentcoord", &storage])?,
             server,

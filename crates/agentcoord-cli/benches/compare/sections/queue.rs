@@ -10,6 +10,7 @@ use crate::{counts, tasks};
 
 const BULLMQ: Table = Table::new("bullmq", ["Measurement", "AgentCoord", "BullMQ"]).with_peers();
 const CELERY: Table = Table::new("celery", ["Measurement", "AgentCoord", "Celery"]).with_peers();
+const OTHER_BUILD: Table = Table::new("bullmq", ["Measurement", "AgentCoord", "Baseline"]);
 const PLAINJOB: Table = Table::new("plainjob", ["Measurement", "AgentCoord", "plainjob"]).with_peers();
 
 /// Records and index entries take less than half of a transaction's time, so a faster encoding wouldn't change these
@@ -24,6 +25,21 @@ pub(super) async fn measure(bench: &mut Bench) {
     measure_throughput(bench).await;
     measure_overhead(bench).await;
     measure_command(bench).await;
+    measure_other_build(bench).await;
+}
+
+/// This row only exists when there's another build to compare with.
+async fn measure_other_build(bench: &mut Bench) {
+    let Some(program) = bench.options.against_worker.clone() else {
+        return;
+    };
+    let row = OTHER_BUILD
+        .row("Throughput, one process with 50 slots", Rate)
+        .baseline("for the other build")
+        .goal(1.4)
+        .minor();
+    let measure = async |place: &Place| tasks::beside_other_build(place, &program).await;
+    bench.row("queue-against", row, measure).await;
 }
 
 async fn measure_command(bench: &mut Bench) {

@@ -1,7 +1,7 @@
 //! How do workflows compare with DBOS?
 
 use crate::bench::Bench;
-use crate::library::workflows;
+use crate::library::workflows::{self, Storage};
 use crate::place::Place;
 use crate::table::Table;
 use crate::table::Unit::{Bytes, Count, Rate, Seconds};
@@ -37,11 +37,11 @@ pub(super) async fn measure(bench: &mut Bench) {
     let rows = [
         (
             "sqlite-callers",
-            beside_dbos("Waiting callers, with `durability` set to `power`", Rate).goal(3.0),
+            beside_dbos("Waiting callers, with `durability` set to `power`", Rate).goal(10.0),
         ),
         (
             "redis-callers",
-            beside_postgres("Waiting callers, on Redis with `appendfsync always`").goal(3.0),
+            beside_postgres("Waiting callers, on Redis with `appendfsync always`").goal(2.5),
         ),
         (
             "sqlite",
@@ -99,17 +99,25 @@ async fn measure_cpu(bench: &mut Bench) {
     };
     let python = bench.options.python.clone();
 
-    for (key, backend, is_on_redis) in [("sqlite", "SQLite", false), ("redis", "Redis", true)] {
+    for (key, backend, storage) in [
+        ("sqlite", "SQLite", Storage::Sqlite("process")),
+        ("power", "SQLite with syncs", Storage::Sqlite("power")),
+        ("redis", "Redis", Storage::Redis),
+    ] {
         let row = |shape| {
             let label = format!("CPU time per workflow on {backend}, with {shape}");
-            TABLE.row(label, Seconds).baseline("for the other build").minor()
+            TABLE
+                .row(label, Seconds)
+                .baseline("for the other build")
+                .goal(1.0)
+                .minor()
         };
         let rows = [
             ("blocking", row("blocking slots")),
             ("asyncio", row("asyncio")),
             ("callers", row("waiting callers")),
         ];
-        let measure = async |place: &Place| workflows::measure_cpu(place, python.clone(), &other, is_on_redis).await;
+        let measure = async |place: &Place| workflows::measure_cpu(place, python.clone(), &other, storage).await;
         bench.rows(&format!("workflows-cpu-{key}"), rows, measure).await;
     }
 }
