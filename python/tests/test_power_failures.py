@@ -193,6 +193,20 @@ def test_a_step_waits_for_its_task_to_reach_the_disk(sqlite, agentcoord):
     assert list_titles(agentcoord) == ["first", "unsynced"]
 
 
+def test_a_first_step_does_not_wait_for_changes_that_came_after_its_claim(sqlite):
+    sqlite.command("tasks", "add", "second")
+    syncs = sqlite.python(
+        "count_syncs = lambda: os.path.getsize(os.environ['DISK'] + '/syncs')\n"
+        "def handle(task):\n"
+        "    coord.lock_file('a').release()\n"
+        "    before = count_syncs()\n"
+        "    print(task.step('count', count_syncs) - before)\n"
+        "coord.work(handle, limit=2)"
+    )
+
+    assert syncs.split() == ["1", "0"], "the second claim was synced along with the first task's outcome"
+
+
 @pytest.mark.parametrize("read", ["coord.wait_task(ID)", "coord.tasks.get(ID)", "list(coord.watch_task(ID))"])
 def test_an_outcome_is_only_returned_once_it_is_on_the_disk(sqlite, read):
     complete = "task = coord.claim_task(); task.complete(7); print(task.id)"

@@ -52,6 +52,11 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
         Ok(())
     }
 
+    /// Returns whether this process already knows that every change up to `csn` is on the disk.
+    fn is_on_disk(&self, _csn: Csn) -> bool {
+        false
+    }
+
     /// Reads records by key, in the order given.
     async fn fetch(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>>;
 

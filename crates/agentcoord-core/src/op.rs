@@ -70,6 +70,10 @@ pub trait Verb: Serialize + DeserializeOwned + Send + Sync + 'static {
     fn attach(_reply: &mut Self::Reply, _more: &[u8]) -> Result<()> {
         Ok(())
     }
+
+    /// Attaches the number of the last change that the reply can depend on. Only called along with [`Verb::attach`].
+    #[doc(hidden)]
+    fn attach_csn(_reply: &mut Self::Reply, _csn: Csn) {}
 }
 
 /// An immutable byte string, stored once under a name derived from a record's ID.
@@ -221,7 +225,10 @@ impl<R: DeserializeOwned> Answer<R> {
 pub fn answer<V: Verb>(bytes: &[u8]) -> Result<V::Reply> {
     match Answer::read(bytes, V::NAME)? {
         (Answer::Done { reply, .. }, []) => Ok(reply),
-        (Answer::Done { mut reply, .. }, more) => V::attach(&mut reply, more).map(|()| reply),
+        (Answer::Done { mut reply, csn }, more) => {
+            V::attach_csn(&mut reply, csn);
+            V::attach(&mut reply, more).map(|()| reply)
+        }
         (Answer::Refused(refusal), _) => Err(refusal.into()),
     }
 }

@@ -123,6 +123,10 @@ impl Engine for FsEngine {
         }
     }
 
+    fn is_on_disk(&self, csn: Csn) -> bool {
+        self.syncer.as_ref().is_some_and(|syncer| syncer.has_synced(csn))
+    }
+
     async fn fetch(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
         self.read(|reader| reader.records(table, keys))
     }

@@ -111,12 +111,18 @@ impl Syncer {
         must_survive(call.verb)
     }
 
+    /// Returns whether [`Syncer::wait_for`] would return at once.
+    #[must_use]
+    pub fn has_synced(&self, csn: Csn) -> bool {
+        csn <= self.disk.synced()
+    }
+
     /// Waits until every change up to `csn` is on the disk. They must all have been committed or journaled.
     ///
     /// # Errors
     /// `Unavailable` if the sync has failed. The changes may then be lost in a power failure.
     pub async fn wait_for(&self, csn: Csn) -> Result<()> {
-        if csn <= self.disk.synced() {
+        if self.has_synced(csn) {
             return Ok(());
         }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use agentcoord_core::ids::Token;
+use agentcoord_core::ids::{Csn, Token};
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::{Error, Noun, Result, boxed};
 use parking_lot::Mutex;
@@ -13,7 +13,11 @@ use crate::session::CoordinationClient;
 const SAVE_VALIDITY: Duration = Duration::from_millis(1);
 
 /// Checks one claim, and remembers enough to skip the read just after a save.
-pub(crate) struct ClaimCheck(Mutex<Known>);
+pub(crate) struct ClaimCheck {
+    known: Mutex<Known>,
+    /// The change that made the claim, if the task has no history. Its first step then depends on nothing later.
+    new_at: Option<Csn>,
+}
 
 struct Known {
     lease: Lease,
@@ -50,24 +54,27 @@ impl Known {
 }
 
 impl ClaimCheck {
-    pub(crate) fn new(claimed: &TaskRecord) -> Self {
+    pub(crate) fn new(claimed: &TaskRecord, new_at: Option<Csn>) -> Self {
         let lease = claimed.deadline.map_or(Lease::Unlimited, |_| Lease::Unknown);
-        Self(Mutex::new(Known { lease, save: None }))
+        Self {
+            known: Mutex::new(Known { lease, save: None }),
+            new_at,
+        }
     }
 
     pub(crate) fn record_save(&self, save: ConfirmedSave) {
-        self.0.lock().save = Some(save);
+        self.known.lock().save = Some(save);
     }
 
     /// Makes the next check read the task, because its holder has ended the claim or changed its lease.
     pub(crate) fn forget(&self) {
-        self.0.lock().lease = Lease::Unknown;
+        self.known.lock().lease = Lease::Unknown;
     }
 
     /// Returns whether a save has only just shown that the claim holds.
     pub(crate) fn is_vouched_for(&self, client: &CoordinationClient) -> bool {
         let possible_losses = client.connection().notifications().count_possible_losses();
-        self.0.lock().vouches_for_claim(Instant::now(), possible_losses)
+        self.known.lock().vouches_for_claim(Instant::now(), possible_losses)
     }
 
     /// Like [`require_claim`], unless a save has only just shown that the claim holds. A step may start once this has
@@ -78,20 +85,27 @@ impl ClaimCheck {
         }
 
         // A save has already waited for that, and whatever else reaches the handler is saved first.
-        let has_saved = self.0.lock().save.is_some();
+        let has_saved = self.known.lock().save.is_some();
         if !has_saved {
-            client
-                .retrying_forever()
-                .store()
-                .await?
-                .engine()
-                .wait_for_disk()
-                .await?;
+            self.wait_for_disk(client).await?;
         }
 
         let lease = read_lease(client, id, token).await?;
-        self.0.lock().lease = lease;
+        self.known.lock().lease = lease;
         Ok(())
+    }
+
+    async fn wait_for_disk(&self, client: &CoordinationClient) -> Result<()> {
+        // A busy worker claims a task along with another's ending, which has waited already.
+        if let Some(csn) = self.new_at
+            && let Ok(opened) = client.connection().opened().await
+            && opened.store.engine().is_on_disk(csn)
+        {
+            return Ok(());
+        }
+
+        let store = client.retrying_forever().store().await?;
+        store.engine().wait_for_disk().await
     }
 }
 

@@ -150,9 +150,9 @@ impl Task {
                 claimed_task: None,
                 ..claim
             },
-            claim_check: ClaimCheck::new(&detail.task),
+            claim_check: ClaimCheck::new(&detail.task, claimed.new_at),
             detail,
-            is_new: claimed.is_new,
+            is_new: claimed.new_at.is_some(),
             last_valid_csn: AtomicU64::new(0),
             is_completed: AtomicBool::new(false),
             fails_on_drop: AtomicBool::new(false),

@@ -1,14 +1,14 @@
 //! Acquires locks and claims tasks. If a caller is dropped before it receives them, they're given back.
 
 use agentcoord_core::error::Refusal;
-use agentcoord_core::ids::Token;
+use agentcoord_core::ids::Csn;
 use agentcoord_core::lock::{Acquire, AcquireLock, WaitLock};
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{Claim, ClaimRef, ClaimTask, ReleaseTask, TaskChanged, TaskDetail, TurnTasks};
 use agentcoord_core::{Error, Result, boxed};
 
 use super::cancellations::{InFlight, is_definite};
-use super::claims::{ClaimReply, Claiming};
+use super::claims::{ClaimReply, Claiming, NewClaims};
 use super::housekeeping::Blockers;
 use super::queued::send_and_wait;
 use super::{Cancellation, Connection};
@@ -151,17 +151,17 @@ pub(crate) struct UnreadClaim {
     connection: Connection,
     actor: Actor,
     pub(crate) claim: ClaimRef,
-    /// Whether the claim's own transaction found that the task has nothing to replay.
-    pub(crate) is_new: bool,
+    /// The claim's own transaction, if it found that the task has nothing to replay.
+    pub(crate) new_at: Option<Csn>,
     is_kept: bool,
 }
 
 impl UnreadClaim {
-    fn new(connection: &Connection, actor: &Actor, claim: ClaimRef, new_claims: &[Token]) -> Self {
+    fn new(connection: &Connection, actor: &Actor, claim: ClaimRef, new_claims: &NewClaims) -> Self {
         Self {
             connection: connection.clone(),
             actor: actor.clone(),
-            is_new: new_claims.contains(&claim.token),
+            new_at: new_claims.find(claim.token),
             claim,
             is_kept: false,
         }

@@ -1,7 +1,7 @@
 //! Requests for tasks whose replies also say which tasks have no history. The released replies have no room for that.
 
 use agentcoord_core::Result;
-use agentcoord_core::ids::Token;
+use agentcoord_core::ids::{Csn, Token};
 use agentcoord_core::op::{Blob, Verb};
 use agentcoord_core::task::ClaimedTask;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,20 @@ pub(super) struct ClaimReply<R> {
     pub(super) reply: R,
     /// The claims whose tasks have nothing to replay. The reply to a repeated request doesn't list any.
     #[serde(skip)]
-    pub(super) new_claims: Vec<Token>,
+    pub(super) new_claims: NewClaims,
+}
+
+#[derive(Default)]
+pub(super) struct NewClaims {
+    tokens: Vec<Token>,
+    csn: Csn,
+}
+
+impl NewClaims {
+    /// Returns the change that made a claim, if it's one of these.
+    pub(super) fn find(&self, token: Token) -> Option<Csn> {
+        self.tokens.contains(&token).then_some(self.csn)
+    }
 }
 
 impl<V: Verb> Verb for Claiming<V> {
@@ -33,7 +46,11 @@ impl<V: Verb> Verb for Claiming<V> {
     }
 
     fn attach(claimed: &mut Self::Reply, more: &[u8]) -> Result<()> {
-        claimed.new_claims = ClaimedTask::read_new_claims(more)?;
+        claimed.new_claims.tokens = ClaimedTask::read_new_claims(more)?;
         V::attach(&mut claimed.reply, more)
+    }
+
+    fn attach_csn(claimed: &mut Self::Reply, csn: Csn) {
+        claimed.new_claims.csn = csn;
     }
 }

@@ -282,6 +282,10 @@ impl Engine for JournaledEngine {
         }
     }
 
+    fn is_on_disk(&self, csn: Csn) -> bool {
+        self.syncer.as_ref().is_some_and(|syncer| syncer.has_synced(csn))
+    }
+
     async fn fetch(&self, table: Table, keys: &[String]) -> Result<Vec<Option<Vec<u8>>>> {
         self.ensure_active()?;
 
