@@ -81,6 +81,7 @@ function cleanups.follow_ending(key, record, member, stopping)
     local options = {}
     groups.choose_companion(member, cleanup, options)
     groups.enroll(new_key, cleanup, options)
+    task.set_listed(new_key, cleanup.tags, seq, true)
 
     -- What it cleans up may still be in use by the task that had the key before.
     local earlier = kept.predecessor and get('task', kept.predecessor)

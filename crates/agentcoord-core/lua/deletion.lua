@@ -51,6 +51,7 @@ function deletion.delete_task(key, pass)
     workflow.delete_call_log(record.id)
     workflow.delete_messages(record.id)
     groups.delete_membership(key, record)
+    task.set_listed(key, record.tags, record.seq, false)
     if record.key then
         task.release_key(key, record)
     end

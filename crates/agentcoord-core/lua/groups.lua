@@ -177,6 +177,10 @@ function groups.admit(name, group)
 
         local key, record = lines.take(line, position)
         if key then
+            -- Listings only find an unlisted task by its old number.
+            if record.seq < state.upgrade_seq then
+                task.set_listed(key, record.tags, record.seq, true)
+            end
             -- With its old number, a backlog would stay ahead of every group that came later.
             record.seq = next_seq()
             task.make_ready(key, record)

@@ -204,13 +204,13 @@ local function fail_corrupt(name)
     fail('CORRUPT a stored record is unreadable', name)
 end
 
--- Unpacks a table. `name` identifies it in errors.
+-- Unpacks a table, and any value that follows it. `name` identifies it in errors.
 local function unpack_table(bytes, name)
-    local ok, value = pcall(cmsgpack.unpack, bytes)
+    local ok, value, following = pcall(cmsgpack.unpack, bytes)
     if not ok or type(value) ~= 'table' then
         fail_corrupt(name)
     end
-    return value
+    return value, following
 end
 
 local function read_fields(read, bytes, from)

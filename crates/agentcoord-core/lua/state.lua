@@ -72,11 +72,12 @@ local function unpack_state(bytes)
         return cached.state
     end
 
-    local csn, token, seq, audit, sealed, clock, next_due, next_calendar, counts = unpack(unpack_table(bytes, HOT))
+    local fields, upgrade_seq = unpack_table(bytes, HOT)
+    local csn, token, seq, audit, sealed, clock, next_due, next_calendar, counts = unpack(fields)
     local clock_now, clock_wall, boot_id, boot, sure, epoch, reconnect_until = unpack(clock)
     return {
         csn = csn, token = token, seq = seq, audit = audit, sealed = sealed, next_due = next_due,
-        next_calendar = next_calendar, counts = build_counters(unpack(counts)),
+        next_calendar = next_calendar, counts = build_counters(unpack(counts)), upgrade_seq = upgrade_seq or seq + 1,
         clock = {
             now = clock_now, wall = clock_wall, boot_id = boot_id, boot = boot, sure = sure, epoch = epoch,
             reconnect_until = reconnect_until,
@@ -97,14 +98,14 @@ local function pack_state()
             counts.subtrees, counts.task_waiters, counts.dependencies, counts.threads, counts.approvals,
             counts.demanding, counts.resolved, counts.decided, counts.ended,
         },
-    })}
+    }, state.upgrade_seq)}
     return last_state.bytes
 end
 
 local function initial_state()
     return {
         csn = 0, token = 0, seq = 0, audit = 0, sealed = 0, next_due = limits.NEVER, next_calendar = limits.NEVER,
-        counts = build_counters(),
+        counts = build_counters(), upgrade_seq = 1,
         clock = {now = 0, wall = 0, boot_id = '', boot = 0, sure = 0, epoch = 0, reconnect_until = 0},
     }
 end

@@ -64,6 +64,7 @@ function task.insert(new, created_by, options, holder)
     record.has_payload = new.has_payload or nil
     record.has_dependencies = #new.depends_on > 0 or nil
 
+    task.set_listed(key, record.tags, record.seq, true)
     if options then
         groups.enroll(key, record, options)
         cleanups.keep_options(record.id, options)
@@ -215,6 +216,12 @@ function task.put_edited(key, record)
         record.tags = groups.with_tag(record.tags, member.group)
     else
         groups.refuse_new_tag(record.tags, stored.tags)
+    end
+
+    if not deep_equal(record.tags, stored.tags) then
+        local seq = member and member.seq or stored.seq
+        task.set_listed(key, stored.tags, seq, false)
+        task.set_listed(key, record.tags, seq, true)
     end
 
     local status = record.status

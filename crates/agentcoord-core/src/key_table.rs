@@ -82,6 +82,11 @@ key_kinds! {
     /// `catch-up/` has the index position from which waits have yet to be corrected. See `machine/calendar.rs`.
     CatchUp = "catch-up/",
 
+    // Nearly every new task changes one of these, and a typed record would take much longer to write.
+
+    /// `tagged/TAG/PAGE` lists some of the tasks that have a tag. See `task/tag_list.rs`.
+    TagPage = "tagged/",
+
     // Markers, which have nothing but a key. See `machine/task/line.rs`.
 
     /// `line/LINE/RANK/TASK` is the position of a task that a group or a pause is holding back.

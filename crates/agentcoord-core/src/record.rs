@@ -12,9 +12,10 @@ pub use crate::agent::{AgentRecord, PulseRecord, SessionRecord};
 pub use crate::approval::ApprovalRecord;
 pub use crate::audit::{AuditRecord, SealRecord};
 pub use crate::board::{InboxRecord, MessageRecord, ThreadRecord};
+use crate::error::{Error, Result};
 use crate::ids::{Csn, Epoch, Id, RequestNo, Token};
 pub use crate::lock::{HandoverRecord, LockRecord, LockTicketRecord};
-use crate::op::Actor;
+use crate::op::{Actor, decode, decode_prefix, encode_compact};
 pub use crate::request::{ClientRecord, KeyRecord, RingRecord};
 use crate::table::Table;
 pub use crate::table::{Counts, Shape};
@@ -77,6 +78,13 @@ pub struct State {
     pub next_calendar: WallMs,
     /// See [`Counts`].
     pub counts: Counts,
+    /// The first sequence number since an earlier release last ran a transaction. Whatever only this release keeps up
+    /// to date, such as a tag's list of tasks, can be trusted from there on.
+    ///
+    /// It's stored after the array of the other fields, where an earlier release overlooks it, and so drops it.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub upgrade_seq: u64,
 }
 
 impl Default for State {
@@ -91,11 +99,29 @@ impl Default for State {
             next_due: NEVER,
             next_calendar: NEVER,
             counts: Counts::default(),
+            upgrade_seq: 1,
         }
     }
 }
 
 impl State {
+    /// Encodes the state as it's stored.
+    #[doc(hidden)]
+    pub fn encode(&self) -> Result<Vec<u8>> {
+        Ok([encode_compact(self)?, encode_compact(&self.upgrade_seq)?].concat())
+    }
+
+    /// The inverse of [`State::encode`]. `what` identifies the state in error messages.
+    #[doc(hidden)]
+    pub fn decode(bytes: &[u8], what: &str) -> Result<Self> {
+        let (state, rest) = decode_prefix::<Self>(bytes).map_err(|error| Error::corrupt(what, error))?;
+        let upgrade_seq = match rest {
+            [] => state.seq + 1,
+            _ => decode(rest, what)?,
+        };
+        Ok(Self { upgrade_seq, ..state })
+    }
+
     /// Advances the lease clock and the last token to a new clock reading. Every transaction starts by calling this.
     ///
     /// Tokens also advance with the time between two epochs, even though the lease clock is paused then.

@@ -103,7 +103,7 @@ pub fn apply(
     mut blob: impl FnMut(&str) -> Result<Option<Vec<u8>>>,
 ) -> Result<()> {
     let event = logged.event()?;
-    let state: State = decode(&logged.state, &format!("the state after event {}", logged.csn))?;
+    let state = State::decode(&logged.state, &format!("the state after event {}", logged.csn))?;
 
     let last = rows.state()?.csn;
     // An event only has the records that its transaction changed, so applying one after a gap would silently leave

@@ -26,6 +26,7 @@ mod retry;
 mod setters;
 mod settle;
 mod status;
+pub(crate) mod tag_list;
 mod turn;
 mod typed;
 mod wait;

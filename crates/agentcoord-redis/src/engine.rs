@@ -426,7 +426,7 @@ impl RedisEngine {
         self.check_fence((epoch, instance, closed)).map_err(self.read_error())?;
 
         let state = match state {
-            Some(bytes) => decode(&bytes, "the shared state")?,
+            Some(bytes) => State::decode(&bytes, "the shared state")?,
             None => State::default(),
         };
         let reading = Reading {

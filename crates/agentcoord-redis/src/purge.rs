@@ -2,7 +2,6 @@
 //! mistakes partial data for the whole. Then its keys are deleted, ending with the meta record. If that's interrupted,
 //! another call finishes the job.
 
-use agentcoord_core::op::decode;
 use agentcoord_core::record::State;
 use agentcoord_core::{Result, script};
 
@@ -64,7 +63,7 @@ pub async fn retire_namespace(
 }
 
 pub(crate) fn count_sessions(keys: &Keys, bytes: &[u8]) -> Result<i64, Fault> {
-    let state: State = decode(bytes, "the shared state").map_err(|error| Fault::Corrupt {
+    let state = State::decode(bytes, "the shared state").map_err(|error| Fault::Corrupt {
         key: keys.hot(),
         detail: error.to_string(),
     })?;

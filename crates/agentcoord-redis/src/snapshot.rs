@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use agentcoord_core::formats::{self, Earlier};
-use agentcoord_core::op::decode;
+use agentcoord_core::record::State;
 use agentcoord_core::snapshot::Snapshot;
 use agentcoord_core::table::Table;
 use agentcoord_core::{Error, Result, boxed};
@@ -81,7 +81,7 @@ impl RawSnapshot {
 /// Builds a snapshot without blobs. Records in tables that this release doesn't know are left out.
 fn decode_current_format(state: &[u8], records: RawRecords) -> Result<Snapshot> {
     let mut snapshot = Snapshot {
-        state: decode(state, "shared state")?,
+        state: State::decode(state, "shared state")?,
         ..Snapshot::default()
     };
 

@@ -140,6 +140,7 @@ impl State {
             next_due: self.next_due,
             next_calendar: self.next_calendar,
             counts: Counts::default(),
+            upgrade_seq: self.seq + 1,
         }
     }
 }

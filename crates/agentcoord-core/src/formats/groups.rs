@@ -1,13 +1,15 @@
-//! Finds the tasks that their groups may not list, because they're older than the [`HistoryStart`].
+//! Finds the tasks that a group or a tag may not list, because they're older than the [`HistoryStart`] or the
+//! [upgrade](crate::record::State::upgrade_seq).
 //!
 //! [`HistoryStart`]: crate::task::HistoryStart
 
 use crate::table::{Range, index};
 use crate::task::{TaskRecord, TaskStatus};
 
-/// Returns the parts of the states' lists that have the tasks with a lower sequence number: one for each priority.
+/// Returns the parts of the states' lists that have the tasks with a lower sequence number: one for each priority, in
+/// order.
 pub(crate) fn ranges_before(seq: u64, statuses: &[TaskStatus]) -> impl Iterator<Item = Range> {
-    let statuses = if seq == 0 { &[] } else { statuses };
+    let statuses = if seq <= 1 { &[] } else { statuses };
     let bound = |status: &TaskStatus, priority, seq| {
         let task = TaskRecord {
             priority,
@@ -18,7 +20,7 @@ pub(crate) fn ranges_before(seq: u64, statuses: &[TaskStatus]) -> impl Iterator<
     };
 
     statuses.iter().flat_map(move |status| {
-        (1..=5).map(move |priority| Range {
+        (1..=5).rev().map(move |priority| Range {
             from: bound(status, priority, 0),
             to: bound(status, priority, seq),
         })

@@ -4,6 +4,7 @@
 
 use crate::audit::chain;
 use crate::key_table::KeyKind;
+use crate::task::tag_list;
 use crate::{ids, limiter, limits, schedule, time};
 
 macro_rules! by_name {
@@ -75,6 +76,7 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     limits::WORK_PER_STEP,
     schedule::BID_DELAY,
     schedule::CLOCK_SLIP,
+    tag_list::TAG_PAGE_SEQS,
     time::NEVER,
     time::WALL_GAP_LIMIT,
     time::WALL_STEP_LIMIT,

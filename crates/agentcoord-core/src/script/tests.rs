@@ -275,7 +275,7 @@ fn arrays_have_the_fields_of_their_records_in_order() {
     assert!(
         library()
             .source
-            .contains(&format!("local {state} = unpack(unpack_table(bytes, HOT))")),
+            .contains(&format!("local {state} = unpack(fields)")),
         "{state}"
     );
 

@@ -3,21 +3,22 @@
 //! Each state has its own list, and they're read one after another. A task that moves meanwhile can be met twice, or
 //! not at all. So a page remembers what it has, and then looks in the event log for what it has missed.
 //!
-//! A group's tasks are read from the group's own lists instead, and then sorted in the same way.
+//! The tasks of a group or a tag are read from its own lists instead, and then sorted in the same way.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
-use futures_util::future::try_join;
+use futures_util::future::{try_join, try_join_all};
 
 use super::pending::{PendingTasks, Position, parse_position};
 use super::task::build_task;
 use super::{FETCH_PAGE_SIZE, Store};
 use crate::error::Result;
+use crate::formats::groups::ranges_before;
 use crate::ids::Csn;
 use crate::op::decode;
 use crate::page::{Page, decode_cursor, encode_cursor, invalid_cursor};
 use crate::record::TaskRecord;
-use crate::table::{Counts, Range, Table, index};
+use crate::table::{Counts, Entry, Range, Table, index};
 use crate::task::facts::flow::parse_group_tag;
 use crate::task::{Task, TaskFilter, TaskStatus};
 use crate::time::LeaseClock;
@@ -33,22 +34,39 @@ type Place = (TaskStatus, Position);
 enum TaskCursor {
     /// Pending tasks, which are spread over the ready queues.
     Queues(PendingTasks),
-    /// The unread part of any other state's list, or `None` once all of it has been read.
-    List(Option<Range>),
+    /// The unread parts of any other state's list, in order.
+    List(Vec<Range>),
+}
+
+/// Narrows a list's parts to what follows an entry.
+fn skip_past(parts: &mut Vec<Range>, entry: &Entry) {
+    parts.retain(|part| part.to > entry.0);
+    for part in parts.iter_mut().filter(|part| part.contains(entry)) {
+        *part = part.clone().after(entry);
+    }
 }
 
 impl TaskCursor {
-    async fn open(store: &Store, status: TaskStatus, tags: &[String], after: Option<Position>) -> Result<Self> {
+    /// Unless the tasks are pending, `before` leaves out those from that sequence number on.
+    async fn open(
+        store: &Store,
+        status: TaskStatus,
+        tags: &[String],
+        after: Option<Position>,
+        before: Option<u64>,
+    ) -> Result<Self> {
         if status == TaskStatus::Pending {
             return Ok(Self::Queues(PendingTasks::open(store, tags, after.as_ref()).await?));
         }
 
-        let all = Range::under(&["status", status.word()]);
-        let range = match after {
-            Some((order, key)) => all.after(&index::status(status.word(), &order, &key)),
-            None => all,
+        let mut parts = match before {
+            Some(seq) => Vec::from_iter(ranges_before(seq, &[status])),
+            None => vec![Range::under(&["status", status.word()])],
         };
-        Ok(Self::List(Some(range)))
+        if let Some((order, key)) = after {
+            skip_past(&mut parts, &index::status(status.word(), &order, &key));
+        }
+        Ok(Self::List(parts))
     }
 
     /// Reads the next page, which is empty once there's nothing left.
@@ -58,15 +76,13 @@ impl TaskCursor {
             Self::Queues(queues) => return queues.next_page(store).await,
             Self::List(unread) => unread,
         };
-        let Some(range) = unread.take() else {
-            return Ok(Vec::new());
-        };
 
-        let entries = store.engine.scan(&range, FETCH_PAGE_SIZE).await?;
-        if entries.len() == FETCH_PAGE_SIZE
-            && let Some(last) = entries.last()
-        {
-            *unread = Some(range.after(last));
+        let scans = Vec::from_iter(unread.iter().map(|part| store.engine.scan(part, FETCH_PAGE_SIZE)));
+        let mut entries = try_join_all(scans).await?.concat();
+        entries.truncate(FETCH_PAGE_SIZE);
+        match entries.get(FETCH_PAGE_SIZE - 1) {
+            Some(last) => skip_past(unread, last),
+            None => unread.clear(),
         }
         Ok(entries.iter().filter_map(parse_position).collect())
     }
@@ -116,12 +132,12 @@ struct Listing<'a> {
 
 impl Listing<'_> {
     /// Adds the matching tasks in one state. The page ends if it fills up, or if the budget runs out.
-    async fn add_tasks(&mut self, store: &Store, status: TaskStatus) -> Result<()> {
+    async fn add_tasks(&mut self, store: &Store, status: TaskStatus, before: Option<u64>) -> Result<()> {
         let after = match &self.start {
             Some((first, position)) if *first == status => Some(position.clone()),
             _ => None,
         };
-        let mut tasks = TaskCursor::open(store, status, &self.filter.tags, after).await?;
+        let mut tasks = TaskCursor::open(store, status, &self.filter.tags, after, before).await?;
 
         loop {
             let positions = tasks.next_page(store).await?;
@@ -183,6 +199,12 @@ impl Listing<'_> {
     }
 }
 
+fn count_tasks<'a>(counts: &Counts, statuses: impl IntoIterator<Item = &'a TaskStatus>) -> usize {
+    let mut counts = counts.clone();
+    let total: i64 = statuses.into_iter().map(|status| *status.counter(&mut counts)).sum();
+    usize::try_from(total).unwrap_or(0)
+}
+
 /// Encodes a place as an entry in its state's list. Pending tasks have no such list, but use the same format.
 fn encode_task_cursor((status, (order, key)): Place) -> String {
     encode_cursor(&index::status(status.word(), &order, &key))
@@ -228,12 +250,17 @@ impl Store {
             listed: HashSet::new(),
             budget: limits::TASKS_PER_LOOK,
         };
-        if let Some(mut members) = self.read_members(filter, &statuses, state.counts).await? {
+        if let Some(mut members) = self.read_members(filter, &statuses, &state.counts).await? {
             members.extend(self.read_changed_tasks(state.csn).await?);
             listing.merge(members);
         } else {
+            // If the tags' lists have been read, they only lack tasks from before the upgrade.
+            let tagged = self.read_tagged(filter, &statuses, &state.counts).await?;
+            let before = tagged.is_some().then_some(state.upgrade_seq);
+            let mut others = tagged.unwrap_or_default();
+
             for &status in &statuses {
-                listing.add_tasks(self, status).await?;
+                listing.add_tasks(self, status, before).await?;
                 if listing.end.is_some() {
                     break;
                 }
@@ -241,8 +268,9 @@ impl Store {
 
             // A task that leaves the only state no longer matches, and finished tasks aren't live.
             if statuses.len() > 1 && !statuses.iter().all(|status| status.is_final()) {
-                listing.merge(self.read_changed_tasks(state.csn).await?);
+                others.extend(self.read_changed_tasks(state.csn).await?);
             }
+            listing.merge(others);
         }
 
         let mut items = Vec::from_iter(listing.items.into_iter().map(|(_, task)| task));
@@ -260,7 +288,7 @@ impl Store {
         &'a self,
         filter: &'a TaskFilter,
         statuses: &'a [TaskStatus],
-        mut counts: Counts,
+        counts: &'a Counts,
     ) -> Result<Option<HashMap<String, TaskRecord>>> {
         let [tag] = &filter.tags[..] else { return Ok(None) };
         let Some(name) = parse_group_tag(tag) else {
@@ -271,15 +299,42 @@ impl Store {
         };
 
         // Each page has to read the whole group. If that has a large share of the tasks, a page soon fills up anyway.
-        let total: i64 = statuses.iter().map(|status| *status.counter(&mut counts)).sum();
-        if keys.len() > FETCH_PAGE_SIZE && keys.len() * LARGE_SHARE_DIVISOR >= usize::try_from(total).unwrap_or(0) {
+        if keys.len() > FETCH_PAGE_SIZE && keys.len() * LARGE_SHARE_DIVISOR >= count_tasks(counts, statuses) {
+            return Ok(None);
+        }
+        self.read_tasks_by_key(keys).await.map(Some)
+    }
+
+    /// Reads the tasks in the lists of a filter's tags. Returns `None` if it has no such tags, or if it's cheaper to go
+    /// through the states' lists.
+    #[boxed]
+    async fn read_tagged<'a>(
+        &'a self,
+        filter: &'a TaskFilter,
+        statuses: &'a [TaskStatus],
+        counts: &'a Counts,
+    ) -> Result<Option<HashMap<String, TaskRecord>>> {
+        // Each tag has a queue of its pending tasks.
+        let total = count_tasks(counts, statuses.iter().filter(|status| **status != TaskStatus::Pending));
+        if total == 0 || filter.tags.is_empty() || filter.tags.iter().any(|tag| parse_group_tag(tag).is_some()) {
             return Ok(None);
         }
 
-        let keys = Vec::from_iter(keys);
-        let records = self.get_all::<TaskRecord>(&keys).await?;
-        let stored = keys.into_iter().zip(records);
-        Ok(Some(stored.filter_map(|(key, record)| Some((key, record?))).collect()))
+        // With n tasks in the tags' lists, a page reads either all n, or about limit × total ÷ n from the states' lists.
+        let limit = match filter.limit {
+            0 => limits::TASKS_PER_LOOK,
+            limit => limit,
+        };
+        let most = limit.saturating_mul(total).isqrt().max(FETCH_PAGE_SIZE).min(total);
+        match self.find_tagged(&filter.tags, most).await? {
+            Some(keys) => self.read_tasks_by_key(keys).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    async fn read_tasks_by_key(&self, keys: BTreeSet<String>) -> Result<HashMap<String, TaskRecord>> {
+        let tasks = self.get_keyed::<TaskRecord>(Vec::from_iter(keys)).await?;
+        Ok(tasks.into_iter().map(|task| (task.key, task.record)).collect())
     }
 
     /// Returns the tasks that have changed since an event, as they are now.

@@ -2,7 +2,7 @@
 
 use agentcoord_core::ids::Csn;
 use agentcoord_core::machine::rows::Rows;
-use agentcoord_core::op::{Blob, decode, encode_compact};
+use agentcoord_core::op::{Blob, encode_compact};
 use agentcoord_core::record::{Event, State};
 use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::{Result, limits};
@@ -50,7 +50,7 @@ impl<'c> SqliteRows<'c> {
         if let Some(state) = &self.state
             && self.state != self.stored
         {
-            let encoded = encode_compact(state)?;
+            let encoded = state.encode()?;
             self.execute(statements::STATE_PUT, params![encoded], "write the state")?;
             self.stored.clone_from(&self.state);
         }
@@ -73,7 +73,7 @@ pub(super) fn to_i64(number: u64) -> i64 {
 
 pub(crate) fn read_state(conn: &Connection) -> Result<State> {
     match read_one(conn, statements::STATE_GET, params![])? {
-        Some(bytes) => decode(&bytes, "state"),
+        Some(bytes) => State::decode(&bytes, "state"),
         None => Ok(State::default()),
     }
 }

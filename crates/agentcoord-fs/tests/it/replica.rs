@@ -32,7 +32,7 @@ async fn record_log() -> (Vec<Logged>, MemoryEngine) {
             log.push(Logged {
                 csn: event.csn,
                 event: encode_compact(&event).unwrap(),
-                state: encode_compact(&state).unwrap(),
+                state: state.encode().unwrap(),
             });
         }
     }

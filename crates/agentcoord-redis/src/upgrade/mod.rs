@@ -7,7 +7,6 @@
 mod lease;
 
 use agentcoord_core::mode::next_epoch;
-use agentcoord_core::op::encode_compact;
 use agentcoord_core::record::SCHEMA_AFTER_FIRST;
 use agentcoord_core::snapshot::Snapshot;
 use agentcoord_core::{Error, Result, boxed, failpoint, formats};
@@ -121,7 +120,7 @@ async fn write_snapshot(writer: &FailbackWriter, snapshot: &Snapshot, lease: &Le
         lease.renew().await?;
     }
 
-    writer.write_state(&encode_compact(&snapshot.state)?).await
+    writer.write_state(&snapshot.state.encode()?).await
 }
 
 /// Deletes a conversion's leftovers, namely the inactive generations of an open namespace. Returns whether there were

@@ -18,6 +18,7 @@ use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::task::{TaskFilter, TaskStatus};
 
 use super::flow::GROUPS;
+use super::operations::TAGS;
 use crate::describe::describe;
 
 /// How many entries, records or blobs are requested at once.
@@ -81,7 +82,7 @@ impl Comparison {
 
     /// Compares every index entry, record and blob.
     pub(super) async fn compare_all(&mut self) -> Result<(), String> {
-        self.check_group_listings().await?;
+        self.check_listings().await?;
 
         let entries = self.all_entries().await?;
         let expected = self.oracle.dump();
@@ -172,18 +173,20 @@ impl Comparison {
         Ok(())
     }
 
-    /// Checks that each group's own lists have all its tasks. With a second tag, a listing reads every task instead.
-    async fn check_group_listings(&self) -> Result<(), String> {
+    /// Checks that each group's or tag's own lists have all its tasks. With a group as its second tag, a listing reads
+    /// every task instead.
+    async fn check_listings(&self) -> Result<(), String> {
         let store = Store::new(Arc::clone(&self.engine));
-        for group in GROUPS {
+        let group_tags = GROUPS.map(|group| format!("in-group:{group}"));
+        for listed in group_tags.into_iter().chain(TAGS.map(str::to_owned)) {
             let mut filter = TaskFilter::default();
             let mut listings = Vec::new();
-            for tag in [format!("in-group:{group}"), "unused".to_owned()] {
+            for tag in [listed, "in-group:unused".to_owned()] {
                 filter.tags.push(tag);
                 let tasks = check_read(store.tasks().list(&filter).await)?.items;
                 listings.push(Vec::from_iter(tasks.into_iter().map(|task| task.key)));
             }
-            check_equal("a group's listing", &listings[1], &listings[0])?;
+            check_equal("a tag's listing", &listings[1], &listings[0])?;
         }
         Ok(())
     }

@@ -1,9 +1,12 @@
-//! Listing tasks while they change.
+//! Listing tasks while they change, and what it costs to list a tag.
 
 use std::sync::Once;
+use std::time::Duration;
 
-use agentcoord::NewTask;
 use agentcoord::task::{TaskFilter, TaskInfo};
+use agentcoord::{CoordinationClient, NewTask};
+use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::traffic::Traffic;
 
 use crate::test_env::TestEnv;
 
@@ -49,5 +52,75 @@ async fn a_page_shows_a_live_task_once_however_it_moves(env: &TestEnv) {
         let listed = Vec::from_iter(page.items.iter().map(|task| &*task.key));
         assert_eq!(listed, expected[..limit.min(2)]);
         assert_eq!(page.cursor.is_some(), limit == 1);
+    }
+}
+
+/// Creates tasks that start in an hour, so that no queue has them. Returns their short IDs.
+async fn schedule(coord: &CoordinationClient, tag: &str, priority: u8, count: usize) -> Vec<String> {
+    let task = || NewTask::titled("Later").tag(tag).priority(priority).delay(Duration::from_secs(3600));
+    let tasks = coord.create_tasks((0..count).map(|_| task()).collect()).await.unwrap();
+    tasks.iter().map(|task| task.id().to_owned()).collect()
+}
+
+/// Lists the tasks with any of these tags, a page at a time.
+async fn list_tagged(coord: &CoordinationClient, tags: &[&str], limit: usize) -> Vec<String> {
+    let store = coord.store().await.unwrap();
+    let mut filter = TaskFilter {
+        tags: tags.iter().map(|tag| (*tag).to_owned()).collect(),
+        limit,
+        ..TaskFilter::default()
+    };
+
+    let mut keys = Vec::new();
+    loop {
+        let page = store.tasks().list(&filter).await.unwrap();
+        keys.extend(page.items.into_iter().map(|task| task.key));
+        filter.cursor = page.cursor;
+        if filter.cursor.is_none() {
+            return keys;
+        }
+    }
+}
+
+#[tokio::test]
+async fn listing_a_tag_reads_no_other_task() {
+    let server = RedisServer::start();
+    let env = TestEnv::shared_at(&server.url());
+    let coord = env.session("shop").await.unwrap();
+
+    let mut own = schedule(&coord, "support", 3, 2).await;
+    let mut others = schedule(&coord, "support/billing", 3, 60).await;
+    own.extend(schedule(&coord, "sales", 3, 2).await);
+    others.extend(schedule(&coord, "job", 3, 60).await);
+
+    let mut traffic = Traffic::record(&server);
+    assert_eq!(list_tagged(&coord, &["sales", "support"], 3).await, own);
+
+    let commands = traffic.take_with_scripts().concat();
+    assert!(commands.contains(&format!(":task:{}", own[0])));
+    assert!(!others.iter().any(|key| commands.contains(&format!(":task:{key}"))));
+}
+
+#[tokio::test]
+async fn pages_of_a_tag_include_the_tasks_from_before_an_upgrade() {
+    let server = RedisServer::start();
+    let env = TestEnv::shared_at(&server.url());
+    let coord = env.session("shop").await.unwrap();
+    let early = schedule(&coord, "support", 3, 2).await;
+    schedule(&coord, "job", 3, 250).await;
+    let urgent = schedule(&coord, "support", 5, 2).await;
+    let late = schedule(&coord, "support", 3, 2).await;
+
+    // An earlier release stores no lists, and nothing after the state's array.
+    let downgrade = "local hot = redis.call('KEYS', '*:hot')[1] \
+                     redis.call('HSET', hot, 'state', string.sub(redis.call('HGET', hot, 'state'), 1, -2)) \
+                     return redis.call('DEL', unpack(redis.call('KEYS', '*:key:tagged/7:support/*'))) > 0";
+    assert_eq!(server.command(&["EVAL", downgrade, "0"]), ":1");
+    let new_urgent = schedule(&coord, "support", 5, 2).await;
+    let new = schedule(&coord, "support", 3, 2).await;
+
+    let expected = [urgent, new_urgent, early, late, new].concat();
+    for limit in [0, 1, 3] {
+        assert_eq!(list_tagged(&coord, &["support"], limit).await, expected);
     }
 }

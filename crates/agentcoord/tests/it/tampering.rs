@@ -9,7 +9,7 @@ use agentcoord::core::audit::verify::{Stored, Tampering, Witness};
 use agentcoord::core::audit::{AppendAudit, AuditLog, Extent};
 use agentcoord::core::engine::EngineKind;
 use agentcoord::core::limits::SEAL_RUN;
-use agentcoord::core::op::{Actor, decode, encode_compact};
+use agentcoord::core::op::{Actor, decode};
 use agentcoord::core::record::{AuditRecord, SealRecord, Shape, State};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
@@ -109,9 +109,9 @@ impl RawStore {
                 .unwrap(),
         };
 
-        let mut state: State = decode(&bytes, "state").unwrap();
+        let mut state = State::decode(&bytes, "state").unwrap();
         change(&mut state);
-        let bytes = encode_compact(&state).unwrap();
+        let bytes = state.encode().unwrap();
 
         match self {
             Self::Redis(redis) => {

@@ -127,6 +127,7 @@ fn delete_task(
     task::delete_options(txn, &task)?;
     *has_freed |= task.facts().cleanup_of().is_some();
     task::delete_membership(txn, key, &task)?;
+    task::set_listed(txn, key, &task.tags, task.seq, false)?;
 
     let blobs = [
         (task.has_description, task.description_name()),

@@ -11,6 +11,7 @@ use super::extras::get_extras;
 use super::group;
 use super::placement::enqueue;
 use super::stopping::wait_for_run;
+use super::tagging::set_listed;
 use crate::error::{Noun, Refusal};
 use crate::ids::{Id, SHORT_ID, Token};
 use crate::key_table::KeyKind;
@@ -99,6 +100,7 @@ pub(super) fn follow_ending(
     let mut options = TaskOptions::default();
     group::choose_companion(member, &mut cleanup.tags, &mut options);
     group::enroll(txn, &new_key, &cleanup, &options)?;
+    set_listed(txn, &new_key, &cleanup.tags, seq, true)?;
 
     // What it cleans up may still be in use by the task that had the key before.
     if let Some(earlier_key) = &kept.predecessor

@@ -4,6 +4,7 @@ use super::claimed::changed_reply;
 use super::dispatch::make_ready;
 use super::group::find_membership;
 use super::placement::{enqueue, leave_line};
+use super::tagging::set_listed;
 use crate::error::Noun;
 use crate::error::Policy;
 use crate::machine::transaction::{Transaction, TransactionResult};
@@ -41,7 +42,8 @@ pub(super) fn replace_description(txn: &mut Transaction<'_>, task: &mut TaskReco
 fn put_edited(txn: &mut Transaction<'_>, key: String, mut task: TaskRecord) -> TransactionResult<TaskChanged> {
     // The stored task still has the tags and the priority that lead to its group and its position in a line.
     let mut stored = txn.get::<TaskRecord>(&key)?.unwrap_or_default();
-    if let Some(member) = find_membership(txn, &stored)? {
+    let member = find_membership(txn, &stored)?;
+    if let Some(member) = &member {
         set_group_tag(&mut task.tags, &member.group);
     } else if let Some(tag) = task
         .tags
@@ -49,6 +51,12 @@ fn put_edited(txn: &mut Transaction<'_>, key: String, mut task: TaskRecord) -> T
         .find(|tag| parse_group_tag(tag).is_some() && !stored.tags.contains(tag))
     {
         return Err(Policy::GroupTag.refuse_value(tag).into());
+    }
+
+    if task.tags != stored.tags {
+        let seq = member.map_or(stored.seq, |member| member.seq);
+        set_listed(txn, &key, &stored.tags, seq, false)?;
+        set_listed(txn, &key, &task.tags, seq, true)?;
     }
 
     let status = if leave_line(txn, &key, &mut stored)? {

@@ -5,6 +5,7 @@
 
 use super::dispatch::make_ready;
 use super::line::{Line, marker, sweep_later};
+use super::tagging::set_listed;
 use crate::engine::LEADER;
 use crate::key_table::KeyKind;
 use crate::limits;
@@ -246,6 +247,10 @@ fn admit(txn: &mut Transaction<'_>, name: &str, mut group: Group) -> Transaction
         is_first = false;
 
         if let Some((key, mut task)) = line.take(txn, &position)? {
+            // Listings only find an unlisted task by its old number.
+            if task.seq < txn.state.upgrade_seq {
+                set_listed(txn, &key, &task.tags, task.seq, true)?;
+            }
             // With its old number, a backlog would stay ahead of every group that came later.
             task.seq = txn.next_seq();
             make_ready(txn, &key, task)?;

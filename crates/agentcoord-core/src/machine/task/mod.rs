@@ -33,6 +33,7 @@ mod retry;
 mod roster;
 mod stopping;
 mod successor;
+mod tagging;
 mod unsafe_retry;
 mod untagged;
 mod wait_queues;
@@ -60,6 +61,7 @@ pub(super) use rerun::{delete_texts, supersede_if_failed};
 pub(super) use retry::{delay_task, handle_crash, may_be_to_blame, redrive, requeue};
 pub(super) use stopping::outdate_run;
 pub(super) use successor::has_unfinished_predecessor;
+pub(super) use tagging::set_listed;
 pub(super) use unsafe_retry::{find_undone, require_latest};
 
 use crate::error::Noun;
@@ -140,6 +142,7 @@ pub(super) fn insert(
         ..new.into()
     };
 
+    set_listed(txn, &key, &task.tags, task.seq, true)?;
     if let Some(options) = options {
         group::enroll(txn, &key, &task, options)?;
         cleanup::keep_options(txn, &task.id, options)?;

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use agentcoord_core::ids::Csn;
-use agentcoord_core::op::encode_compact;
 use agentcoord_core::record::Event;
 use agentcoord_core::table::Table;
 use agentcoord_core::{Error, Result, boxed, failpoint};
@@ -203,7 +202,7 @@ impl StateCopy {
                 "the SQLite database changed after it was closed for the switch",
             ));
         }
-        self.writer.write_state(&encode_compact(&state)?).await?;
+        self.writer.write_state(&state.encode()?).await?;
 
         failpoint::reached("failback/written");
         self.is_complete = true;
