@@ -6,7 +6,7 @@ import threading
 from itertools import count
 
 import pytest
-from agentcoord import CoordinationClient
+from agentcoord import CoordinationClient, NewTask
 from conftest import start_redis
 
 TURNS = 30
@@ -45,6 +45,47 @@ def test_a_worker_does_not_read_back_its_own_steps(home, port):
     assert read_statistic(port, "total_net_output_bytes") < TURNS * REPLY_BYTES / 4
     # A turn takes 11 round trips. The rest is for starting and stopping.
     assert read_statistic(port, "total_reads_processed") < TURNS * 11 + 120
+
+
+def test_a_worker_reads_a_subtasks_result_at_most_twice(home, port):
+    def converse(task):
+        if task.title == "Reply":
+            return task.payload.ljust(REPLY_BYTES)
+        for turn in range(TURNS):
+            [reply] = task.subtasks(f"reply-{turn}", [NewTask("Reply", payload=str(turn))])
+            assert reply.result().strip() == str(turn)
+        return None
+
+    url = f"redis://127.0.0.1:{port}"
+    with CoordinationClient.session("amber", redis_url=url, backend="redis", namespace="chat") as coord:
+        coord.create_task("Chat")
+        assert coord.work(converse, limit=2 * TURNS + 1).completed == TURNS + 1
+
+    # Reading them in each replay would take 15 times their size.
+    assert read_statistic(port, "total_net_output_bytes") < 3 * TURNS * REPLY_BYTES
+
+
+def test_getting_a_task_reads_as_much_after_many_turns_as_after_a_few(home, port):
+    def converse(task):
+        for turn in range(task.payload):
+            task.receive(f"question-{turn}")
+            task.step(f"reply-{turn}", str.ljust, "", REPLY_BYTES)
+        task.sleep("think", 3600)
+
+    def count_bytes(turns):
+        task_id = coord.create_task("Chat", payload=turns)
+        for turn in range(turns):
+            coord.send_to_task(task_id, turn)
+        coord.work(converse, limit=1)
+        coord.send_to_task(task_id, "Are you there?")
+
+        before = read_statistic(port, "total_net_output_bytes")
+        assert coord.tasks.get(task_id).unread_messages == ["Are you there?"]
+        return read_statistic(port, "total_net_output_bytes") - before
+
+    url = f"redis://127.0.0.1:{port}"
+    with CoordinationClient.session("amber", redis_url=url, backend="redis", namespace="chat") as coord:
+        assert count_bytes(100) < 2 * count_bytes(3)
 
 
 @pytest.mark.parametrize(("option", "replies"), [("--from-start", [3, 4, 5]), ("--from-step=reply-1", [0, 3, 4])])

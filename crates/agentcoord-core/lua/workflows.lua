@@ -138,6 +138,9 @@ function workflow.save_step(actor, request)
         took = earlier and request.blob and math.max(0, wall - earlier.at) or request.took,
         ends_at = request.timeout and wall + request.timeout, fingerprint = request.fingerprint,
     })
+    if request.kind == 'sleep' and request.total > 0 and request.blob then
+        workflow.record_reading(record.id, request.messages_read)
+    end
 
     local is_up_to_date = record.status == 'in_progress' and record.crashes == 0
     if request.blob and not request.is_late and not is_up_to_date then
@@ -180,6 +183,15 @@ end
 
 function workflow.letter_key(id, key)
     return key_kinds.LetterKey.prefix .. id .. '/' .. key
+end
+
+-- Records how many messages a task has read, or that only its steps can tell.
+function workflow.record_reading(id, read)
+    local mailbox = key_table.get(key_kinds.Mailbox, id)
+    if mailbox then
+        mailbox.read, mailbox.read_seq = read, state.seq
+        key_table.put(key_kinds.Mailbox, id, mailbox, limits.NEVER)
+    end
 end
 
 function workflow.delete_messages(id)
@@ -374,6 +386,7 @@ function workflow.start_over(typed_id, keep)
     workflow.cancel_outstanding(key, record.id, 'restarted', keep)
     workflow.forget_steps(key, record.id, record.seq, keep)
     workflow.delete_call_log(record.id)
+    workflow.record_reading(record.id, nil)
     task.outdate_run(key)
 
     record.retry_at = nil

@@ -88,6 +88,10 @@ pub struct SaveStep {
     /// See [`SavedStep::fingerprint`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fingerprint: Option<String>,
+    /// If this ends a wait for a message: how many messages the task has then read, unless there's a gap among them.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub messages_read: Option<u32>,
 }
 
 impl SaveStep {
@@ -107,6 +111,7 @@ impl SaveStep {
             took: 0,
             is_late: false,
             fingerprint: None,
+            messages_read: None,
         }
     }
 

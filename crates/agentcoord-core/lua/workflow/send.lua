@@ -14,16 +14,16 @@ return run_transaction(function(request)
         task.wrong_state(key, record, 'unfinished')
     end
 
-    local mailbox = key_table.get(key_kinds.Mailbox, record.id)
-    local sent = (mailbox and mailbox.sent or 0) + 1
-    if sent > limits.TASK_MESSAGES then
+    local mailbox = key_table.get(key_kinds.Mailbox, record.id) or {sent = 0}
+    mailbox.sent = mailbox.sent + 1
+    if mailbox.sent > limits.TASK_MESSAGES then
         task.wrong_state(key, {status = 'full'}, 'below its limit of ' .. format_int(limits.TASK_MESSAGES) .. ' messages')
     end
 
     local letter = {blob = request.blob, key = request.key, by = by, at = wall, arrived = now}
     letter.trace_context = request.trace_context
-    key_table.put(key_kinds.Letter, workflow.letter_name(record.id, sent), letter, limits.NEVER)
-    key_table.put(key_kinds.Mailbox, record.id, {sent = sent}, limits.NEVER)
+    key_table.put(key_kinds.Letter, workflow.letter_name(record.id, mailbox.sent), letter, limits.NEVER)
+    key_table.put(key_kinds.Mailbox, record.id, mailbox, limits.NEVER)
     if used_key then
         put('key', used_key, {key = '', digest = '', expires = limits.NEVER})
     end

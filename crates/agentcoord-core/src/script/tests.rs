@@ -273,9 +273,7 @@ fn arrays_have_the_fields_of_their_records_in_order() {
 
     let state = field_names::<record::State>().join(", ");
     assert!(
-        library()
-            .source
-            .contains(&format!("local {state} = unpack(fields)")),
+        library().source.contains(&format!("local {state} = unpack(fields)")),
         "{state}"
     );
 

@@ -54,7 +54,13 @@ impl Store {
             unread.extend(entries.get(FETCH_PAGE_SIZE - 1).map(|last| range.after(last)));
 
             let pages = self.get_all::<KeyRecord>(&record_keys(&entries)).await?;
-            keys.extend(pages.iter().flatten().flat_map(tag_list::parse_tasks).map(str::to_owned));
+            keys.extend(
+                pages
+                    .iter()
+                    .flatten()
+                    .flat_map(tag_list::parse_tasks)
+                    .map(str::to_owned),
+            );
             if keys.len() > most {
                 return Ok(None);
             }

@@ -88,7 +88,7 @@ impl Store {
         }
 
         for (step, (key, record)) in steps.iter().zip(step_records) {
-            known.remember(key, record, step);
+            known.remember(key, record, step, &values);
         }
         Ok((steps, known))
     }

@@ -6,7 +6,6 @@ use crate::error::{Error, Result};
 use crate::ids::Id;
 use crate::key_table::KeyKind;
 use crate::op::Blob;
-use crate::record::KeyRecord;
 use crate::workflow::{CallLogRecord, LetterRecord, MailboxRecord, SavedStep, TaskMessage, letter_name};
 
 #[doc(hidden)]
@@ -46,11 +45,7 @@ impl Store {
     /// `Unavailable` if the backend is unreachable.
     #[boxed]
     pub async fn task_messages(&self, task: &Id, after: u32, limit: usize) -> Result<Vec<TaskMessage>> {
-        let mailbox = self
-            .get_typed::<MailboxRecord>(vec![KeyKind::Mailbox.key(task)])
-            .await?
-            .pop()
-            .flatten();
+        let mailbox = self.read_mailbox(task).await?;
         let numbers = (after + 1..=mailbox.unwrap_or_default().sent).take(limit);
         let keys = numbers
             .map(|number| KeyKind::Letter.key(letter_name(task, number)))
@@ -80,10 +75,13 @@ impl Store {
     /// `Unavailable` if the backend is unreachable.
     #[boxed]
     pub async fn unread_messages(&self, task: &Id) -> Result<Vec<TaskMessage>> {
-        if self.get::<KeyRecord>(&KeyKind::Mailbox.key(task)).await?.is_none() {
+        let Some(mailbox) = self.read_mailbox(task).await? else {
             return Ok(Vec::new());
-        }
-        let read = SavedStep::list_read_messages(&self.saved_steps(task).await?);
+        };
+        let read = match mailbox.read {
+            Some(count) if mailbox.read_seq >= self.state().await?.upgrade_seq => (1..=count).collect(),
+            _ => SavedStep::list_read_messages(&self.saved_steps(task).await?),
+        };
         let mut first = 1;
         while read.contains(&first) {
             first += 1;
@@ -92,5 +90,9 @@ impl Store {
         let messages = self.task_messages(task, first - 1, usize::MAX).await?;
         let unread = (first..).zip(messages).filter(|(number, _)| !read.contains(number));
         Ok(unread.map(|(_, message)| message).collect())
+    }
+
+    async fn read_mailbox(&self, task: &Id) -> Result<Option<MailboxRecord>> {
+        Ok(self.get_typed(vec![KeyKind::Mailbox.key(task)]).await?.pop().flatten())
     }
 }

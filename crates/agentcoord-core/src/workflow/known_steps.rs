@@ -18,6 +18,10 @@ use crate::table::Keyed;
 /// Roughly how much memory a record takes with its key.
 const RECORD_BYTES: usize = 400;
 
+fn outcomes_name(wait: &StepRecord) -> String {
+    format!("{}/outcomes", wait.blob)
+}
+
 /// What's known about one task's steps. It's checked on every read, so it may be out of date.
 #[derive(Debug, Default)]
 pub struct KnownSteps {
@@ -25,7 +29,7 @@ pub struct KnownSteps {
     pub(crate) retry: Option<StepRecord>,
     /// The keys of the other steps, and of those that have probably been saved since.
     unsettled: BTreeSet<String>,
-    /// By the name of their blob.
+    /// By the name of their blob. A finished wait for subtasks may have their outcomes here too.
     values: HashMap<String, String>,
     value_bytes: usize,
     /// The steps that a retry has left for the next run to delete, as `KIND/NAME` and in the order to do so.
@@ -53,10 +57,40 @@ impl KnownSteps {
         self.value_bytes + RECORD_BYTES * (self.settled.len() + self.unsettled.len())
     }
 
-    /// Adds a step that has just been read.
-    pub(crate) fn remember(&mut self, key: String, record: StepRecord, step: &SavedStep) {
+    /// Returns what [`KnownSteps::keep_outcomes`] was given for a wait, unless that has been reopened or saved again.
+    #[must_use]
+    pub fn outcomes(&self, task: &Id, name: &str) -> Option<&str> {
+        self.values.get(&self.locate_outcomes(task, name)?).map(String::as_str)
+    }
+
+    /// Keeps the outcomes that a settled wait for subtasks returns. They can't change, because its value has those that
+    /// could.
+    pub fn keep_outcomes(&mut self, task: &Id, name: &str, outcomes: &str) {
+        if let Some(name) = self.locate_outcomes(task, name) {
+            self.keep_value(&name, outcomes);
+        }
+    }
+
+    fn locate_outcomes(&self, task: &Id, name: &str) -> Option<String> {
+        let key = step_key(task, StoredKind::Subtasks.word(), name);
+        self.settled.get(&key).map(outcomes_name)
+    }
+
+    /// Adds a step that has just been read. `earlier` has the values that were known before.
+    pub(crate) fn remember(
+        &mut self,
+        key: String,
+        record: StepRecord,
+        step: &SavedStep,
+        earlier: &HashMap<String, String>,
+    ) {
         if let Some(value) = &step.value {
             self.keep_value(&record.blob, value);
+        }
+        if !step.targets.is_empty()
+            && let Some((name, outcomes)) = earlier.get_key_value(&outcomes_name(&record))
+        {
+            self.keep_value(name, outcomes);
         }
         if step.value.is_some() && step.retried_at.is_none() {
             self.settled.insert(key, record);

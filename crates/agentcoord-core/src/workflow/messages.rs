@@ -99,6 +99,10 @@ pub struct TaskMessage {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct MailboxRecord {
     pub(crate) sent: u32,
+    /// If it's set, the task has read this many messages, and none of the later ones. That saves reading its steps.
+    pub(crate) read: Option<u32>,
+    /// The sequence number as of which that was true. An earlier release may have changed the steps since.
+    pub(crate) read_seq: u64,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]

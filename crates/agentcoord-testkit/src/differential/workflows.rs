@@ -273,7 +273,13 @@ impl Generator {
             8.. => {
                 let timeout = self.maybe(2, timeout);
                 let number = self.pick(&[1, 1, 2]);
-                save(StepKind::Receive { number }).with_timeout(timeout)
+                let mut body = save(StepKind::Receive { number }).with_timeout(timeout);
+                if self.random.one_in(4) {
+                    body.blob = Some(self.random.id());
+                    body.value = Some("[1]".to_owned());
+                    body.messages_read = self.maybe(2, number);
+                }
+                body
             }
             0 => save(StepKind::Sleep).with_timeout(Some(timeout)),
             1..5 => {

@@ -132,7 +132,7 @@ impl Task {
 
         let number = self.run().replay().history.first_unread_message();
         let kind = StepKind::Receive { number };
-        let request = self.save_request(call, kind);
+        let mut request = self.save_request(call, kind);
 
         let mut until = match saved {
             Some(saved) if saved.kind == kind && saved.retried_at.is_none() => saved.deadline,
@@ -161,8 +161,10 @@ impl Task {
         };
 
         let outcome = format!("[{}]", message.as_ref().map_or("", |(json, _)| json));
+        let taken = message.is_some().then_some(number);
+        request.messages_read = self.run().replay().history.count_read_messages(taken);
         self.save_value(request, outcome, 0).await?;
-        call.record(Event::Answered(message.is_some().then_some(number)));
+        call.record(Event::Answered(taken));
         Ok(message)
     }
 

@@ -21,7 +21,7 @@ use crate::workflow::replay::{Event, Method};
 use crate::workflow::run::Call;
 
 /// The subtasks that hadn't completed when the wait ended, by short ID. This is the step's saved value, because those
-/// can still change. A completed task can't, so its result is read again on each replay.
+/// can still change. A completed task can't, so a replay reads its result from the task itself.
 type Incomplete = BTreeMap<String, OutcomeKind>;
 
 impl Task {
@@ -243,6 +243,11 @@ impl Task {
     }
 
     async fn replay_outcomes(&self, saved: &SavedStep, mut incomplete: Incomplete) -> Result<Vec<TaskOutcome>> {
+        let id = &self.detail().task.id;
+        if let Some(json) = self.run().known.lock().outcomes(id, &saved.name) {
+            return serde_json::from_str(json).map_err(|error| Error::corrupt(&saved.name, error));
+        }
+
         let store = self.patient_client().store().await?;
         let states = read_states(&store, saved.targets.clone()).await?;
 
@@ -253,6 +258,9 @@ impl Task {
             }
         }
         require_all_stored(&outcomes)?;
+
+        let json = json::encode("outcomes", &outcomes)?;
+        self.run().known.lock().keep_outcomes(id, &saved.name, &json);
         Ok(outcomes)
     }
 }

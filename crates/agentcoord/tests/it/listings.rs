@@ -57,7 +57,12 @@ async fn a_page_shows_a_live_task_once_however_it_moves(env: &TestEnv) {
 
 /// Creates tasks that start in an hour, so that no queue has them. Returns their short IDs.
 async fn schedule(coord: &CoordinationClient, tag: &str, priority: u8, count: usize) -> Vec<String> {
-    let task = || NewTask::titled("Later").tag(tag).priority(priority).delay(Duration::from_secs(3600));
+    let task = || {
+        NewTask::titled("Later")
+            .tag(tag)
+            .priority(priority)
+            .delay(Duration::from_secs(3600))
+    };
     let tasks = coord.create_tasks((0..count).map(|_| task()).collect()).await.unwrap();
     tasks.iter().map(|task| task.id().to_owned()).collect()
 }

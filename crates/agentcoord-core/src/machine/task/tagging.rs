@@ -18,7 +18,9 @@ pub(in crate::machine) fn set_listed(
     let item = format!(",{key},");
     for tag in tags.iter().filter(|tag| parse_group_tag(tag).is_none()) {
         let name = page_key(tag, seq);
-        let listed = txn.get::<KeyRecord>(&name)?.map_or_else(|| ",".to_owned(), |page| page.key);
+        let listed = txn
+            .get::<KeyRecord>(&name)?
+            .map_or_else(|| ",".to_owned(), |page| page.key);
         if listed.contains(&item) == is_listed {
             continue;
         }

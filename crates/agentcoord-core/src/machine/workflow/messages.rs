@@ -25,11 +25,8 @@ pub(in crate::machine) fn send(txn: &mut Transaction<'_>, request: SendToTask) -
         return Err(task::wrong_state(&key, task.status, "unfinished"));
     }
 
-    let sent = txn
-        .get_typed::<MailboxRecord>(task.id.as_str())?
-        .unwrap_or_default()
-        .sent
-        + 1;
+    let mailbox = txn.get_typed::<MailboxRecord>(task.id.as_str())?.unwrap_or_default();
+    let sent = mailbox.sent + 1;
     if sent as usize > limits::TASK_MESSAGES {
         return Err(Refusal::WrongState {
             noun: Noun::Task,
@@ -49,11 +46,21 @@ pub(in crate::machine) fn send(txn: &mut Transaction<'_>, request: SendToTask) -
         trace_context: request.trace_context,
     };
     txn.put_typed(&letter_name(&task.id, sent), &letter, NEVER)?;
-    txn.put_typed(task.id.as_str(), &MailboxRecord { sent }, NEVER)?;
+    txn.put_typed(task.id.as_str(), &MailboxRecord { sent, ..mailbox }, NEVER)?;
     txn.put_key_record(used_key, String::new(), String::new(), NEVER - txn.now)?;
 
     recheck(txn, &key)?;
     Ok(Sent { key, duplicate: false })
+}
+
+/// Records how many messages a task has read, or that only its steps can tell.
+pub(super) fn record_reading(txn: &mut Transaction<'_>, task: &Id, read: Option<u32>) -> TransactionResult<()> {
+    let Some(mut mailbox) = txn.get_typed::<MailboxRecord>(task.as_str())? else {
+        return Ok(());
+    };
+    mailbox.read = read;
+    mailbox.read_seq = txn.state.seq;
+    txn.put_typed(task.as_str(), &mailbox, NEVER)
 }
 
 pub(in crate::machine) fn delete_messages(txn: &mut Transaction<'_>, task: &Id) -> TransactionResult<()> {

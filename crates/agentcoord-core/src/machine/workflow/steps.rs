@@ -43,6 +43,9 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> 
         ..earlier.unwrap_or_default()
     };
     put_step(txn, &task.id, &record_key, record)?;
+    if request.kind == StoredKind::Sleep && request.total > 0 && request.blob.is_some() {
+        super::messages::record_reading(txn, &task.id, request.messages_read)?;
+    }
 
     let is_up_to_date = task.status == TaskStatus::InProgress && task.crashes == 0;
     if request.blob.is_some() && !request.is_late && !is_up_to_date {

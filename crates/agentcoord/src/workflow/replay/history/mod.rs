@@ -306,6 +306,12 @@ impl History {
         number
     }
 
+    /// Returns how many messages have been read once another is `taken`, unless there's a gap among them.
+    pub(in crate::workflow) fn count_read_messages(&self, taken: Option<u32>) -> Option<u32> {
+        let last = self.read_messages.iter().copied().chain(taken).max().unwrap_or(0);
+        (last as usize == self.read_messages.len() + usize::from(taken.is_some())).then_some(last)
+    }
+
     pub(super) fn record_answer(&mut self, name: &str, message_number: Option<u32>) {
         self.answered.insert(name.to_owned());
         self.read_messages.extend(message_number);
