@@ -5,6 +5,7 @@ pub(crate) mod busy;
 pub(crate) mod callers;
 pub(crate) mod groups;
 pub(crate) mod permits;
+pub(crate) mod reads;
 pub(crate) mod service;
 pub(crate) mod streams;
 pub(crate) mod waits;

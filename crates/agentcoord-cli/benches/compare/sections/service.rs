@@ -2,7 +2,7 @@
 
 use crate::bench::Bench;
 use crate::library::backlogs::{self, Backlog};
-use crate::library::{busy, permits, service};
+use crate::library::{busy, permits, reads, service};
 use crate::table::Table;
 use crate::table::Unit::{Bytes, Count, Seconds, Share, Total};
 
@@ -65,4 +65,12 @@ pub(super) async fn measure(bench: &mut Bench) {
         let measure = async |place: &_| backlogs::count_commands(place, backlog).await;
         bench.rows(&format!("service-{name}"), rows, measure).await;
     }
+
+    let row = TABLE.row("Data read to get a chat of 300 turns", Bytes);
+    let row = row.baseline("for 3 turns").goal(3.0);
+    bench.row("service-reads-chat", row, reads::bytes_to_get_chat).await;
+
+    let row = TABLE.row("Commands to list a tag, beside 20,000 other tasks", Total);
+    let row = row.baseline("beside 200").goal(2.0);
+    bench.row("service-reads-tag", row, reads::commands_to_list_tag).await;
 }
