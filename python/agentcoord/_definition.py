@@ -172,7 +172,7 @@ class Definition(Generic[P, R, A]):
 
         # Here, a payload of `None` is the same as none.
         if first is None and len(args) == 1:
-            self._parameters.check_payload(_json.encode("payload", args[0]))
+            self._parameters.check_payload(_json.encode_input("payload", args[0]))
             args = ()
         elif first is not None and not args and first.name not in kwargs and first.default is Parameter.empty:
             args = (None,)

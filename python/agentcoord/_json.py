@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import reprlib
 from decimal import Decimal
 from typing import Any
@@ -40,13 +41,37 @@ _LABEL_KEY = "$agentcoord.type"
 _MAX_SIMPLE_ITEMS = 16
 _MAX_SIMPLE_DEPTH = 3
 
+# The native module enforces these exactly. Here, they only avoid building a text that it's sure to refuse.
+_MAX_INPUT_BYTES = 1024 * 1024
+_MAX_DEPTH = 256
+
+# A string, a bracket or another scalar.
+_TOKEN = re.compile(r'"(?:[^"\\]|\\.)*"|[][{}]|[^][{},:\s]+')
+
 _decode = json.JSONDecoder(parse_float=_parse_float).decode
 # By default, Python writes NaN and Infinity, which aren't JSON, and escapes text to as much as three times its size.
 _encode = json.JSONEncoder(allow_nan=False, ensure_ascii=False).encode
 
 
 def decode(text: str | None) -> Any:
-    return None if text is None else _decode(text)
+    try:
+        return None if text is None else _decode(text)
+    except RecursionError:
+        return _decode_without_recursion(text or "")
+
+
+def _decode_without_recursion(text: str) -> Any:
+    """Reads JSON of any depth, which earlier releases could store."""
+    stack: list[list[Any]] = [[]]
+    for token in _TOKEN.findall(text):
+        if token in ("[", "{"):
+            stack.append([])
+        elif token in ("]", "}"):
+            items = stack.pop()
+            stack[-1].append(items if token == "]" else dict(zip(items[::2], items[1::2], strict=True)))
+        else:
+            stack[-1].append(_decode(token))
+    return stack[0][0]
 
 
 def decode_as(cls: object, name: str, text: str | None) -> Any:
@@ -98,13 +123,38 @@ def encode(
     except TypeError as error:
         raise TypeError(f"{name} isn't JSON: {error}") from None
     except (ValueError, RecursionError) as error:
-        allowed = "a value that doesn't contain NaN, an infinity or itself"
+        allowed = "a value that doesn't contain NaN, an infinity or itself, and isn't nested too deeply"
         message = f"{name} isn't JSON: {error}; use {allowed}"
         raise InvalidInput(message, field=name, given=reprlib.repr(value), allowed=allowed) from None
 
     # UTF-8 can't represent a lone surrogate, but JSON can escape it.
     text = text.encode(errors="backslashreplace").decode()
     return _append_shape(name, value, text, is_step=label is not None) if is_typed and has_shape else text
+
+
+def encode_input(name: str, value: object, *, has_shape: bool = True) -> str | None:
+    """Like `encode`, for a payload or a message."""
+    check_size(name, value)
+    return encode(name, value, has_shape=has_shape)
+
+
+def check_size(name: str, value: object) -> None:
+    """Refuses an input that's certainly too large, without encoding it. Shared references can make it any size."""
+    size = 0
+    level = [value]
+    for _ in range(_MAX_DEPTH):
+        sized: list[Any] = [item for item in level if isinstance(item, (str, list, tuple, dict))]
+        if not sized:
+            return
+
+        size += sum(map(len, sized))
+        if size > _MAX_INPUT_BYTES:
+            given, allowed = f"{size} bytes or more", f"at most {_MAX_INPUT_BYTES} bytes of UTF-8"
+            message = f"invalid {name} `{given}`: expected {allowed}"
+            raise InvalidInput(message, field=name, given=given, allowed=allowed)
+
+        groups = [item.values() if isinstance(item, dict) else item for item in sized if not isinstance(item, str)]
+        level = [item for group in groups for item in group]
 
 
 def encode_simple(value: object) -> str | None:

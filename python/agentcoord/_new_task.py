@@ -12,7 +12,7 @@ from . import _json
 from ._bridge import parse
 from ._bridge.parse import Duration, Paths, Priority, Words
 from ._typed.copying import capture
-from .errors import Refused
+from .errors import InvalidInput, Refused
 
 
 @dataclass(frozen=True)
@@ -70,15 +70,17 @@ class NewTask:
     _stores_none: bool = field(default=False, repr=False)
 
     def __post_init__(self) -> None:
-        # A payload that contains itself is refused when the task is created.
-        with suppress(RecursionError):
+        # A payload that's too large, or contains itself, is refused when the task is created.
+        with suppress(InvalidInput, RecursionError):
+            _json.check_size("payload", self.payload)
+            _json.check_size("arguments", self._arguments)
             vars(self)["payload"] = capture(self.payload, {})
             vars(self)["_arguments"] = capture(self._arguments, {})
 
         for name in ("tags", "depends_on", "touches", "requires"):
             words = getattr(self, name)
             if not isinstance(words, tuple | str | bytes | Mapping) and isinstance(words, Iterable):
-                vars(self)[name] = list(words)
+                vars(self)[name] = parse.collect(name, words)
 
 
 def encode(task: object, trace_context: str | None = None, *, is_subtask: bool = False) -> dict[str, object]:
@@ -92,8 +94,8 @@ def encode(task: object, trace_context: str | None = None, *, is_subtask: bool =
     if task.rerun not in (True, False, None, "queue"):
         raise TypeError(f'rerun must be True, False or "queue", not {task.rerun!r}')
 
-    payload = _json.encode("payload", task.payload) or ("null" if task._stores_none else None)
-    arguments = _json.encode("arguments", task._arguments or None)
+    payload = _json.encode_input("payload", task.payload) or ("null" if task._stores_none else None)
+    arguments = _json.encode_input("arguments", task._arguments or None)
     # Only these payloads are ever compared with an earlier one.
     is_compared = is_subtask or task.key is not None
 

@@ -3,8 +3,10 @@
 import os
 import re
 import signal
+import sqlite3
 import sys
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -191,3 +193,54 @@ def test_looking_for_failed_tasks_mentions_dead_ones(coord, agentcoord):
     assert "add --status dead" in agentcoord("tasks", "--status=failed")
     assert "add --status dead" in agentcoord("tasks", "--status=failed", "--since=1h")
     assert "dead" not in agentcoord("tasks", "--status=failed", "--tag=other")
+
+
+def test_a_crash_is_only_charged_to_the_tag_that_was_running(service, web):
+    web.create_tasks([new_task("late")] * 3)
+    web.create_task(new_task("endless"))
+
+    for _ in range(2):
+        worker = start_worker(service, "mixed", "late", "endless", "idle")
+        eventually(lambda: "overloaded" in find_concerns().get("late", "") and data("tasks", "--status=active")["items"])
+        worker.kill()
+        worker.wait()
+        eventually(lambda: data("status") and not data("tasks", "--status=active")["items"])
+
+    concerns = find_concerns()
+    assert concerns.keys() == {"late", "endless"}
+    assert re.search("crashed 2 times.*mixed was lost", concerns["endless"])
+    assert re.search("3 failed; .*overloaded", concerns["late"])
+
+
+def test_requested_cancellations_are_no_setback(service, web):
+    tag = "plan:pro"
+    failing = web.create_tasks([new_task(tag)] * 3)
+    for _ in failing:
+        web.work(lambda task: task.fail("the model is overloaded", retry=False), tag, limit=1)
+    for each in [tag, "mail", "mail", "mail"]:
+        web.create_task(new_task(each))
+        web.work(lambda task: web.cancel_task(task.id), each, limit=1)
+    web.close()
+
+    concerns = find_concerns()
+    assert concerns.keys() == {tag}
+    assert concerns[tag].endswith("the model is overloaded")
+
+
+def test_a_program_that_holds_the_database_is_blamed_instead_of_the_workers(home, monkeypatch, agentcoord):
+    monkeypatch.setenv("AGENTCOORD_BACKEND", "sqlite")
+    agentcoord("tasks", "add", "Create the database")
+    [path] = home.parent.rglob("agentcoord.db")
+
+    def age(name):
+        os.utime(path.with_name(name), (0, 0))
+
+    with closing(sqlite3.connect(path)) as database:
+        database.execute("BEGIN IMMEDIATE")
+        assert list_incidents() == []
+        age("agentcoord.db-wal")
+        assert list_incidents() == ["database-locked"]
+        assert "locked by another program" in agentcoord("status")
+
+    age("writer.lock")
+    assert list_incidents() == []

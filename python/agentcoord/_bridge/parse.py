@@ -12,6 +12,7 @@ import os
 import reprlib
 from collections.abc import Callable, Iterable
 from datetime import timedelta
+from itertools import islice
 from typing import Any, TypeVar
 
 from ..errors import InvalidInput
@@ -26,6 +27,8 @@ Words = str | Iterable[str] | None
 Paths = Path | Iterable[Path] | None
 
 _MAX_INTEGER = 2**63 - 1
+# Only tasks and their IDs may be more numerous than a call's subtasks.
+_MAX_ITEMS = 10_000
 
 
 def wrong_type(name: str, value: object, allowed: str) -> TypeError:
@@ -137,9 +140,9 @@ def path(name: str, value: object) -> str:
     return text(name, local_path(name, value))
 
 
-def words(name: str, value: object) -> list[str]:
+def words(name: str, value: object, limit: int = _MAX_ITEMS) -> list[str]:
     """Returns none, one or several strings as a list."""
-    items = list(several(value))
+    items = collect(name, value, limit)
     for item in items:
         if not isinstance(item, str):
             raise wrong_type(name, item, "one or more strings")
@@ -148,7 +151,18 @@ def words(name: str, value: object) -> list[str]:
 
 def paths(name: str, value: object) -> list[str]:
     """Returns none, one or several paths as a list."""
-    return [path(name, item) for item in several(value)]
+    return [path(name, item) for item in collect(name, value)]
+
+
+def collect(name: str, value: object, limit: int = _MAX_ITEMS) -> list[object]:
+    """Returns none, one or several items as a list, and refuses an iterable that may never end."""
+    if isinstance(value, list | tuple):
+        return list(value)
+
+    items = list(islice(several(value), limit + 1))
+    if len(items) > limit:
+        raise invalid(name, f"with more than {limit:,} items", "an iterable that ends sooner")
+    return items
 
 
 def several(value: object) -> Iterable[object]:

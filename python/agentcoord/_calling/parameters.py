@@ -57,11 +57,11 @@ class Parameters:
         if self.first is not None and self.first.name in arguments:
             payload = arguments.pop(self.first.name)
             stores_none = payload is None and self.default is not None and self.default is not Parameter.empty
-            self.read_payload(_json.encode("payload", payload) or ("null" if stores_none else None))
+            self.read_payload(_json.encode_input("payload", payload) or ("null" if stores_none else None))
         if self._rest is not None:
             arguments.update(arguments.pop(self._rest.name, {}))
 
-        self.read_arguments(_json.encode("arguments", arguments or None))
+        self.read_arguments(_json.encode_input("arguments", arguments or None))
         return {"payload": payload, "_stores_none": stores_none, "_arguments": arguments or None}
 
     def require_declared(self, payload: object, arguments: dict[str, object]) -> None:
