@@ -17,6 +17,7 @@ const ON_FULL_DISK: &str = r#"
     try --as ben locks acquire a.rs --wait 1s
     try tasks add Build
     try store
+    try inbox
     rm "$full/fill"
     try --as ben locks acquire b.rs
 "#;
@@ -61,7 +62,7 @@ fn full_disk_is_reported_immediately_and_locks_stay_readable() {
         let exits: Vec<&str> = stdout.lines().filter(|line| line.starts_with("[exit")).collect();
         assert_eq!(
             exits,
-            ["[exit 0]", "[exit 7]", "[exit 7]", "[exit 0]", "[exit 0]"],
+            ["[exit 0]", "[exit 7]", "[exit 7]", "[exit 0]", "[exit 0]", "[exit 0]"],
             "{is_closed} {stdout}"
         );
 
@@ -71,6 +72,7 @@ fn full_disk_is_reported_immediately_and_locks_stay_readable() {
         assert_eq!(causes.count(), 2, "{stdout}");
         assert!(stdout.lines().any(|line| line.starts_with("a.rs  ann")), "{stdout}");
         assert!(stdout.contains("is full, so nothing can be recorded"), "{stdout}");
+        assert!(stdout.contains("there's no space for /"), "{stdout}");
     }
 }
 

@@ -17,7 +17,7 @@ pub struct TagView {
     /// Why it looks unwell, if it does.
     pub concern: Option<String>,
     pub last_completed: Option<Stamp>,
-    /// How many of its recent runs have ended in each way, and how often its workers have crashed.
+    /// How many of its recent runs have ended in each way, and how many crashes have cut runs short.
     pub recent_runs: IndexMap<&'static str, u64>,
     /// Why the latest run that didn't complete has ended, and its task.
     pub latest_reason: Option<String>,
@@ -37,15 +37,16 @@ impl From<&TagHealth> for TagView {
             ("snoozed", count(&[RunEnding::Snoozed])),
             ("timed_out", count(&[RunEnding::TimedOut])),
             ("cancelled", count(&[RunEnding::Cancelled])),
-            ("crashed", recent.crashes.len()),
+            ("crashed", recent.run_crashes.len()),
         ];
 
         let setback = health.setback.as_ref();
-        let has_crashed_last = recent.crashes.last() > setback.map(|setback| &setback.run.at);
+        let is_crashing = health.concern == Some(Concern::Crashing);
+        let has_only_crashed = setback.is_none() && !recent.run_crashes.is_empty();
         let (latest_reason, latest_task) = match &health.concern {
             // An earlier failure has nothing to do with these.
             Some(Concern::Starving(_) | Concern::LongRun) => (None, None),
-            _ if has_crashed_last => (
+            _ if is_crashing || has_only_crashed => (
                 Some(format!("{} was lost: {}", recent.crashed_worker, recent.crash_reason)),
                 None,
             ),

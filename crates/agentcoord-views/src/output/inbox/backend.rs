@@ -1,5 +1,7 @@
 //! Describes the backend's own trouble.
 
+use std::path::Path;
+
 use agentcoord::core::time::WallMs;
 use agentcoord::internal::Risk;
 
@@ -37,6 +39,23 @@ pub(super) fn describe_refusal(code: &str) -> IncidentRow {
     let what = format!("it refuses writes, because {cause} ({code})");
     let advice = format!("{remedy}, and leave the workers running; they'll continue by themselves");
     build_row("redis-refuses-writes", "read-only", &what, &advice)
+}
+
+pub(super) fn describe_full_disk(directory: &Path) -> IncidentRow {
+    let what = format!("there's no space for {}", directory.display());
+    let advice = "free some space, and leave the workers running; they'll continue by themselves";
+    IncidentRow {
+        subject: "the disk".to_owned(),
+        ..build_row("disk-full", "full", &what, advice)
+    }
+}
+
+pub(super) fn describe_locked_database(reason: &str) -> IncidentRow {
+    let advice = "get that process to let go, and leave the workers running; they'll continue by themselves";
+    IncidentRow {
+        subject: "SQLite".to_owned(),
+        ..build_row("database-locked", "locked", reason, advice)
+    }
 }
 
 pub(super) fn describe_data_loss(reason: &str, since: Option<WallMs>) -> IncidentRow {

@@ -6,7 +6,7 @@ use agentcoord::monitoring::attention::{FailureGroup, Incident, NeedKind};
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
-use super::backend::{describe_data_loss, describe_eviction, describe_full_redis, describe_refusal};
+use super::backend::{describe_data_loss, describe_eviction, describe_full_disk, describe_full_redis, describe_locked_database, describe_refusal};
 use super::overdue::{describe_schedule, describe_tasks, describe_unserved};
 use super::row::{IncidentRow, Topic};
 use super::runs::{describe_crashes, describe_failing, describe_parked, describe_skipping};
@@ -79,6 +79,8 @@ pub(super) fn describe(incident: &Incident) -> Option<(IncidentRow, IncidentView
         Incident::OverdueTasks(tasks) => describe_tasks(tasks),
         Incident::OverdueSchedule(schedule) => ("overdue_schedule", None, describe_schedule(schedule)),
         Incident::RedisRefusesWrites(code) => ("redis_refuses_writes", None, describe_refusal(code)),
+        Incident::DiskFull(directory) => ("disk_full", None, describe_full_disk(directory)),
+        Incident::DatabaseLocked(reason) => ("database_locked", None, describe_locked_database(reason)),
         Incident::DataLost { reason, since, .. } => ("data_lost", None, describe_data_loss(reason, *since)),
         Incident::CrashLoop {
             tags,
