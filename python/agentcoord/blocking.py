@@ -461,7 +461,7 @@ class CoordinationClient:
         If the task has already been sent a message with this `key`, this sends nothing and returns `False`. Raises
         `Refused` if the task has finished, or has been sent 1,000 messages.
         """
-        text = _json.encode("message", message) or "null"
+        text = _json.encode_input("message", message) or "null"
         key = parse.optional(parse.text, "key", key)
         with report_sending("send message") as trace_context:
             return run(self._session.send_to_task(parse.text("task_id", task_id), text, key, trace_context))
@@ -529,7 +529,9 @@ class CoordinationClient:
         that haven't finished have the status `unfinished`. If the wait is interrupted, the tasks keep running.
         """
         call = self._session.wait_tasks(
-            parse.words("task_ids", task_ids), timeout=parse.timeout("timeout", timeout), any=parse.flag("any", any)
+            parse.words("task_ids", task_ids, limit=1_000_000),
+            timeout=parse.timeout("timeout", timeout),
+            any=parse.flag("any", any),
         )
         return run(call)
 
@@ -730,7 +732,7 @@ class CoordinationClient:
         call = self._session.request_approval(
             parse.text("action_type", action_type),
             parse.text("description", description),
-            payload=_json.encode("payload", payload, has_shape=False),
+            payload=_json.encode_input("payload", payload, has_shape=False),
             diff=parse.optional(parse.text, "diff", diff),
             quorum=parse.integer("quorum", quorum),
             expires_in=parse.optional(parse.seconds, "expires_in", expires_in),

@@ -38,7 +38,7 @@ def test_endless_iterables_are_refused(coord):
     calls = {
         "tags": lambda items: coord.create_task("Send", tags=items),
         "depends_on": lambda items: NewTask("Send", depends_on=items),
-        "paths": coord.lock,
+        "paths": coord.lock_file,
         "task_ids": coord.wait_tasks,
         "handler": coord.work,
         "to": lambda items: coord.post_thread("Hello", "Hello", to=items),

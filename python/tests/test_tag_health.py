@@ -201,7 +201,8 @@ def test_a_crash_is_only_charged_to_the_tag_that_was_running(service, web):
 
     for _ in range(2):
         worker = start_worker(service, "mixed", "late", "endless", "idle")
-        eventually(lambda: "overloaded" in find_concerns().get("late", "") and data("tasks", "--status=active")["items"])
+        eventually(lambda: "3 failed" in find_concerns().get("late", ""))
+        eventually(lambda: data("tasks", "--status=active")["items"])
         worker.kill()
         worker.wait()
         eventually(lambda: data("status") and not data("tasks", "--status=active")["items"])

@@ -39,7 +39,7 @@ def build_routes(handler: Handler[Task] | Definitions, tags: list[str]) -> Route
     if tags:
         raise TypeError(f"definitions supply their own tags, so leave out {tags}")
 
-    by_tag = _index_by_tag(parse.several(handler))
+    by_tag = _index_by_tag(parse.collect("handler", handler))
 
     def route(task: Task) -> object:
         matching = [tag for tag in task.tags if tag in by_tag]

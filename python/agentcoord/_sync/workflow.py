@@ -195,7 +195,7 @@ class WorkflowMethods:
         Raises `Denied` unless the action is approved. If you don't catch that, the task fails without a retry.
         """
         with open_wait(self._task, "approval", name) as step:
-            text = _json.encode("payload", payload, has_shape=False)
+            text = _json.encode_input("payload", payload, has_shape=False)
             call = step.approval(
                 parse.text("description", description),
                 payload=text,
@@ -229,7 +229,7 @@ class WorkflowMethods:
         on, and are returned as `unfinished`. Cancelling this task cancels its subtasks too. If you don't catch the
         error from an outcome's `result()`, this task fails without a retry.
         """
-        tasks = list(parse.several(new_tasks))
+        tasks = parse.collect("subtasks", new_tasks)
         with open_wait(self._task, "subtasks", name) as step:
             trace_context = get_trace_context()
             encoded = [encode(task, trace_context, is_subtask=True) for task in tasks]

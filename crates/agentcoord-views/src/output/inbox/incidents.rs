@@ -6,7 +6,10 @@ use agentcoord::monitoring::attention::{FailureGroup, Incident, NeedKind};
 use agentcoord_system::quote::shell_quote;
 use serde::Serialize;
 
-use super::backend::{describe_data_loss, describe_eviction, describe_full_disk, describe_full_redis, describe_locked_database, describe_refusal};
+use super::backend::{
+    describe_data_loss, describe_eviction, describe_full_disk, describe_full_redis, describe_locked_database,
+    describe_refusal,
+};
 use super::overdue::{describe_schedule, describe_tasks, describe_unserved};
 use super::row::{IncidentRow, Topic};
 use super::runs::{describe_crashes, describe_failing, describe_parked, describe_skipping};
