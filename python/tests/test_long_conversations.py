@@ -6,7 +6,7 @@ import threading
 from itertools import count
 
 import pytest
-from agentcoord import CoordinationClient, NewTask
+from agentcoord import CoordinationClient, Fatal, NewTask
 from conftest import start_redis
 
 TURNS = 30
@@ -65,16 +65,18 @@ def test_a_worker_reads_a_subtasks_result_at_most_twice(home, port):
     assert read_statistic(port, "total_net_output_bytes") < 3 * TURNS * REPLY_BYTES
 
 
-def test_getting_a_task_reads_as_much_after_many_turns_as_after_a_few(home, port):
+@pytest.mark.parametrize("receives", [True, False])
+def test_getting_a_task_reads_as_much_after_many_turns_as_after_a_few(home, port, receives):
     def converse(task):
         for turn in range(task.payload):
-            task.receive(f"question-{turn}")
+            if receives:
+                task.receive(f"question-{turn}")
             task.step(f"reply-{turn}", str.ljust, "", REPLY_BYTES)
         task.sleep("think", 3600)
 
     def count_bytes(turns):
         task_id = coord.create_task("Chat", payload=turns)
-        for turn in range(turns):
+        for turn in range(turns if receives else 0):
             coord.send_to_task(task_id, turn)
         coord.work(converse, limit=1)
         coord.send_to_task(task_id, "Are you there?")
@@ -109,6 +111,33 @@ def test_a_retry_replaces_the_steps_that_a_running_worker_remembers(coord, agent
     coord.send_to_task(task_id, "bye")
     worker.join()
     assert coord.wait_task(task_id).result() == replies
+
+
+def test_a_running_worker_sees_the_new_outcome_of_a_retried_subtask(coord):
+    tries = count()
+
+    def converse(task):
+        if task.title == "Search":
+            if next(tries) == 0:
+                raise Fatal("the source is down")
+            return "found"
+
+        [search] = task.subtasks("search", [NewTask("Search")])
+        # The replay after this wait leaves the outcome with the worker.
+        task.sleep("pause", 0.05)
+        return search.result()
+
+    task_id = coord.create_task("Chat")
+    stop = threading.Event()
+    worker = threading.Thread(target=coord.work, args=[converse], kwargs={"until": stop})
+    worker.start()
+    try:
+        assert coord.wait_task(task_id).status == "failed"
+        coord.retry_task(task_id)
+        assert coord.wait_task(task_id).result() == "found"
+    finally:
+        stop.set()
+        worker.join()
 
 
 def test_a_running_worker_forgets_the_steps_that_a_restore_has_lost(home, tmp_path, request):

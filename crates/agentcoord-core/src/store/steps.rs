@@ -14,7 +14,8 @@ use crate::table::Keyed;
 use crate::task::TaskRecord;
 use crate::time::{Deadline, WallMs};
 use crate::workflow::{
-    CallLogRecord, KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, StoredKind, step_key, steps_of, tail_key,
+    CallLogRecord, KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, StoredKind, step_key, steps_of,
+    steps_of_kind, tail_key,
 };
 
 impl Store {
@@ -61,6 +62,21 @@ impl Store {
         stored
             .map(|record| Ok(StepRecord::decode(&key, record)?.deadline()))
             .transpose()
+    }
+
+    /// Works out from a task's waits which messages it has read.
+    #[boxed]
+    pub(super) async fn list_read_messages(&self, task: &Id) -> Result<HashSet<u32>> {
+        let mut keys = record_keys(&self.scan_all(steps_of_kind(task, StoredKind::Sleep)).await?);
+        keys.push(tail_key(task));
+        let mut records = self.read_step_records(keys).await?;
+        self.remove_forgotten(task, &mut records).await?;
+        let mut values = self.complete_values(task, &records, HashMap::new()).await?;
+
+        // A wait only lacks its value if a retry or a prune has just deleted it.
+        let waits = records.iter();
+        let waits = waits.filter_map(|wait| build_step(&wait.key, wait, values.remove(&wait.blob)).ok());
+        Ok(SavedStep::list_read_messages(&Vec::from_iter(waits)))
     }
 
     #[boxed]

@@ -6,7 +6,7 @@ use crate::error::{Error, Result};
 use crate::ids::Id;
 use crate::key_table::KeyKind;
 use crate::op::Blob;
-use crate::workflow::{CallLogRecord, LetterRecord, MailboxRecord, SavedStep, TaskMessage, letter_name};
+use crate::workflow::{CallLogRecord, LetterRecord, MailboxRecord, TaskMessage, letter_name};
 
 #[doc(hidden)]
 impl Store {
@@ -80,7 +80,7 @@ impl Store {
         };
         let read = match mailbox.read {
             Some(count) if mailbox.read_seq >= self.state().await?.upgrade_seq => (1..=count).collect(),
-            _ => SavedStep::list_read_messages(&self.saved_steps(task).await?),
+            _ => self.list_read_messages(task).await?,
         };
         let mut first = 1;
         while read.contains(&first) {

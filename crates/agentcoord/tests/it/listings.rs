@@ -3,6 +3,8 @@
 use std::sync::Once;
 use std::time::Duration;
 
+use agentcoord::core::history::PruneHistory;
+use agentcoord::core::op::Actor;
 use agentcoord::task::{TaskFilter, TaskInfo};
 use agentcoord::{CoordinationClient, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
@@ -128,4 +130,20 @@ async fn pages_of_a_tag_include_the_tasks_from_before_an_upgrade() {
     for limit in [0, 1, 3] {
         assert_eq!(list_tagged(&coord, &["support"], limit).await, expected);
     }
+}
+
+#[tokio::test]
+async fn pruning_leaves_nothing_of_a_tags_list() {
+    let server = RedisServer::start();
+    let env = TestEnv::shared_at(&server.url());
+    let coord = env.session("shop").await.unwrap();
+    for key in schedule(&coord, "support", 3, 40).await {
+        coord.cancel_task(&key, None).await.unwrap();
+    }
+    let list_pages = || server.command(&["KEYS", "*:key:tagged/*"]);
+    assert_ne!(list_pages(), "*0");
+
+    let prune = PruneHistory { older_than: 0, keep: 0 };
+    while coord.connection().run(&Actor::System, prune).await.unwrap().more {}
+    assert_eq!(list_pages(), "*0");
 }

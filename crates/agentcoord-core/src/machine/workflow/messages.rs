@@ -53,16 +53,6 @@ pub(in crate::machine) fn send(txn: &mut Transaction<'_>, request: SendToTask) -
     Ok(Sent { key, duplicate: false })
 }
 
-/// Records how many messages a task has read, or that only its steps can tell.
-pub(super) fn record_reading(txn: &mut Transaction<'_>, task: &Id, read: Option<u32>) -> TransactionResult<()> {
-    let Some(mut mailbox) = txn.get_typed::<MailboxRecord>(task.as_str())? else {
-        return Ok(());
-    };
-    mailbox.read = read;
-    mailbox.read_seq = txn.state.seq;
-    txn.put_typed(task.as_str(), &mailbox, NEVER)
-}
-
 pub(in crate::machine) fn delete_messages(txn: &mut Transaction<'_>, task: &Id) -> TransactionResult<()> {
     let Some(mailbox) = txn.get_typed::<MailboxRecord>(task.as_str())? else {
         return Ok(());

@@ -143,7 +143,7 @@ fn start_over(txn: &mut Transaction<'_>, typed_id: &str, keep: &[String]) -> Tra
     cancellation::cancel_outstanding(txn, &key, &task.id, "restarted", keep)?;
     forget_steps(txn, &key, &task.id, task.seq, keep)?;
     delete_call_log(txn, &task.id)?;
-    messages::record_reading(txn, &task.id, None)?;
+    steps::record_reading(txn, &task.id, None)?;
     task::outdate_run(txn, &key)?;
 
     let id = task.id.clone();

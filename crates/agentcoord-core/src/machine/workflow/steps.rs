@@ -13,7 +13,7 @@ use crate::table::{Entry, Range, pad};
 use crate::task::{TaskChanged, TaskStatus};
 use crate::time::NEVER;
 use crate::workflow::{
-    DiscardSteps, SaveStep, SaveSteps, StepRecord, StepSaved, StoredKind, step_key, steps_of, tail_key,
+    DiscardSteps, MailboxRecord, SaveStep, SaveSteps, StepRecord, StepSaved, StoredKind, step_key, steps_of, tail_key,
 };
 
 pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> TransactionResult<StepSaved> {
@@ -44,7 +44,7 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> 
     };
     put_step(txn, &task.id, &record_key, record)?;
     if request.kind == StoredKind::Sleep && request.total > 0 && request.blob.is_some() {
-        super::messages::record_reading(txn, &task.id, request.messages_read)?;
+        record_reading(txn, &task.id, request.messages_read)?;
     }
 
     let is_up_to_date = task.status == TaskStatus::InProgress && task.crashes == 0;
@@ -84,6 +84,16 @@ pub(in crate::machine) fn save_many(
         replies.push(reply);
     }
     Ok(replies)
+}
+
+/// Records how many messages a task has read, or that only its steps can tell.
+pub(super) fn record_reading(txn: &mut Transaction<'_>, task: &Id, read: Option<u32>) -> TransactionResult<()> {
+    let Some(mut mailbox) = txn.get_typed::<MailboxRecord>(task.as_str())? else {
+        return Ok(());
+    };
+    mailbox.read = read;
+    mailbox.read_seq = txn.state.seq;
+    txn.put_typed(task.as_str(), &mailbox, NEVER)
 }
 
 pub(super) fn get_step(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<Option<StepRecord>> {
