@@ -133,8 +133,25 @@ async fn forward_lines(stdin: Stdin, mut pipe: DuplexStream) -> io::Result<()> {
                 let message = format!("a line of its input is longer than {} MiB", MAX_LINE_BYTES >> 20);
                 return Err(io::Error::other(message));
             }
-            _ => pipe.write_all(&line).await?,
+            _ => pipe.write_all(&replace_unreadable_request(line)).await?,
         }
+    }
+}
+
+/// `rmcp` would never answer a request that it can't parse. It does answer an unknown method, by quoting its name.
+fn replace_unreadable_request(line: Vec<u8>) -> Vec<u8> {
+    #[derive(serde::Deserialize)]
+    struct Request {
+        id: Value,
+    }
+
+    // Skipping a member works at any depth.
+    match serde_json::from_slice::<Request>(&line) {
+        Ok(Request { id }) if serde_json::from_slice::<Value>(&line).is_err() => {
+            let method = "the request is nested too deeply, or has an invalid string or number";
+            format!("{}\n", serde_json::json!({"jsonrpc": "2.0", "id": id, "method": method})).into_bytes()
+        }
+        _ => line,
     }
 }
 
