@@ -7,7 +7,7 @@ import subprocess
 from contextlib import closing, suppress
 
 import pytest
-from agentcoord import CoordinationClient, InvalidInput, NewTask, define
+from agentcoord import CoordinationClient, InvalidInput, NewTask, _native, define
 from clients import PATIENCE
 
 
@@ -87,6 +87,38 @@ def test_an_endless_line_is_refused(home, agentcoord):
     assert "longer than 32 MiB" in feed_endless_line(b"", "mcp")
     assert "line 2: longer than" in feed_endless_line(b'{"title": "Send"}\n', "tasks", "import", "-")
     assert "Send" not in agentcoord("tasks")
+
+
+def test_a_huge_error_is_not_redacted_in_full(coord, monkeypatch):
+    lengths = []
+    redact = _native.Credentials.redact
+
+    def measure(credentials, text):
+        lengths.append(len(text))
+        return redact(credentials, text)
+
+    monkeypatch.setattr(_native.Credentials, "redact", measure)
+
+    def fail():
+        raise ValueError("no good " * 200_000)
+
+    task = coord.create_task("Fail", max_attempts=1)
+    coord.work(lambda task: task.step("fail", fail), limit=1)
+    assert "ValueError: no good" in coord.tasks.get(task).error
+    assert max(lengths) <= 100_000
+
+
+def test_mcp_answers_a_request_that_is_nested_too_deeply(home):
+    client = {"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": {"name": "test", "version": "1"}}
+    lines = [
+        json.dumps({"jsonrpc": "2.0", "id": 1, "method": "initialize", "params": client}),
+        f'{{"jsonrpc": "2.0", "id": 2, "method": "tools/call", "params": {{"arguments": {nest(2000)}}}}}',
+        json.dumps({"jsonrpc": "2.0", "id": 3, "method": "ping"}),
+    ]
+    done = subprocess.run(["agentcoord", "mcp"], input="\n".join([*lines, ""]), capture_output=True, text=True)
+    responses = {response["id"]: response for response in map(json.loads, done.stdout.splitlines())}
+    assert "nested too deeply" in responses[2]["error"]["message"]
+    assert "result" in responses[3]
 
 
 def test_json_is_accepted_up_to_its_greatest_depth(coord):

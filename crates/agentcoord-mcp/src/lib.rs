@@ -149,7 +149,11 @@ fn replace_unreadable_request(line: Vec<u8>) -> Vec<u8> {
     match serde_json::from_slice::<Request>(&line) {
         Ok(Request { id }) if serde_json::from_slice::<Value>(&line).is_err() => {
             let method = "the request is nested too deeply, or has an invalid string or number";
-            format!("{}\n", serde_json::json!({"jsonrpc": "2.0", "id": id, "method": method})).into_bytes()
+            format!(
+                "{}\n",
+                serde_json::json!({"jsonrpc": "2.0", "id": id, "method": method})
+            )
+            .into_bytes()
         }
         _ => line,
     }

@@ -16,6 +16,9 @@ from .._workflow.failures.severity import is_fatal, is_interruption, is_permanen
 from .._workflow.unawaited import ignore_unawaited, require_awaited
 from ..errors import Fatal, InvalidInput, Snooze, TaskLost
 
+# Redacting is slow, and only a much shorter start of a reason is stored.
+_MAX_REASON_LENGTH = 100_000
+
 
 def after_return(task: Task, result: object) -> Ending:
     """Completes the task, unless the result can't be stored. Another attempt wouldn't help with that."""
@@ -39,7 +42,7 @@ def after_fail(reason: str | BaseException, retry: bool) -> Ending:
     text = parse.reason(reason)
     if isinstance(reason, str):
         return Ending.fail(text, retry)
-    return Ending.fail(find_credentials(reason).redact(text), retry, locate(reason)).caused_by(find_causes(reason))
+    return Ending.fail(_redact(text, reason), retry, locate(reason)).caused_by(find_causes(reason))
 
 
 def after_snooze(delay: float, reason: str) -> Ending:
@@ -65,15 +68,18 @@ def after_raise(task: Task, error: BaseException) -> Ending:
 
 def _from_exception(error: BaseException) -> Ending:
     """Fails or snoozes the task."""
-    credentials = find_credentials(error)
     if isinstance(error, Snooze):
         try:
-            return Ending.snooze(float(error.delay), credentials.redact(str(error.reason)))
+            return Ending.snooze(float(error.delay), _redact(str(error.reason), error))
         except (InvalidInput, OverflowError) as invalid:
             return Ending.fail(str(invalid), retry=False)
     if is_fatal(error):
-        return Ending.fail(credentials.redact(str(error)), retry=False, location=locate(error))
+        return Ending.fail(_redact(str(error), error), retry=False, location=locate(error))
 
     # Unlike str(), this names the type, and copes with an exception that can't be printed.
     reason = "".join(traceback.format_exception_only(error))
-    return Ending.fail(credentials.redact(reason), retry=not is_permanent(error), location=locate(error))
+    return Ending.fail(_redact(reason, error), retry=not is_permanent(error), location=locate(error))
+
+
+def _redact(reason: str, error: BaseException) -> str:
+    return find_credentials(error).redact(reason[:_MAX_REASON_LENGTH])

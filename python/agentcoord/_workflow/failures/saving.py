@@ -91,6 +91,8 @@ class _Encoder:
 
         if value is None or kind in (bool, int, float, ExactFloat):
             return value
+        if kind in (str, bytes) and len(value) > _MAX_BYTES:
+            return UNSAVED
         if kind is str:
             return self._redact(value)
         if kind is bytes:
@@ -118,6 +120,8 @@ class _Encoder:
         return UNSAVED
 
     def _redact(self, text: str) -> str:
+        if len(text) > _MAX_BYTES:
+            raise ValueError("it's too long to save, and would take long to redact")
         return self._credentials.redact(text)
 
     def _encode_url(self, url: object) -> object:
