@@ -52,10 +52,11 @@ impl Bench {
     ) {
         let options = &self.options;
         let needs_all = !options.all && rows.iter().any(|(_, row)| row.table.needs_peers);
+        let is_published = rows.iter().any(|(key, _)| page::PUBLISHED.contains(&key.as_str()));
 
         if needs_all {
             self.skipped.push(format!("{name} (with --all)"));
-        } else if options.no_measure || !name.contains(&options.rows) {
+        } else if options.no_measure || !name.contains(&options.rows) || (options.write_docs && !is_published) {
             self.skipped.push(name.to_owned());
         } else {
             eprintln!("{name}");
@@ -88,7 +89,7 @@ impl Bench {
 
         if self.options.write_docs {
             let mut recorded = Results::load()?;
-            recorded.update(self.results)?;
+            recorded.update(self.results, &page::PUBLISHED)?;
             recorded.save()?;
             page::update(&self.rows, &recorded)?;
         }

@@ -2,7 +2,7 @@
 //! `cargo xtask bench`.
 //!
 //! Each row measures AgentCoord and a baseline in the same run, so ratios carry over to other machines better than times
-//! do. The rows are defined in `sections/`, one file for each section of docs/performance.md.
+//! do. The rows are defined in `sections/`.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,

@@ -36,7 +36,7 @@ pub(crate) struct Options {
     /// path)
     #[arg(long, value_name = "PROGRAM", value_parser = parse_absolute_path)]
     pub(crate) against_worker: Option<PathBuf>,
-    /// Record the results, and update their rows in docs/performance.md
+    /// Only run the measurements that docs/performance.md shows, and update that page
     #[arg(long, conflicts_with_all = ["quick", "against", "against_python", "against_worker"])]
     pub(crate) write_docs: bool,
     /// Measure nothing, and only regenerate the tables from the recorded results, as after rewording a label

@@ -14,6 +14,35 @@ use crate::table::{Row, Table};
 
 const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/performance.md");
 
+/// The rows that the page shows, in its order.
+pub(crate) const PUBLISHED: [&str; 25] = [
+    "workflows-durable/sqlite-callers",
+    "workflows-durable/redis-callers",
+    "workflows/resume",
+    "workflows-models/small",
+    "workflows-models/large",
+    "workflows-turns/pydantic-ai",
+    "celery/enqueue",
+    "celery/work",
+    "celery/both",
+    "queue-redis",
+    "queue-bullmq-sqlite",
+    "queue-one-slot",
+    "library-python/50",
+    "library-wake/redis",
+    "team-3/by-hand",
+    "team-10/by-hand",
+    "flow-3/waiting",
+    "flow-10/waiting",
+    "flow-land/median",
+    "program-hook",
+    "snapshots-38000/command",
+    "program-status-sqlite",
+    "prune-memory/completed",
+    "outage-killed",
+    "outage-hangs",
+];
+
 type MeasuredRow<'a> = (&'a Row, &'a Figures);
 
 /// Each machine, with the mark that its rows get.
@@ -29,7 +58,9 @@ pub(crate) fn render_for_terminal(rows: &[(String, Row)], results: &Results) -> 
 
         let mut builder = Builder::new();
         builder.push_record(table.headers.into_iter().chain(["Ratio", "Goal"]));
+        let mut notes = IndexSet::new();
         for (row, figures) in rows {
+            notes.extend(row.explain(figures.ratio()));
             let verdict = if row.misses_goal(figures.ratio()) {
                 "missed"
             } else {
@@ -39,16 +70,19 @@ pub(crate) fn render_for_terminal(rows: &[(String, Row)], results: &Results) -> 
             builder.push_record(render_cells(row, figures).into_iter().chain([goal.unwrap_or_default()]));
         }
         text += &format!("\n{}\n", builder.build().with(Style::markdown()));
+        for note in notes {
+            text += &format!("- {note}\n");
+        }
     }
     text
 }
 
 /// Regenerates the page's tables, and its list of machines.
 pub(crate) fn update(rows: &[(String, Row)], results: &Results) -> Outcome<()> {
-    let mut tables = group_by_table(rows, results);
-    for (_, rows) in &mut tables {
-        rows.retain(|(row, _)| !row.is_minor);
-    }
+    let published = PUBLISHED
+        .iter()
+        .filter_map(|key| rows.iter().find(|(other, _)| other == key));
+    let tables = group_by_table(published, results);
     let machines = list_machines(&tables);
 
     let mut page = std::fs::read_to_string(PATH)?;
@@ -71,7 +105,10 @@ fn replace_block(page: &str, name: &str, text: &str) -> Outcome<String> {
 }
 
 /// Returns every table, with only the rows that have figures.
-fn group_by_table<'a>(rows: &'a [(String, Row)], results: &'a Results) -> Vec<(Table, Vec<MeasuredRow<'a>>)> {
+fn group_by_table<'a>(
+    rows: impl IntoIterator<Item = &'a (String, Row)>,
+    results: &'a Results,
+) -> Vec<(Table, Vec<MeasuredRow<'a>>)> {
     let mut tables: Vec<(Table, Vec<MeasuredRow<'a>>)> = Vec::new();
     for (key, row) in rows {
         let measured = results.get(key).map(|figures| (row, figures));
@@ -104,7 +141,10 @@ fn render_for_page(table: Table, rows: &[MeasuredRow<'_>], machines: &Machines<'
         return "This hasn't been measured yet.\n".to_owned();
     }
 
-    let mut text = format!("| {} | Ratio |\n|---|---|---|---|\n", table.headers.join(" | "));
+    let mut text = format!(
+        "| {} | Ratio | Commit |\n|---|---|---|---|---|\n",
+        table.headers.join(" | ")
+    );
     let mut notes = IndexSet::new();
     for (row, figures) in rows {
         let mut cells = render_cells(row, figures);
@@ -113,7 +153,7 @@ fn render_for_page(table: Table, rows: &[MeasuredRow<'_>], machines: &Machines<'
             let index = notes.insert_full(note).0;
             cells[0] += &format!(" <sup>{}</sup>", index + 1);
         }
-        text += &format!("| {} |\n", cells.join(" | "));
+        text += &format!("| {} | `{}` |\n", cells.join(" | "), figures.commit);
     }
 
     if !notes.is_empty() {

@@ -10,7 +10,7 @@ use crate::{Outcome, Rounds};
 
 const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/compare/results.json");
 
-/// What was measured for one row, when, and where.
+/// What was measured for one row, with which code, and where.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Figures {
     /// AgentCoord's median, in the row's unit.
@@ -18,7 +18,7 @@ pub(crate) struct Figures {
     pub(crate) baseline: f64,
     pub(crate) min_ratio: f64,
     pub(crate) max_ratio: f64,
-    pub(crate) date: String,
+    pub(crate) commit: String,
     pub(crate) machine: String,
 }
 
@@ -35,7 +35,7 @@ impl Figures {
             baseline: median(rounds.iter().map(|[_, baseline]| *baseline).collect()),
             min_ratio: ratios().fold(f64::INFINITY, f64::min),
             max_ratio: ratios().fold(0.0, f64::max),
-            date: jiff::Timestamp::now().strftime("%F").to_string(),
+            commit: find_commit().unwrap_or_default(),
             machine: describe_machine(),
         }
     }
@@ -56,8 +56,9 @@ impl Results {
         Ok(std::fs::write(PATH, serde_json::to_string_pretty(self)? + "\n")?)
     }
 
-    /// Replaces the figures of the rows in `newer`, and keeps the rest.
-    pub(crate) fn update(&mut self, newer: Self) -> Outcome<()> {
+    /// Replaces the figures of the rows in `newer` that have one of these keys, and keeps the rest.
+    pub(crate) fn update(&mut self, mut newer: Self, keys: &[&str]) -> Outcome<()> {
+        newer.0.retain(|key, _| keys.contains(&key.as_str()));
         for (key, figures) in newer.0 {
             // JSON would store these as null, and the file could never be read again.
             if !figures.ratio().is_finite() || !figures.max_ratio.is_finite() {
@@ -79,6 +80,15 @@ impl Results {
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
+}
+
+fn find_commit() -> Option<String> {
+    let output = Command::new("git")
+        .args(["rev-parse", "--short=8", "HEAD"])
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .output()
+        .ok()?;
+    Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 /// Returns something like "2 cores (AMD EPYC) with Redis 7.0.15", leaving out whatever can't be found out.

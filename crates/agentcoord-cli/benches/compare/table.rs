@@ -3,10 +3,10 @@
 /// A row counts as behind its baseline when it's worse by this factor. Smaller differences are usually noise.
 const BEHIND: f64 = 1.1;
 
-/// A table in docs/performance.md.
+/// A table in the benchmark's output.
 #[derive(Clone, Copy)]
 pub(crate) struct Table {
-    /// The page has the table between `<!-- begin NAME -->` and `<!-- end NAME -->`.
+    /// docs/performance.md has its published rows between `<!-- begin NAME -->` and `<!-- end NAME -->`.
     pub(crate) name: &'static str,
     /// The headers above the labels, AgentCoord's figures and the baseline's.
     pub(crate) headers: [&'static str; 3],
@@ -36,7 +36,6 @@ impl Table {
             baseline: None,
             goal: None,
             reason: None,
-            is_minor: false,
         }
     }
 }
@@ -49,7 +48,6 @@ pub(crate) struct Row {
     pub(crate) baseline: Option<&'static str>,
     goal: Option<f64>,
     reason: Option<&'static str>,
-    pub(crate) is_minor: bool,
 }
 
 impl Row {
@@ -68,12 +66,6 @@ impl Row {
     /// Sets the sentence that's shown if the row is behind its baseline.
     pub(crate) fn reason(mut self, sentence: &'static str) -> Self {
         self.reason = Some(sentence);
-        self
-    }
-
-    /// Keeps the row off the page, because it only matters to developers.
-    pub(crate) fn minor(mut self) -> Self {
-        self.is_minor = true;
         self
     }
 

@@ -2,6 +2,9 @@
 //!
 //! Two `tasks work` processes have far more slots than the group's limit, and each task takes a second. The count
 //! begins when `tasks cancel` is launched, so it includes the tasks that start while the command is making its list.
+//!
+//! The cancelled group has a limit of eight, and two worker processes with 16 slots each. Its starts count from the
+//! launch of `tasks cancel`.
 
 use std::path::Path;
 use std::process::{Child, Stdio};

@@ -1,4 +1,7 @@
 //! What do hooks and commands cost?
+//!
+//! We count the hook's instructions with callgrind and its system calls with strace, because counts reveal slowdowns
+//! that are too small to time reliably.
 
 use crate::bench::Bench;
 use crate::place::Place;
@@ -108,32 +111,28 @@ async fn measure_locks(bench: &mut Bench) {
         .row("Locking and releasing a file on Redis, with failover on", Seconds)
         .baseline("with failover off")
         .goal(1.25)
-        .reason("Each reply is written to a journal first.")
-        .minor();
+        .reason("Each reply is written to a journal first.");
     bench.row("lock-protected", row, locks::protected).await;
 
     let row = TABLE
         .row("Passing a lock to a waiting agent, on Redis", Seconds)
         .baseline("for a bare publish and an acquire")
         .goal(2.0)
-        .reason("The next holder has to confirm the offer, so it waits for two scripts.")
-        .minor();
+        .reason("The next holder has to confirm the offer, so it waits for two scripts.");
     bench.row("handover-redis", row, locks::handover_on_redis).await;
 
     let row = TABLE
         .row("Passing a lock to a waiting agent, on SQLite", Seconds)
         .baseline("for one bare transaction")
         .goal(23.0)
-        .reason("It takes two transactions, and the waiter has to wake up.")
-        .minor();
+        .reason("It takes two transactions, and the waiter has to wake up.");
     bench.row("handover-sqlite", row, locks::handover_on_sqlite).await;
 
     let row = TABLE
         .row("Passing on a lock after its holder is killed, on SQLite", Seconds)
         .baseline("after a normal release")
         .goal(4.0)
-        .reason("The process has to exit before its session can be closed.")
-        .minor();
+        .reason("The process has to exit before its session can be closed.");
     bench.row("handover-crash", row, locks::handover_after_a_crash).await;
 }
 
@@ -142,15 +141,13 @@ async fn measure_idle_agents(bench: &mut Bench) {
         .row("Passing a new task to an idle worker, on Redis", Seconds)
         .baseline("for a bare publish and a claim")
         .goal(2.0)
-        .reason("The worker has to confirm the offer, so it waits for two scripts.")
-        .minor();
+        .reason("The worker has to confirm the offer, so it waits for two scripts.");
     bench.row("task-redis", row, tasks::to_an_idle_worker).await;
 
     let row = TABLE
         .row("CPU time of an agent that's idle for 10 s, on Redis", Seconds)
         .baseline("for the idle Redis server")
         .goal(1.0)
-        .reason("An idle agent still sends heartbeats.")
-        .minor();
+        .reason("An idle agent still sends heartbeats.");
     bench.row("idle", row, failover::idle).await;
 }

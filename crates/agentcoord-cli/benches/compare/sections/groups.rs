@@ -1,4 +1,6 @@
 //! Does a backlog in a group, or a paused one, hold up other tasks?
+//!
+//! The tenants' tasks take one second each, in eight slots.
 
 use agentcoord::backend::EngineKind;
 

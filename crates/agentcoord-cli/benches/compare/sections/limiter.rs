@@ -2,6 +2,9 @@
 //!
 //! Three hosts, with eight callers each and Redis 10 ms away, share a simulated provider. Every call reserves its
 //! prompt and a generous `max_tokens`, and one prompt in five is long.
+//!
+//! Three hosts, simulated in one process, share a limiter for a minute, with Redis 10 ms away. One prompt in five is
+//! long.
 
 use std::cell::RefCell;
 use std::time::{Duration, Instant};

@@ -1,4 +1,8 @@
 //! Does a limiter hold, and stay busy, when processes come and go or estimates are wrong?
+//!
+//! These rows use separate processes, on SQLite and on Redis 10 ms away. In the first, 48 callers share two requests a
+//! second through a rolling deploy, a kill, callers that time out, and a 12-second Redis outage. In the tool loop, 36
+//! agents take four times the tokens that they use.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! The rows, in one module for each section of docs/performance.md. The page also describes how each is measured, so
-//! update it when a method changes.
+//! The rows, in one module for each question. docs/performance.md describes how its own rows are measured, and each
+//! module's comment describes the others.
 
 mod cancelling;
 mod costs;

@@ -1,4 +1,13 @@
 //! How long does a plan take?
+//!
+//! A plan's lower bound is the longest chain of dependencies or the total work divided by the agents, whichever is
+//! longer, plus one check. It includes the rework that the run needed. The clock starts with the first task, after
+//! `team` has checked main. To measure the overhead, we run one plan of 300 tasks and one of 30, in which work and
+//! checks take no time.
+//!
+//! Three agents finish 15 tasks in a generated repository, and we add up the CPU time of `team` and every process that
+//! it starts. Work and checks take no time. Plain git creates the same worktrees, commits each task, checks it out for
+//! a check, and fast-forwards main.
 
 use super::TEAM_SIZES;
 use crate::bench::Bench;

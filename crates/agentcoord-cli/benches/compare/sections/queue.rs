@@ -1,4 +1,7 @@
 //! How does the task queue compare with BullMQ and Celery?
+//!
+//! To count instructions, we run Redis under callgrind while a worker completes 500 tasks. Creating them isn't counted.
+//! plainjob runs one job at a time, because its driver is synchronous, and our worker has 64 slots beside it.
 
 use crate::bench::Bench;
 use crate::library::{waits, workers};
@@ -36,8 +39,7 @@ async fn measure_other_build(bench: &mut Bench) {
     let row = OTHER_BUILD
         .row("Throughput, one process with 50 slots", Rate)
         .baseline("for the other build")
-        .goal(1.4)
-        .minor();
+        .goal(1.4);
     let measure = async |place: &Place| tasks::beside_other_build(place, &program).await;
     bench.row("queue-against", row, measure).await;
 }
@@ -136,7 +138,6 @@ async fn measure_overhead(bench: &mut Bench) {
     let row = BULLMQ
         .row("Redis memory per pending task", Bytes)
         .goal(1.5)
-        .reason("A task has more fields and index entries than a BullMQ job.")
-        .minor();
+        .reason("A task has more fields and index entries than a BullMQ job.");
     bench.row("queue-memory", row, tasks::memory).await;
 }

@@ -1,4 +1,8 @@
 //! Does it scale?
+//!
+//! The waiters all want the same lock. The ten hosts are simulated on one machine. Each has its own leader. The
+//! searches find nothing, which is the slowest case. `board search` reads at most 10,000 messages per call. For the
+//! dashboard's pages, we time the first request for each, so nothing is cached. The task is the latest one.
 
 use crate::bench::Bench;
 use crate::library::{permits, waits};
@@ -53,8 +57,7 @@ async fn measure_many_agents(bench: &mut Bench) {
         .row("Passing on one of a semaphore's 64 permits, on Redis", Seconds)
         .baseline("with 4")
         .goal(16.0)
-        .reason("A waiter asks for every permit.")
-        .minor();
+        .reason("A waiter asks for every permit.");
     bench.row("library-permits", row, permits::measure_handoff).await;
 }
 
@@ -90,15 +93,13 @@ async fn measure_many_records(bench: &mut Bench) {
         .row("Locking a file while 100,000 others are locked, on SQLite", Seconds)
         .baseline("with none")
         .goal(1.3)
-        .reason("The index is deeper.")
-        .minor();
+        .reason("The index is deeper.");
     bench.row("lock-crowd", row, locks::crowded).await;
 
     let row = TABLE
         .row("Claiming one of 100,000 pending tasks, on SQLite", Seconds)
         .baseline("with 1,000")
         .goal(1.3)
-        .reason("The index is deeper.")
-        .minor();
+        .reason("The index is deeper.");
     bench.row("task-crowd", row, tasks::crowded).await;
 }

@@ -1,4 +1,13 @@
 //! What does a service ask of Redis?
+//!
+//! Each worker has four slots and its own state directory, like a container. We count commands with `MONITOR` for five
+//! minutes, leaving out those that scripts run. The tasks arrive at 50 a second, and `retained` is 5,000. Each takes a
+//! lock and saves two steps, and its payload, steps and result are 200 bytes each. The permits are wanted by 64
+//! callers, for 10 s at a time.
+//!
+//! For the CPU time, 50 tasks save 100 steps each, and the baseline's workers have one slot each, so they can't batch.
+//! Of the watched tasks, one reports 500 notes. An idle minute has one completed task and one prune, with `retained`
+//! reached. It includes the commands that scripts run, except in calls that recheck a waiting task.
 
 use crate::bench::Bench;
 use crate::library::backlogs::{self, Backlog};

@@ -1,4 +1,7 @@
 //! What does streaming cost?
+//!
+//! One worker writes 200 replies for 10 s, at 50 tokens a second each, and another client reads them all over one
+//! connection. The delay runs from `emit` to the reader.
 
 use crate::bench::Bench;
 use crate::library::streams;

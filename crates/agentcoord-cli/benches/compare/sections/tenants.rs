@@ -1,4 +1,8 @@
 //! Does one tenant's trouble, or its size, hurt the others?
+//!
+//! One Rust worker on SQLite has eight slots and default settings, and each group has a limit of eight. A healthy task
+//! is added about once a second for half a minute, and timed until it completes. Each of the 100 tenants has three
+//! tasks. A subtask or a cleanup takes 0.5 s, and any other task takes 20 ms.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -31,13 +31,11 @@ async fn measure_shared_checkout(bench: &mut Bench, agents: usize) {
     let calls = table
         .row(format!("Commands per task, {agents} agents"), Count)
         .goal(0.75)
-        .reason("Each wait for a lock costs an extra command.")
-        .minor();
+        .reason("Each wait for a lock costs an extra command.");
     let output = table
         .row(format!("Command output per task, {agents} agents"), Bytes)
         .goal(1.0)
-        .reason("The output says which files are locked, and by whom.")
-        .minor();
+        .reason("The output says which files are locked, and by whom.");
 
     let rows = [("waiting", waiting), ("calls", calls), ("output", output)];
     let measure = async |place: &Place| flow::in_one_checkout(place, agents, against.as_deref());

@@ -1,4 +1,7 @@
 //! How do workflows compare with DBOS?
+//!
+//! With a backlog, our tasks are all created first and nobody waits for them, which favours us, because DBOS's callers
+//! still do. In a conversation, one worker saves a 5 kB step and sleeps for 100 ms on each turn.
 
 use crate::bench::Bench;
 use crate::library::workflows::{self, Storage};
@@ -37,16 +40,13 @@ pub(super) async fn measure(bench: &mut Bench) {
     let rows = [
         (
             "sqlite-callers",
-            beside_dbos("Waiting callers, with `durability` set to `power`", Rate).goal(10.0),
+            beside_dbos("Waiting callers, on SQLite with syncs", Rate).goal(10.0),
         ),
         (
             "redis-callers",
             beside_postgres("Waiting callers, on Redis with `appendfsync always`").goal(2.5),
         ),
-        (
-            "sqlite",
-            beside_dbos("A backlog, with `durability` set to `power`", Rate).goal(3.0),
-        ),
+        ("sqlite", beside_dbos("A backlog, on SQLite with syncs", Rate).goal(3.0)),
         (
             "redis",
             beside_postgres("A backlog, on Redis with `appendfsync always`").goal(4.0),
@@ -106,11 +106,7 @@ async fn measure_cpu(bench: &mut Bench) {
     ] {
         let row = |shape| {
             let label = format!("CPU time per workflow on {backend}, with {shape}");
-            TABLE
-                .row(label, Seconds)
-                .baseline("for the other build")
-                .goal(1.0)
-                .minor()
+            TABLE.row(label, Seconds).baseline("for the other build").goal(1.0)
         };
         let rows = [
             ("blocking", row("blocking slots")),
