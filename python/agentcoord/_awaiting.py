@@ -36,8 +36,6 @@ lock_around = lock_around_async
 _lanes = itertools.count(1)
 _tasks: WeakKeyDictionary[asyncio.Task[Any], int] = WeakKeyDictionary()
 
-# How often a call that may be held back reports that its event loop is running, in seconds.
-_PULSE_INTERVAL = 0.04
 # Enough for a task's end to reach whatever is waiting for it, through a `wait_for` and a `gather` or two.
 _REACTION_ITERATIONS = 8
 # Enough for a new task to begin the approval that it has been given, or for a cancelled one to end it.
@@ -69,8 +67,8 @@ async def run_in_turn(step: Step, call: Call[T]) -> T:
 
     def pulse() -> None:
         nonlocal next_pulse
-        if step.record_pulse():
-            next_pulse = loop.call_later(_PULSE_INTERVAL, pulse)
+        if interval := step.record_pulse():
+            next_pulse = loop.call_later(interval, pulse)
 
     pulse()
     try:

@@ -154,9 +154,10 @@ impl Step {
         }
     }
 
-    /// Reports that the event loop is running, and returns whether to keep doing so.
-    fn record_pulse(&self, py: Python<'_>) -> bool {
-        self.parts(py).is_ok_and(|(_, call)| call.record_pulse())
+    /// Reports that the event loop is running, and returns in how many seconds to do so again, if at all.
+    fn record_pulse(&self, py: Python<'_>) -> Option<f64> {
+        let (_, call) = self.parts(py).ok()?;
+        call.record_pulse().map(|interval| interval.as_secs_f64())
     }
 
     #[getter]

@@ -114,6 +114,10 @@ impl OpenCalls {
         &mut self.calls[name]
     }
 
+    pub(in crate::workflow) fn count(&self) -> usize {
+        self.calls.len()
+    }
+
     pub(in crate::workflow) fn is_running(&self, step: &str) -> bool {
         self.calls.get(step).is_some_and(OpenCall::is_step)
     }

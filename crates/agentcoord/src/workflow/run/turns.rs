@@ -1,6 +1,7 @@
 //! Holds back a call's outcome until it's the one that the handler should get next, and times the replay's stalls.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use agentcoord_core::boxed;
 use tokio::sync::Notify;
@@ -8,7 +9,7 @@ use tokio::sync::Notify;
 use super::Call;
 use super::held_calls::TICK;
 use crate::workflow::error::WorkflowError;
-use crate::workflow::replay::{Stage, Turn};
+use crate::workflow::replay::{Replay, Stage, Turn};
 
 /// How long a replay has to stand still to count as stalled.
 const STALL_TICKS: u32 = 20;
@@ -16,6 +17,12 @@ const STALL_TICKS: u32 = 20;
 const LATER_STALL_TICKS: u32 = 2;
 /// How long it has to stand still before a new call is refused. That gives a stall time to end first.
 const REFUSAL_TICKS: u32 = STALL_TICKS + 10;
+
+/// Each call counts its own ticks. Thousands of them would leave no time to deliver outcomes, so their ticks are longer.
+fn tick_length(replay: &Replay) -> Duration {
+    const CALLS_PER_TICK: usize = 500;
+    TICK * (1 + u32::try_from(replay.open.count() / CALLS_PER_TICK).unwrap_or(0))
+}
 
 impl Call {
     /// Fails the task unless this call follows on from the earlier runs. Another branch of the handler may be about to
@@ -97,10 +104,10 @@ impl Call {
         }
     }
 
-    /// Reports that the Python event loop that's awaiting this call is running. Returns whether to keep reporting that.
+    /// Reports that the Python event loop that's awaiting this call is running. Returns when to report again, if at all.
     ///
     /// A Rust handler doesn't need to, because it polls the call's timers itself.
-    pub fn record_pulse(&self) -> bool {
+    pub fn record_pulse(&self) -> Option<Duration> {
         let replay = self.run.replay();
         let may_be_held = if replay.open.get(self.name()).has_started {
             replay.due_beside(self.name()).is_some()
@@ -108,12 +115,31 @@ impl Call {
             replay.stage == Stage::Loading || replay.history.is_resumed
         };
         *self.has_pulse.lock() = may_be_held.then_some(true);
-        may_be_held
+        may_be_held.then(|| tick_length(&replay) * 4 / 5)
     }
 
-    /// Waits for one [`TICK`], and returns whether the handler could run during it.
+    /// Waits for one tick, and returns whether the handler could run during it.
     pub(in crate::workflow) async fn tick(&self) -> bool {
-        tokio::time::sleep(TICK).await;
+        let length = tick_length(&self.run.replay());
+        tokio::time::sleep(length).await;
         self.has_pulse.lock().as_mut().is_none_or(std::mem::take)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workflow::replay::{Caller, Method};
+    use crate::workflow::run::Run;
+
+    #[test]
+    fn thousands_of_calls_report_no_more_often_than_hundreds_do() {
+        let count_reports_per_second = |count: u32| {
+            let run = Arc::new(Run::default());
+            let open = |number: u32| Call::open(&run, Method::Step, &number.to_string(), Caller::default());
+            let calls: Vec<Call> = (0..count).map(|number| open(number).expect("a new name")).collect();
+            f64::from(count) / calls[0].record_pulse().expect("it's loading").as_secs_f64()
+        };
+        assert!(count_reports_per_second(5_000) < count_reports_per_second(499));
     }
 }
