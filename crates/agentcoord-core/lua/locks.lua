@@ -99,7 +99,7 @@ function lock.grant_lock(ticket, request, owners, offer)
 end
 
 -- Revokes a path from the locks on it, up to lock number `last`. Whatever doesn't fit in this transaction is left to
--- later ones. An offer is revoked entirely, because its waiter wouldn't know that part of it was missing.
+-- later ones.
 function lock.revoke_path(path, last, notice)
     local revoked = {}
     for _, mode in ipairs({'exclusive', 'shared'}) do
@@ -107,21 +107,7 @@ function lock.revoke_path(path, last, notice)
             local key = entry[#entry]
             local record = edit('lock', key)
             if record and record.number <= last then
-                local is_offer = record.offer
-                if is_offer then
-                    delete('lock_ticket', record.ticket)
-                else
-                    lock.notify_session(record.session, notice)
-                end
-
-                -- The holder is notified under its lock's ticket.
-                wake(record.ticket)
-                revoked[#revoked + 1] = {
-                    token = record.token, agent = record.agent, name = record.name,
-                    paths = lock.remove_paths(key, record, function(held)
-                        return is_offer or held == path
-                    end),
-                }
+                revoked[#revoked + 1] = lock.revoke_from(key, record, path, notice)
             end
         end
     end
@@ -130,6 +116,25 @@ function lock.revoke_path(path, last, notice)
         put('handover', format_int(next_seq()), {paths = {path}, news = notice, last = last})
     end
     return revoked
+end
+
+-- Takes a path from one lock. An offer is revoked entirely, because its waiter can't handle a partial grant.
+function lock.revoke_from(key, record, path, notice)
+    local is_offer = record.offer
+    if is_offer then
+        delete('lock_ticket', record.ticket)
+    else
+        lock.notify_session(record.session, notice)
+    end
+
+    -- The holder is notified under its lock's ticket.
+    wake(record.ticket)
+    return {
+        token = record.token, agent = record.agent, name = record.name,
+        paths = lock.remove_paths(key, record, function(held)
+            return is_offer or held == path
+        end),
+    }
 end
 
 -- Removes some paths from a lock and returns them. Removing the last path releases the lock.

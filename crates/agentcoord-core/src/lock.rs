@@ -408,10 +408,14 @@ impl Verb for WithdrawLock {
 /// - `revoked_lock_goes_to_a_waiter`: the token becomes stale, the next waiter gets the path, and the audit log records it.
 /// - `revoking_a_path_leaves_the_others`: the lock keeps its other paths.
 /// - `revoke_applies_to_all_shared_holders`: the first transaction handles 64 locks, and later ones handle the rest.
+/// - `revoking_one_lock_spares_other_and_later_holders`
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeLock {
     /// The path, as shown in listings.
     pub path: LockPath,
+    /// The ID of the only lock to take the path from. If that lock doesn't have it, the request is refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub number: Option<Token>,
     /// The reason, shown to the holders.
     pub reason: String,
     /// The encoded audit entry for the revocation.

@@ -3,7 +3,7 @@
 use agentcoord_views::output::tone::Line;
 use agentcoord_views::output::{Answer, Page, Subject, text};
 use agentcoord_views::panes::Loaded;
-use agentcoord_views::panes::actions::{Action, approval_digest};
+use agentcoord_views::panes::actions::Action;
 use agentcoord_views::panes::request::Request;
 
 use super::wrap::wrap_line;
@@ -24,7 +24,7 @@ pub(super) struct Details {
 
 struct Entry {
     result: Loaded,
-    /// Only approvals have a digest.
+    /// Only approvals and locks have a digest.
     digest: Option<String>,
 }
 
@@ -133,7 +133,7 @@ impl Details {
 
 impl Entry {
     fn new(result: Loaded) -> Self {
-        let digest = result.as_deref().ok().and_then(approval_digest);
+        let digest = result.as_deref().ok().and_then(|shown| shown.digest());
         Self { result, digest }
     }
 }

@@ -11,12 +11,13 @@ use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
 use agentcoord_views::events::Line;
 use agentcoord_views::locks::listing::LockList;
+use agentcoord_views::locks::show::read_locks;
 use agentcoord_views::operations::tasks::lookup::find_task;
 use agentcoord_views::output::grid::{Row, RowKind};
 use agentcoord_views::output::inbox::Inbox;
 use agentcoord_views::output::page::Part;
 use agentcoord_views::output::{Answer, Grid};
-use agentcoord_views::panes::actions::{Access, Action, Input, approval_digest, available_actions};
+use agentcoord_views::panes::actions::{Access, Action, Input, available_actions};
 use agentcoord_views::panes::{MAX_SEARCHED_ROWS, Pane, read_details};
 use agentcoord_views::tasks::view::step::WholeStep;
 use jiff::tz::TimeZone;
@@ -26,7 +27,7 @@ use tokio::sync::watch;
 use crate::commits::load_commits;
 use crate::histories::Histories;
 use crate::html::decisions::{DEAD_LETTER, render_decisions, render_filters};
-use crate::html::forms::ActionForms;
+use crate::html::forms::{ActionForms, render_revoke_forms};
 use crate::html::graph::render_graph;
 use crate::html::layout::Content;
 use crate::html::merge_queue::render_merge_queue;
@@ -273,12 +274,19 @@ impl ContentLoader<'_> {
         let actions = match self.access {
             // A reply would only dismiss it.
             Access::ReadWrite if review.is_some() => Vec::new(),
+            // Each holder gets a form of its own.
+            Access::ReadWrite if row_kind == RowKind::Lock => Vec::new(),
             Access::ReadWrite => available_actions(row_kind, page.state()),
             Access::ReadOnly => Vec::new(),
         };
         let agent_names = self.list_agent_names(&actions).await?;
 
-        let digest = approval_digest(details.as_ref());
+        let revoke_forms = match (row_kind, self.access) {
+            (RowKind::Lock, Access::ReadWrite) => render_revoke_forms(&read_locks(self.context, &[id.to_owned()]).await?.list_covering()),
+            _ => Markup::default(),
+        };
+
+        let digest = details.digest();
         let forms = ActionForms {
             row_kind,
             id,
@@ -294,6 +302,7 @@ impl ContentLoader<'_> {
                     div { (body) }
                     @if let Some(branch) = review { p { a.link href=(View::Run(branch.to_owned()).url()) { "Review the run" } } }
                     (forms.render(&actions))
+                    (revoke_forms)
                 }
             },
         })

@@ -2,9 +2,10 @@
 
 use agentcoord_util::escape::{escape_block, escape_line};
 use agentcoord_views::error::CliError;
+use agentcoord_views::locks::view::LockView;
 use agentcoord_views::output::grid::RowKind;
 use agentcoord_views::panes::Pane;
-use agentcoord_views::panes::actions::{Action, ActionKind, Input};
+use agentcoord_views::panes::actions::{Action, ActionKind, Input, available_actions};
 use maud::{Markup, html};
 
 use super::prose::render_prose;
@@ -18,7 +19,7 @@ pub(crate) struct ActionForms<'a> {
     pub(crate) row_kind: RowKind,
     pub(crate) id: &'a str,
     pub(crate) title: &'a str,
-    /// Only approvals have a digest.
+    /// Only approvals and locks have a digest.
     pub(crate) digest: Option<&'a str>,
     /// The choices for an action that takes an agent.
     pub(crate) agent_names: &'a [String],
@@ -36,7 +37,7 @@ impl ActionForms<'_> {
                     @for action in actions {
                         @if action.input.is_some() {
                             details open[starts_open] {
-                                summary { (button_label(action.kind)) "…" }
+                                summary { (self.label(action.kind)) "…" }
                                 (self.render_form(action))
                             }
                         } @else {
@@ -51,19 +52,32 @@ impl ActionForms<'_> {
     /// Renders the form for one action, including the command that it runs.
     fn render_form(&self, action: &Action) -> Markup {
         let command = action.command(self.id, self.digest, "…");
+        // A reason that was typed for one holder mustn't carry over to the next.
+        let lock = self.digest.filter(|_| action.kind == ActionKind::Revoke);
 
         html! {
             form
+                id=[lock.map(|number| format!("revoke-{number}-{}", escape_line(self.id)))]
                 action=(details_url(self.row_kind, self.id))
                 data-action=(action.kind.form_value())
                 data-title=(escape_line(self.title))
                 data-digest=[self.digest]
             {
                 @if let Some(input) = action.input { (self.render_input(input)) }
-                button.danger[is_destructive(action)] { (button_label(action.kind)) }
+                button.danger[is_destructive(action)] { (self.label(action.kind)) }
                 @if action.input.is_some() { " " button type="reset" { "go back" } }
                 code { (escape_line(&command.to_string())) }
             }
+        }
+    }
+
+    fn label(&self, kind: ActionKind) -> String {
+        match kind {
+            // On its own, "Cancel" would read as the way to close the form.
+            ActionKind::Cancel => "cancel task".to_owned(),
+            ActionKind::Evict => "evict agent".to_owned(),
+            ActionKind::Revoke => format!("revoke {}", escape_line(self.title)),
+            _ => kind.label().to_owned(),
         }
     }
 
@@ -81,6 +95,23 @@ impl ActionForms<'_> {
             },
         }
     }
+}
+
+/// Renders a form for each of these locks that has a holder.
+pub(crate) fn render_revoke_forms(locks: &[&LockView]) -> Markup {
+    let render = |lock: &LockView| {
+        let title = format!("{} from {}", lock.path, lock.holder_name()?);
+        let number = lock.number?.to_string();
+        let forms = ActionForms {
+            row_kind: RowKind::Lock,
+            id: &lock.path,
+            title: &title,
+            digest: Some(&number),
+            agent_names: &[],
+        };
+        Some(forms.render(&available_actions(RowKind::Lock, None)))
+    };
+    html! { @for lock in locks { (render(lock).unwrap_or_default()) } }
 }
 
 /// Renders the form that adds a task, folded away behind its label.
@@ -121,16 +152,6 @@ fn render_text_area(label: &str) -> Markup {
 /// Whether an action stops someone's work. Those are the ones that ask for a reason.
 fn is_destructive(action: &Action) -> bool {
     action.input == Some(Input::Reason)
-}
-
-fn button_label(kind: ActionKind) -> &'static str {
-    match kind {
-        // On its own, "Cancel" would read as the way to close the form.
-        ActionKind::Cancel => "cancel task",
-        ActionKind::Evict => "evict agent",
-        ActionKind::Revoke => "revoke lock",
-        _ => kind.label(),
-    }
 }
 
 pub(crate) fn success_label(kind: ActionKind) -> &'static str {

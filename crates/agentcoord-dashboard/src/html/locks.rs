@@ -1,5 +1,6 @@
 //! Renders the list of locks, grouped by holder and intent.
 
+use agentcoord::core::lock::LockPath;
 use agentcoord_history::is_internal_lock;
 use agentcoord_util::escape::escape_line;
 use agentcoord_views::locks::view::{LockTask, LockView};
@@ -35,7 +36,7 @@ pub(crate) fn render_locks(locks: &[LockView], params: &ViewParams) -> Markup {
     html! {
         @if groups.is_empty() { p.faint { @if params.search.is_empty() { "nothing is locked" } @else { "nothing found" } } }
         ul.list.locks {
-            @for group in &groups { li { (render_group(group)) } }
+            @for group in &groups { li { (render_group(group, locks)) } }
         }
     }
 }
@@ -57,7 +58,7 @@ fn belong_together(a: &LockView, b: &LockView) -> bool {
     a.holder_name() == b.holder_name() && a.worktree == b.worktree && a.intent == b.intent
 }
 
-fn render_group(locks: &[&LockView]) -> Markup {
+fn render_group(locks: &[&LockView], all: &[LockView]) -> Markup {
     let first = &locks[0];
     let directory = common_directory(locks);
     let (visible, folded) = locks.split_at(locks.len().min(MAX_VISIBLE_FILES));
@@ -74,26 +75,36 @@ fn render_group(locks: &[&LockView]) -> Markup {
         }
         div.paths {
             @if !directory.is_empty() { span.faint { (escape_line(directory)) } }
-            (render_files(visible, directory))
+            (render_files(visible, directory, all))
             @if !folded.is_empty() {
-                details { summary { (folded.len()) " more" } (render_files(folded, directory)) }
+                details { summary { (folded.len()) " more" } (render_files(folded, directory, all)) }
             }
         }
     }
 }
 
 /// Links to each lock, showing its path relative to `directory`.
-fn render_files(locks: &[&LockView], directory: &str) -> Markup {
+fn render_files(locks: &[&LockView], directory: &str, all: &[LockView]) -> Markup {
     html! {
         @for lock in locks {
             span.file {
                 a href=(details_url(RowKind::Lock, &lock.path)) { (escape_line(&lock.path[directory.len()..])) }
                 @if !lock.waiters.is_empty() {
                     " " span.warn { (escape_line(&text::brief(&lock.waiter_names()))) " waiting" }
+                    @if let Some(obstacle) = find_obstacle(lock, all) {
+                        " for " a href=(details_url(RowKind::Lock, &obstacle.path)) { (escape_line(&obstacle.path)) }
+                    }
                 }
             }
         }
     }
+}
+
+/// Finds the lock on an overlapping path that keeps a free one from its waiters.
+fn find_obstacle<'a>(wanted: &LockView, all: &'a [LockView]) -> Option<&'a LockView> {
+    let path = LockPath::parse(&wanted.path).ok().filter(|_| wanted.holder.is_none())?;
+    let mut held = all.iter().filter(|lock| lock.holder.is_some());
+    held.find(|lock| LockPath::parse(&lock.path).is_ok_and(|other| other.overlaps(&path)))
 }
 
 /// Finds the deepest directory that contains every path. It ends with a slash, or is empty.

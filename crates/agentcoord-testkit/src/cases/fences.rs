@@ -78,6 +78,7 @@ pub async fn a_fence_ends_with_its_lock(scene: Scene) {
     let revoked = ada.hold(&["a"]).await.token;
     let revoke = RevokeLock {
         path: lock_path("a"),
+        number: None,
         reason: String::new(),
         audit: "{}".to_owned(),
     };

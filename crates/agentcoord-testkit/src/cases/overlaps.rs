@@ -30,6 +30,7 @@ fn revoke_request(path: &str) -> RevokeLock {
     let audit = r#"{"decision_type":"lock_revoked","reason":"urgent"}"#.to_owned();
     RevokeLock {
         path: lock_path(path),
+        number: None,
         reason: "urgent".to_owned(),
         audit,
     }
@@ -483,6 +484,27 @@ pub async fn revoke_applies_to_all_shared_holders(scene: Scene) {
         "each holder is notified"
     );
     assert_eq!(scene.store().audit().extent().await.expect("readable").entries, 1);
+}
+
+/// Checks that a revocation that names a lock only takes the path from that one, and is refused once it's gone.
+pub async fn revoking_one_lock_spares_other_and_later_holders(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let bob = scene.agent("bob").await;
+    let eve = scene.human("eve").await;
+    let shown = expect_granted(lock_shared(&ada, &["a", "b"]).await);
+    expect_granted(lock_shared(&bob, &["a", "b"]).await);
+    let revoke = |path: &str| RevokeLock {
+        number: Some(shown.number),
+        ..revoke_request(path)
+    };
+
+    eve.run(revoke("a")).await.expect("ada holds it");
+    assert_err!(eve.run(revoke("a")).await, Error::NotFound { .. });
+    ada.release(shown.number).await.expect("held");
+    assert_err!(eve.run(revoke("b")).await, Error::NotFound { .. });
+
+    assert_eq!(scene.holders("a").await, ["bob"]);
+    assert_eq!(scene.holders("b").await, ["bob"]);
 }
 
 /// Checks that agents and AgentCoord itself cannot revoke locks, not even their own.

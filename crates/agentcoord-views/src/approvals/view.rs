@@ -339,6 +339,10 @@ impl OneApproval {
 }
 
 impl Render for OneApproval {
+    fn digest(&self) -> Option<String> {
+        Some(shorten_digest(&self.approval.digest).to_owned())
+    }
+
     fn table(&self, page: &mut Page) {
         let approval = &self.approval;
         if self.purpose == Purpose::Display {

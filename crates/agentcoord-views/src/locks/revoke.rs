@@ -1,6 +1,7 @@
 //! Takes a lock away from its holder.
 
 use agentcoord::audit::Entry;
+use agentcoord::core::ids::Token;
 use agentcoord::core::lock::{RevokeLock, RevokedGrant};
 use agentcoord::core::op::Actor;
 use agentcoord::core::principal::Principal;
@@ -60,11 +61,11 @@ impl Render for View {
     }
 }
 
-/// Revokes the locks.
+/// Revokes every lock on a path, or only the one that has this `number`.
 ///
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell, or `NOT_FOUND` if the path isn't locked.
-pub async fn revoke_lock(context: &Context, path: &str, reason: String, by: Option<String>) -> Result<View, CliError> {
+pub async fn revoke_lock(context: &Context, path: &str, number: Option<Token>, reason: String, by: Option<String>) -> Result<View, CliError> {
     require_person(context.settings(), "locks revoke")?;
 
     let machine = context.silent(context.settings().for_machine(), Options::default());
@@ -86,6 +87,7 @@ pub async fn revoke_lock(context: &Context, path: &str, reason: String, by: Opti
     );
     let body = RevokeLock {
         path,
+        number,
         reason,
         audit: entry.encode()?,
     };

@@ -21,6 +21,15 @@ pub struct View {
     items: Vec<LockView>,
 }
 
+impl View {
+    /// Lists the locks on the paths themselves, and on their parent directories.
+    pub fn list_covering(&self) -> Vec<&LockView> {
+        let covering: Vec<LockPath> = self.paths.iter().flat_map(LockPath::covering).collect();
+        let is_covering = |lock: &&LockView| covering.iter().any(|path| path.as_str() == lock.path);
+        self.items.iter().filter(is_covering).collect()
+    }
+}
+
 impl Render for View {
     fn table(&self, page: &mut Page) {
         if self.items.is_empty() {
@@ -62,6 +71,12 @@ impl Render for View {
             .iter()
             .filter_map(|lock| lock.token.map(|token| token.to_string()))
             .collect()
+    }
+
+    fn digest(&self) -> Option<String> {
+        let is_own = |lock: &&LockView| self.paths.iter().any(|path| path.as_str() == lock.path);
+        let numbers = self.items.iter().filter(is_own).filter_map(|lock| lock.number);
+        Some(numbers.map(|number| number.to_string()).collect::<Vec<_>>().join(","))
     }
 
     fn lines(&self) -> Option<json::Lines> {

@@ -21,6 +21,9 @@ pub struct LockView {
     pub(super) mode: LockMode,
     /// `None` if the path has waiters but no current holder.
     pub(super) token: Option<u64>,
+    /// The lock's ID, which stays the same if its holder acquires it again.
+    #[serde(skip)]
+    pub number: Option<Token>,
     pub holder: Option<LockAgent>,
     /// The root of the one worktree that a hook's lock applies to.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -164,6 +167,7 @@ impl LockView {
             path: path.to_string(),
             mode: lock.mode,
             token: Some(lock.token.0),
+            number: Some(lock.number),
             holder: Some(LockAgent::new(lock.agent, lock.name, roles)),
             worktree,
             task: LockTask::from_owner(&lock.owner),

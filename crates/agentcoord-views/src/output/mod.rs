@@ -86,6 +86,11 @@ pub trait Render: 'static {
         false
     }
 
+    /// Identifies the approval or the locks that it shows, so that an action can't apply to any others.
+    fn digest(&self) -> Option<String> {
+        None
+    }
+
     /// Returns the messages to mark as read once this result has been printed.
     fn receipt(&self) -> Option<&Receipt> {
         None

@@ -1,12 +1,6 @@
 //! What a person can do with a row.
 
-use std::collections::HashMap;
-
-use agentcoord::core::json::JsonText;
-
-use crate::output::Answer;
 use crate::output::grid::RowKind;
-use crate::output::text::shorten_digest;
 use crate::panes::command_line::CommandLine;
 
 /// Whether an interface may change the workspace.
@@ -127,7 +121,7 @@ impl Action {
         let mut values = vec![id];
         let mut flags = Vec::new();
 
-        if let Some(digest) = digest {
+        if let Some(digest) = digest.filter(|_| self.kind.is_vote()) {
             flags.push(format!("--digest={digest}"));
         }
         match self.input {
@@ -291,20 +285,6 @@ pub fn available_actions(row_kind: RowKind, state: Option<&str>) -> Vec<Action> 
         .filter(|action| state.is_none_or(|state| action.states.contains(&state)))
         .copied()
         .collect()
-}
-
-/// Extracts the digest from the output of `approvals show`, shortened for `--digest`. Other output has no digest.
-pub fn approval_digest(details: &dyn Answer) -> Option<String> {
-    // The payload can be any JSON, including some that doesn't fit in a `Value`.
-    let field = |json: &str, name: &str| {
-        serde_json::from_str::<HashMap<String, JsonText>>(json)
-            .ok()?
-            .remove(name)
-    };
-    let approval = field(&details.json().ok()?, "approval")?;
-    let digest = field(approval.get(), "digest")?.to_text()?;
-
-    Some(shorten_digest(&digest).to_owned())
 }
 
 #[cfg(test)]

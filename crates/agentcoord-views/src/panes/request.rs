@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use agentcoord::core::approval::Verdict;
+use agentcoord::core::ids::Token;
 use agentcoord_caller::require_person;
 
 use super::actions::{Action, ActionKind};
@@ -14,6 +15,7 @@ use crate::approvals::vote::{Voting, cast_votes};
 use crate::board::reply::{ReplyOptions, post_reply};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::exit::Exit;
 use crate::locks::revoke::revoke_lock;
 use crate::operations::tasks::lookup::{assign_task, find_task};
 use crate::operations::tasks::titles::add_titles;
@@ -28,7 +30,7 @@ const SNOOZE_TIME: Duration = Duration::from_secs(3600);
 pub struct Request {
     pub action: Action,
     pub id: String,
-    /// Identifies the approval that the person saw, so that any other is refused.
+    /// Identifies the approval or the locks that the person saw, so that any other is refused.
     pub digest: Option<String>,
     /// What the person entered.
     pub text: String,
@@ -60,7 +62,7 @@ impl Request {
             ActionKind::Reply => post_reply(context, id, text, ReplyOptions::default()).await.map(drop),
             ActionKind::Snooze => snooze_alerts(context, id, SNOOZE_TIME).await.map(drop),
             ActionKind::Evict => evict_agent(context, id, text, true, None).await.map(drop),
-            ActionKind::Revoke => revoke_lock(context, id, text, None).await.map(drop),
+            ActionKind::Revoke => self.revoke(context).await,
             ActionKind::Retry => retry(RetryFrom::Failure { resume: false }).await,
             ActionKind::Resume => retry(RetryFrom::Failure { resume: true }).await,
             ActionKind::Restart => retry(RetryFrom::Start).await,
@@ -75,6 +77,22 @@ impl Request {
                 cancel_task(context, &task, Some(text)).await.map(drop)
             }
         }
+    }
+
+    async fn revoke(&self, context: &Context) -> Result<(), CliError> {
+        let revoke = async |number| revoke_lock(context, &self.id, number, self.text.clone(), None).await;
+        let Some(shown) = &self.digest else {
+            return revoke(None).await.map(drop);
+        };
+
+        let message = format!("the lock on {} has changed hands or ended, so take another look", self.id);
+        let changed = || CliError::new(Exit::Refused, "REFUSED", &message);
+        for number in shown.split(',') {
+            let number = Token(number.parse().map_err(|_| changed())?);
+            let revoked = revoke(Some(number)).await;
+            revoked.map_err(|error| if error.exit == Exit::NotFound { changed() } else { error })?;
+        }
+        Ok(())
     }
 
     async fn vote(&self, context: &Context, verdict: Verdict, note: Option<String>) -> Result<(), CliError> {

@@ -201,6 +201,7 @@ async fn revoked_lock_is_lost_and_passes_on(env: &TestEnv) {
         .encode()
         .unwrap();
     let revoke = RevokeLock {
+        number: None,
         path: held.paths()[0].clone(),
         reason: "it hangs".to_owned(),
         audit,

@@ -232,6 +232,7 @@ async fn outcome_of_a_dropped_worker_is_refused_once_its_lock_is_revoked() {
     }
 
     let revoke = RevokeLock {
+        number: None,
         path: lock.paths()[0].clone(),
         reason: "urgent".to_owned(),
         audit: "{}".to_owned(),

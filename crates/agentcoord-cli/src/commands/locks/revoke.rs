@@ -18,5 +18,5 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError> {
-    revoke_lock(context, &args.path, args.reason, args.by).await
+    revoke_lock(context, &args.path, None, args.reason, args.by).await
 }

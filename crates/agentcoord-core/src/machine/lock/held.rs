@@ -1,7 +1,7 @@
 //! The rules for locks that have been granted: fencing, renewing, releasing, revoking and expiry.
 
 use super::grant::{deadline_after, describe_grant};
-use super::release::{leave_queue, notify_session, release_lock, remove_paths, revoke_path};
+use super::release::{leave_queue, notify_session, release_lock, remove_paths, revoke_from, revoke_path};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{RequestNo, Ticket, Token};
 use crate::lock::{Acquire, Grant, LockPath, ReleaseLock, Released, RenewLock, RevokeLock, Revoked, WithdrawLock};
@@ -138,7 +138,13 @@ pub(in crate::machine) fn revoke(txn: &mut Transaction<'_>, request: RevokeLock)
         request.path,
         request.reason
     );
-    let grants = revoke_path(txn, &request.path, txn.state.token, &notice)?;
+    let grants = match request.number {
+        None => revoke_path(txn, &request.path, txn.state.token, &notice)?,
+        Some(number) => match txn.get::<LockRecord>(&number.to_string())? {
+            Some(lock) if lock.paths.contains(&request.path) => vec![revoke_from(txn, lock, &request.path, &notice)?],
+            _ => Vec::new(),
+        },
+    };
     if grants.is_empty() {
         return Err(Refusal::NotFound {
             noun: Noun::Lock,

@@ -111,7 +111,7 @@ pub(super) fn remove_paths(
 }
 
 /// Removes a path from up to a transaction's worth of the locks on it, numbered up to `last`, leaving the rest for
-/// later. An offer is withdrawn entirely, because its waiter can't handle a partial grant.
+/// later.
 pub(super) fn revoke_path(
     txn: &mut Transaction<'_>,
     path: &LockPath,
@@ -125,22 +125,7 @@ pub(super) fn revoke_path(
             let Some(lock) = txn.get::<LockRecord>(entry.key())?.filter(|lock| lock.number <= last) else {
                 continue;
             };
-
-            let is_offer = lock.offer.is_some();
-            if is_offer {
-                txn.delete::<LockTicketRecord>(lock.ticket.as_str())?;
-            } else {
-                notify_session(txn, &lock.session, notice.to_owned())?;
-            }
-            // The holder is notified through its lock's ticket.
-            txn.wake(lock.ticket.as_str());
-
-            revoked.push(RevokedGrant {
-                token: lock.token,
-                agent: lock.agent.clone(),
-                name: lock.name.clone(),
-                paths: remove_paths(txn, lock, |held| is_offer || held == path)?,
-            });
+            revoked.push(revoke_from(txn, lock, path, notice)?);
         }
     }
 
@@ -155,6 +140,30 @@ pub(super) fn revoke_path(
         txn.put(&key, &record)?;
     }
     Ok(revoked)
+}
+
+/// Takes a path from one lock. An offer is withdrawn entirely, because its waiter can't handle a partial grant.
+pub(super) fn revoke_from(
+    txn: &mut Transaction<'_>,
+    lock: LockRecord,
+    path: &LockPath,
+    notice: &str,
+) -> TransactionResult<RevokedGrant> {
+    let is_offer = lock.offer.is_some();
+    if is_offer {
+        txn.delete::<LockTicketRecord>(lock.ticket.as_str())?;
+    } else {
+        notify_session(txn, &lock.session, notice.to_owned())?;
+    }
+    // The holder is notified through its lock's ticket.
+    txn.wake(lock.ticket.as_str());
+
+    Ok(RevokedGrant {
+        token: lock.token,
+        agent: lock.agent.clone(),
+        name: lock.name.clone(),
+        paths: remove_paths(txn, lock, |held| is_offer || held == path)?,
+    })
 }
 
 /// Saves a notice for a shell agent's next call. A process gets wake-ups instead.

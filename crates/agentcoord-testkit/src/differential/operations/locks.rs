@@ -19,8 +19,10 @@ impl Generator {
             29 => {
                 let actor = self.mostly_human(4);
                 let path = LockPath::parse(&self.pick_string(&PATHS)).expect("a valid lock path");
+                let number = self.known.locks.pick(&mut self.random).map(|(number, _)| number);
                 let body = RevokeLock {
                     path,
+                    number: number.filter(|_| self.random.one_in(2)),
                     reason: "urgent".to_owned(),
                     audit: "{}".to_owned(),
                 };
