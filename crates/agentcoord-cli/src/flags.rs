@@ -84,6 +84,7 @@ impl Global {
             verbose: self.verbose,
             under_lock: self.under_lock.clone(),
             directory: self.directory.clone(),
+            overrides: Some(self.overrides()),
         }
     }
 

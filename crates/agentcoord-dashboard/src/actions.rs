@@ -19,7 +19,7 @@ use serde::Deserialize;
 use crate::failures::{Remedy, resolve_failures};
 use crate::html::feedback::{DROP, LAND, TELL};
 use crate::html::flow::{LIMITER, PAUSE, RESUME};
-use crate::html::forms::{ADD_TASK, render_failure, render_success, success_label};
+use crate::html::forms::{ADD_TASK, render_failure, render_success, render_with_notes, success_label};
 use crate::html::incidents::{CANCEL_ALL, RETRY_ALL};
 use crate::review::{LandRun, drop_task, land_run, send_message};
 use crate::view::View;
@@ -86,6 +86,12 @@ async fn try_run_action(
         return Err(CliError::new(Exit::Refused, "READ_ONLY", message));
     }
 
+    let context = context.for_action().await?;
+    let confirmation = choose_action(&context, land, view, form).await?;
+    Ok(render_with_notes(confirmation, &context.take_notes()))
+}
+
+async fn choose_action(context: &Context, land: LandRun, view: &View, form: &ActionForm) -> Result<Markup, CliError> {
     match view {
         View::Details {
             row_kind: RowKind::Task,

@@ -43,10 +43,9 @@ pub(crate) async fn land_run(
     branch: &str,
     shown_tip: Option<&str>,
 ) -> Result<Markup, CliError> {
-    let context = context.keeping_notes();
-    let repository = Repository::open(&context)?;
+    let repository = Repository::open(context)?;
     let run = RunWatch::default()
-        .read_run(repository.land_context(&context), branch)
+        .read_run(repository.land_context(context), branch)
         .await?;
 
     let tip = run.and_then(|run| run.tip);
@@ -56,10 +55,10 @@ pub(crate) async fn land_run(
         return Err(CliError::new(Exit::Refused, "REFUSED", message));
     }
 
-    let landed = land(&context, branch).await?;
+    let landed = land(context, branch).await?;
     let page = to_full_page(landed.as_ref());
     let mut lines: Vec<String> = page.lines().into_iter().map(|(_, line)| line).collect();
-    lines.extend(context.list_kept_notes());
+    lines.extend(context.take_notes());
 
     match landed.exit() {
         Exit::Done => Ok(render_outcome(&lines)),

@@ -156,7 +156,8 @@ impl Vote {
             ..Voting::default()
         };
         let note = "with a button on the phone".to_owned();
-        cast_votes(context, verdict, voting, Some(note)).await.map(drop)
+        let context = context.for_action().await?;
+        cast_votes(&context, verdict, voting, Some(note)).await.map(drop)
     }
 
     fn label(&self) -> String {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use agentcoord::settings::keys::APPROVERS;
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
 use agentcoord_views::exit::Exit;
@@ -115,8 +116,9 @@ impl<'a> App<'a> {
         // Any load in progress would be outdated, and nothing polls it in the meantime.
         self.restart_loading();
 
-        let votes_are_signed = self.context.connection().await?.config().approvers.is_some();
-        let running = run_in_order(self.context, requests);
+        let context = self.context.for_action().await;
+        let votes_are_signed = context.as_ref().is_ok_and(|context| context.settings().value(APPROVERS).is_some());
+        let running = run_in_order(context.as_ref(), requests);
 
         // To sign a vote, `ssh-keygen` may need the terminal to ask for a passphrase or a touch of a security key.
         let outcomes = if kind.is_vote() && votes_are_signed {
@@ -129,10 +131,13 @@ impl<'a> App<'a> {
     }
 }
 
-async fn run_in_order(context: &Context, requests: Vec<Request>) -> Vec<Outcome> {
+async fn run_in_order(context: Result<&Context, &CliError>, requests: Vec<Request>) -> Vec<Outcome> {
     let mut outcomes = Vec::new();
     for request in requests {
-        let result = request.run(context).await;
+        let result = match context {
+            Ok(context) => request.run(context).await,
+            Err(error) => Err(error.clone()),
+        };
         outcomes.push(Outcome {
             command: request.command(),
             result,

@@ -136,6 +136,14 @@ pub(crate) fn render_success(label: &str, title: &str) -> Markup {
     html! { p { strong { (label) ":" } " " (escape_line(title)) } }
 }
 
+/// Notes have advice, so they stay until they're dismissed.
+pub(crate) fn render_with_notes(confirmation: Markup, notes: &[String]) -> Markup {
+    if notes.is_empty() {
+        return confirmation;
+    }
+    html! { div.lasting { (confirmation) @for note in notes { p.warn { "Note: " (render_prose(note)) } } } }
+}
+
 pub(crate) fn render_failure(error: &CliError) -> Markup {
     html! {
         p.bad { strong { "Failed:" } " " (render_prose(&error.message)) }

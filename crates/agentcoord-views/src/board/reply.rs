@@ -1,6 +1,7 @@
 //! Replies to a thread.
 
 use agentcoord::core::board::{PostMessage, ThreadStatus};
+use agentcoord::monitoring::attention::QUESTION_TAG;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_team::find_reviewed_branch;
 
@@ -11,6 +12,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::board::{find_thread_to_change, send_post};
 use crate::operations::delivery::note_delivery;
+use crate::operations::runs::note_how_to_continue;
 use crate::operations::tasks::lookup::find_task;
 
 #[derive(Debug, Default)]
@@ -50,6 +52,14 @@ pub async fn post_reply(
     let posted = send_post(context, body.seal()).await?;
     note_delivery(context, &posted).await;
 
+    let thread = &posted.thread.record;
+    if thread.tags.iter().any(|tag| tag == QUESTION_TAG)
+        && let Some(link) = &thread.link
+        && let Ok(asking) = find_task(context, link).await
+        && asking.task.facts().is_waiting_for_answer()
+    {
+        note_how_to_continue(context, &asking.task).await;
+    }
     if let Some(branch) = find_reviewed_branch(&posted.thread).map(shell_quote) {
         context.note(&format!(
             "that dismisses the review, but no agent reads it; to ask for a change, run: agentcoord tell {branch} MESSAGE"

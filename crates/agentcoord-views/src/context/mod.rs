@@ -14,7 +14,7 @@ use agentcoord::core::agent::Agent;
 use agentcoord::core::boxed;
 use agentcoord::monitoring::attention::BacklogReader;
 use agentcoord::settings::Settings;
-use agentcoord::settings::keys::{RETAINED, RETENTION};
+use agentcoord::settings::keys::{BACKEND, NAMESPACE, REDIS_URL, RETAINED, RETENTION, STATE_DIR};
 use agentcoord_caller::{Invocation, describe_fallback, is_agent};
 use agentcoord_util::environment::Environment;
 
@@ -22,6 +22,7 @@ pub use self::notes::Console;
 use self::notes::Notes;
 pub use self::options::Options;
 use crate::error::CliError;
+use crate::exit::Exit;
 use crate::output::{Format, Meta, Stamp};
 
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(1);
@@ -83,14 +84,37 @@ impl Context {
         context
     }
 
-    /// Creates a context for one more command, whose notes are kept for [`Self::list_kept_notes`].
-    pub fn keeping_notes(&self) -> Self {
-        let (settings, options) = (self.settings().clone(), self.options.clone());
-        Self::with_notes(settings, options, Notes::keeping(self.notes.console))
+    /// Creates a context for one action in an interface that keeps running. Like a command, it reads the settings afresh.
+    /// Its notes are kept for [`Self::take_notes`].
+    ///
+    /// # Errors
+    /// Whatever is wrong with the settings, or `REFUSED` if they lead to another workspace than the one that's shown.
+    pub async fn for_action(&self) -> Result<Self, CliError> {
+        let shown = self.settings();
+        let mut settings = match &self.options.overrides {
+            Some(overrides) => Settings::resolve(overrides, self.environment())?,
+            None => shown.clone(),
+        };
+        settings.cwd.clone_from(&shown.cwd);
+
+        // This asks for approval if that's needed. Without it, a setting would seem to have been removed.
+        settings.connection_config()?;
+        let has_changed = |key| settings.value(key) != shown.value(key);
+        if [STATE_DIR, BACKEND, NAMESPACE, REDIS_URL].into_iter().any(has_changed) {
+            let message = "the settings have changed to another workspace or backend, so restart agentcoord";
+            return Err(CliError::new(Exit::Refused, "REFUSED", message));
+        }
+
+        let context = Self::with_notes(settings, self.options.clone(), Notes::keeping(self.notes.console));
+        context.attach_user_interface();
+        // The notes about the connection would be the same for every action.
+        context.connection().await?;
+        context.take_notes();
+        Ok(context)
     }
 
-    pub fn list_kept_notes(&self) -> Vec<String> {
-        self.notes.list_kept()
+    pub fn take_notes(&self) -> Vec<String> {
+        self.notes.take_kept()
     }
 
     /// Whether commands come from a person at a dashboard or a phone, whichever program has started this process.

@@ -46,9 +46,9 @@ impl Notes {
         }
     }
 
-    pub(super) fn list_kept(&self) -> Vec<String> {
+    pub(super) fn take_kept(&self) -> Vec<String> {
         let kept = self.kept.as_ref().and_then(|kept| kept.lock().ok());
-        kept.map(|kept| kept.clone()).unwrap_or_default()
+        kept.map(|mut kept| std::mem::take(&mut *kept)).unwrap_or_default()
     }
 
     /// Returns false if the caller won't see the note.

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use agentcoord::settings::Overrides;
 use agentcoord_caller::UnderLock;
 
 use crate::output::{Colour, Format};
@@ -19,4 +20,6 @@ pub struct Options {
     pub under_lock: Option<UnderLock>,
     /// The argument of `-C`, as it was typed.
     pub directory: Option<PathBuf>,
+    /// The flags that the settings were resolved with.
+    pub overrides: Option<Overrides>,
 }
