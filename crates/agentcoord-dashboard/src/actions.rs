@@ -16,12 +16,13 @@ use agentcoord_views::tasks::resume::resume_tasks;
 use maud::Markup;
 use serde::Deserialize;
 
+use crate::blame::DiffLine;
 use crate::failures::{Remedy, resolve_failures};
 use crate::html::feedback::{DROP, LAND, TELL};
 use crate::html::flow::{LIMITER, PAUSE, RESUME};
 use crate::html::forms::{ADD_TASK, render_failure, render_success, render_with_notes, success_label};
 use crate::html::incidents::{CANCEL_ALL, RETRY_ALL};
-use crate::review::{LandRun, drop_task, land_run, send_message};
+use crate::review::{LandRun, drop_task, find_addressee, land_run, send_message};
 use crate::view::View;
 
 /// `--digest` accepts a prefix of any length, and a short one would match many actions.
@@ -52,6 +53,8 @@ pub(crate) struct ActionForm {
     /// Whether to send a message even though it seems to have a secret.
     #[serde(default)]
     allow_secrets: bool,
+    /// The line that a message to a run is about.
+    line: Option<DiffLine>,
 }
 
 /// How an action went, as HTML to show on the page.
@@ -101,7 +104,10 @@ async fn choose_action(context: &Context, land: LandRun, view: &View, form: &Act
             row_kind: RowKind::Task,
             id,
         } if form.action == DROP => drop_task(context, id).await,
-        View::Run(branch) if form.action == TELL => send_message(context, branch, &form.text, form.allow_secrets).await,
+        View::Run(branch) if form.action == TELL => {
+            let addressee = find_addressee(context, branch, form.line.as_ref()).await?;
+            send_message(context, &addressee, &form.text, form.allow_secrets).await
+        }
         View::Run(branch) if form.action == LAND => land_run(context, land, branch, form.digest.as_deref()).await,
         View::Details { row_kind, id } => act_on_row(context, *row_kind, id, form).await,
         View::Pane(Pane::Inbox) if [RETRY_ALL, CANCEL_ALL].contains(&form.action.as_str()) => {

@@ -1,16 +1,17 @@
 //! Runs what a person decides about a team's work: to ask for a change, to drop a result, or to land the run.
 
-use agentcoord_team::RunWatch;
+use agentcoord_git::Git;
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
 use agentcoord_views::exit::Exit;
 use agentcoord_views::operations::feedback::{describe_dropped, describe_told, drop_result, find_target, tell};
-use agentcoord_views::operations::landings::Repository;
+use agentcoord_views::operations::runs::read_run;
 use agentcoord_views::operations::tasks::lookup::find_task;
 use agentcoord_views::panes::Loaded;
 use futures_util::future::LocalBoxFuture;
 use maud::Markup;
 
+use crate::blame::DiffLine;
 use crate::html::feedback::render_outcome;
 use crate::html::output::to_full_page;
 
@@ -28,6 +29,15 @@ pub(crate) async fn send_message(
     Ok(render_outcome(&[describe_told(&told)]))
 }
 
+/// Returns the ID of the task that has changed this line, or else the run's branch. A request about the line goes there,
+/// so that it's dropped together with that task.
+pub(crate) async fn find_addressee(context: &Context, branch: &str, line: Option<&DiffLine>) -> Result<String, CliError> {
+    let Some(line) = line else { return Ok(branch.to_owned()) };
+    let run = read_run(context, branch).await?;
+    let task = line.find_task(&Git::at(&context.settings().root), &run)?;
+    Ok(task.map_or_else(|| branch.to_owned(), |task| task.name.id.clone()))
+}
+
 pub(crate) async fn drop_task(context: &Context, id: &str) -> Result<Markup, CliError> {
     let task = find_task(context, id).await?.task;
     // Nothing cancels this early. It's only interrupted if the server stops.
@@ -43,12 +53,7 @@ pub(crate) async fn land_run(
     branch: &str,
     shown_tip: Option<&str>,
 ) -> Result<Markup, CliError> {
-    let repository = Repository::open(context)?;
-    let run = RunWatch::default()
-        .read_run(repository.land_context(context), branch)
-        .await?;
-
-    let tip = run.and_then(|run| run.tip);
+    let tip = read_run(context, branch).await?.tip;
     let is_as_shown = tip.is_some_and(|tip| Some(tip.as_str()) == shown_tip);
     if !is_as_shown {
         let message = format!("{branch} has changed since the page showed it, so take another look");

@@ -40,7 +40,7 @@ pub(crate) fn render_commits(commits: &[LogEntry], check: Option<&PassedCheck>, 
                         } }
                     }
                 }
-                p.faint.invitation { "Click a line to request a change." }
+                p.faint.invitation { "To request a change, click a line, or choose it with the arrow keys and press Enter." }
             }
             div { @for file in &diff.files { (render_file(file, command)) } }
         }
@@ -76,7 +76,7 @@ fn render_file(file: &FileDiff, command: &str) -> Markup {
                 @for note in &file.notes { " " small { (escape_line(note)) } }
                 @if file.is_cut { " " small { "too long to show in full" } }
             }
-            pre { @for block in file.lines.chunk_by(|a, b| a.is_change() == b.is_change()) { (render_block(block)) } }
+            pre tabindex="0" { @for block in file.lines.chunk_by(|a, b| a.is_change() == b.is_change()) { (render_block(block)) } }
             @if file.is_cut {
                 p.more { "For the rest, run " code.inline { (command) " -- " (escape_line(&shell_quote(&file.path))) } }
             }

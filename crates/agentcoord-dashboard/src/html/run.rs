@@ -58,7 +58,7 @@ impl RunPage<'_> {
                     ul.list.results { @for (task, is_nested) in report.list_nested() { (self.render_task(task, is_nested)) } }
                     @for remark in report.list_remarks() { p.faint { (render_prose(&remark)) } }
                 }
-                section #changes {
+                section #changes data-from=[run.changes.as_ref().map(|all| &all.from)] data-to=[run.changes.as_ref().map(|all| &all.to)] {
                     @if run.changes.is_some() {
                         h2 { "Changes" }
                         (self.diff)

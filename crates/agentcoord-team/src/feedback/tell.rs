@@ -6,12 +6,14 @@ use agentcoord::core::task::{RedriveTask, Task};
 use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_caller::IfUnknown;
 use agentcoord_land::LandContext;
+use agentcoord_system::locks::try_lock_shared;
 use serde::Serialize;
 
 use super::subject::Subject;
 use crate::agent::Product;
 use crate::error::{Result, TeamError};
 use crate::event::TaskName;
+use crate::handover::lock_feedback;
 use crate::marks::Mark;
 use crate::record::threads::Threads;
 use crate::record::{Message, Request};
@@ -78,6 +80,7 @@ pub async fn tell(
         Addressee::Run(name) => Subject::open(context, name).await?,
         Addressee::Task(task) => Subject::open_for(context, task).await?,
     };
+    let _lock = lock_feedback(&subject.dir(), &subject.record.target, try_lock_shared)?;
     // The team may have a remote that this command's environment lacks.
     let is_pushed = subject.record.is_pushed || subject.refs.remote.is_some();
     if is_pushed && !allows_secrets && *redact::secrets(text) != *text {

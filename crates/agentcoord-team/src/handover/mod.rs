@@ -10,13 +10,13 @@ use std::path::PathBuf;
 
 use agentcoord_git::{CommitId, branch_ref};
 use agentcoord_land::{LandContext, LandError, Options, State, WorkerError};
-use agentcoord_system::locks::LockFile;
+use agentcoord_system::locks::{LockFile, try_lock};
 
 pub use self::plan::PlanOutcome;
 use self::plan::{LandedPlan, Tips};
 pub use self::side_landing::Landing;
 pub(crate) use self::side_landing::{
-    SideLanding, explain_plainly, lock_branch, name_revert_branch, remove_worktree, settle_interrupted_revert, work_on,
+    SideLanding, explain_plainly, lock_branch, lock_feedback, name_revert_branch, remove_worktree, settle_interrupted_revert, work_on,
 };
 use self::title::to_subject;
 use crate::error::{Result, TeamError};
@@ -40,7 +40,7 @@ pub struct Handover<'a> {
     base_tip: CommitId,
     plan: Option<LandedPlan>,
     dir: PathBuf,
-    _locks: [LockFile; 2],
+    _locks: [LockFile; 3],
 }
 
 impl<'a> Handover<'a> {
@@ -48,10 +48,12 @@ impl<'a> Handover<'a> {
     pub async fn open(context: LandContext<'a>, branch: &str, options: &Options) -> Result<Self> {
         let refs = Refs::new(context);
         Records(&refs).fetch()?;
-        let (mut record, base) = find_run_and_base(&refs, branch)?;
+        let (record, _) = find_run_and_base(&refs, branch)?;
 
         let dir = record.dir(context.checkout);
-        let locks = [lock_runner(&dir)?, lock_branch(&dir, branch)?];
+        let locks = [lock_runner(&dir)?, lock_branch(&dir, branch)?, lock_feedback(&dir, branch, try_lock)?];
+        // Feedback may have arrived before we had the locks.
+        let (mut record, base) = find_run_and_base(&refs, branch)?;
         if refs.remote.is_some() {
             guards::ensure_not_running_elsewhere(context, &record.name).await?;
         }

@@ -169,10 +169,22 @@ pub(crate) fn explain_plainly(error: LandError) -> WorkerError {
 
 /// Becomes the only command in this clone that lands the run in `dir`, or drops work from its `branch`.
 pub(crate) fn lock_branch(dir: &Path, branch: &str) -> Result<LockFile> {
+    lock_file(dir, "branch.lock", branch, locks::try_lock)
+}
+
+/// Keeps the run in `dir` from taking feedback while it's being landed, because it would land without that. A landing
+/// takes this lock exclusively, and feedback shares it.
+pub(crate) fn lock_feedback(dir: &Path, branch: &str, try_lock: TryLock) -> Result<LockFile> {
+    lock_file(dir, "feedback.lock", branch, try_lock)
+}
+
+type TryLock = fn(&LockFile) -> std::result::Result<(), TryLockError>;
+
+fn lock_file(dir: &Path, name: &str, branch: &str, try_lock: TryLock) -> Result<LockFile> {
     files::create_private_directories(dir).map_err(TeamError::io("create", dir))?;
-    let path = dir.join("branch.lock");
+    let path = dir.join(name);
     let lock = LockFile::open(|| File::create(&path)).map_err(TeamError::io("create", &path))?;
-    match locks::try_lock(&lock) {
+    match try_lock(&lock) {
         Ok(()) => Ok(lock),
         Err(TryLockError::WouldBlock) => Err(TeamError::BranchBusy(branch.to_owned())),
         Err(TryLockError::Error(error)) => Err(TeamError::io("lock", &path)(error)),
