@@ -1,17 +1,19 @@
 //! Validates and runs the action that a form submits.
 
+use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::task::NewTask;
 use agentcoord::flow::TaskScope;
+use agentcoord_views::approvals::lookup::find_approval;
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
 use agentcoord_views::exit::Exit;
 use agentcoord_views::output::grid::RowKind;
 use agentcoord_views::output::text::count;
 use agentcoord_views::panes::Pane;
-use agentcoord_views::panes::actions::{Access, ActionKind, RETRY_CHOICES, available_actions};
-use agentcoord_views::panes::request::Request;
+use agentcoord_views::panes::actions::{Access, ActionKind, RETRY_CHOICES, SEND, available_actions};
+use agentcoord_views::panes::request::{Request, read_json};
 use agentcoord_views::tasks::add;
-use agentcoord_views::tasks::pause::pause_tasks;
+use agentcoord_views::tasks::pause::{matches_nothing, pause_tasks};
 use agentcoord_views::tasks::resume::resume_tasks;
 use maud::Markup;
 use serde::Deserialize;
@@ -45,6 +47,10 @@ pub(crate) struct ActionForm {
     /// The description of a new task, whose title is `text`.
     #[serde(default)]
     description: String,
+    #[serde(default)]
+    tag: String,
+    #[serde(default)]
+    payload: String,
     /// Which tasks to pause or resume: `all`, or the `tag` or `group` that has this name. A `limiter` can be resumed too.
     #[serde(default)]
     scope: String,
@@ -123,6 +129,8 @@ async fn add_task(context: &Context, form: &ActionForm) -> Result<Markup, CliErr
     let title = form.text.trim();
     let mut task = NewTask::titled(title);
     task.description = non_empty(&form.description);
+    task.tags.extend(non_empty(&form.tag));
+    task.payload = non_empty(&form.payload).map(|text| read_json("payload", &text)).transpose()?;
 
     add::add_task(context, task).await?;
     Ok(render_success("Added", title))
@@ -143,7 +151,11 @@ async fn pause_or_resume(context: &Context, form: &ActionForm) -> Result<Markup,
 
     let subject = scope.to_string();
     if form.action == PAUSE {
-        pause_tasks(context, scope, non_empty(&form.text)).await?;
+        pause_tasks(context, scope.clone(), non_empty(&form.text)).await?;
+        if matches_nothing(context, &scope).await {
+            context.note("the pause applies to later tasks, so resume it if the name is mistyped");
+            return Ok(render_success("Nothing to pause yet", &format!("there are no unfinished {subject}")));
+        }
         Ok(render_success("Paused", &subject))
     } else {
         resume_tasks(context, scope, None).await?;
@@ -180,7 +192,7 @@ async fn act_on_row(context: &Context, row_kind: RowKind, id: &str, form: &Actio
     // Ignore the row's state. It may have changed since the page was shown, and the operation explains that best.
     let action = available_actions(row_kind, None)
         .into_iter()
-        .chain(RETRY_CHOICES.into_iter().filter(|_| row_kind == RowKind::Task))
+        .chain(RETRY_CHOICES.into_iter().chain([SEND]).filter(|_| row_kind == RowKind::Task))
         .find(|action| action.kind.form_value() == form.action)
         .ok_or_else(|| CliError::invalid(format!("unknown action `{}`", form.action)))?;
 
@@ -198,5 +210,9 @@ async fn act_on_row(context: &Context, row_kind: RowKind, id: &str, form: &Actio
         text: form.text.trim().to_owned(),
     };
     request.run(context).await?;
+
+    if action.kind.is_vote() && find_approval(context, id).await?.approval.status == ApprovalStatus::Pending {
+        return Ok(render_success("Your vote counts, but more are needed", &form.title));
+    }
     Ok(render_success(success_label(action.kind), &form.title))
 }

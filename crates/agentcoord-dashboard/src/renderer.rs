@@ -309,6 +309,7 @@ async fn render_view(loader: &ContentLoader<'_>, cached: &CachedView, unused_tab
         params: &cached.params,
         repository: namespace.unwrap_or(&directory),
         unused_tabs,
+        is_read_only: loader.access == Access::ReadOnly,
         need_count,
         warning: warning.as_deref(),
     };

@@ -10,6 +10,7 @@ use agentcoord_plan::decode_text;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
+use agentcoord_views::operations::typed_json::to_json;
 use anyhow::Context as _;
 use serde::de::IgnoredAny;
 
@@ -66,20 +67,18 @@ pub(crate) fn json(
         .is_some_and(|extension| extension.eq_ignore_ascii_case("json"));
     let text = text_or_file(context, field, typed)?;
 
-    match serde_json::from_str::<IgnoredAny>(&text) {
-        Ok(_) if !is_text => Ok(Some(text)),
-        Err(cause) if !is_text && text.trim_start().starts_with(['{', '[', '"']) => {
-            Err(invalid_json(field, &file, &cause))
-        }
-        Err(cause) if !is_text && is_json_file => {
-            terminal::logging::warn(&format!(
-                "`{file}` is not valid JSON ({cause}), so the {field} is stored as a string; if that's intended, use \
-                 --{field}-text"
-            ));
-            Ok(Some(JsonText::quote(&text).to_string()))
-        }
-        _ => Ok(Some(JsonText::quote(&text).to_string())),
+    if is_text {
+        return Ok(Some(JsonText::quote(&text).to_string()));
     }
+
+    let json = to_json(&text).map_err(|cause| invalid_json(field, &file, &cause))?;
+    if is_json_file && let Err(cause) = serde_json::from_str::<IgnoredAny>(&text) {
+        terminal::logging::warn(&format!(
+            "`{file}` is not valid JSON ({cause}), so the {field} is stored as a string; if that's intended, use \
+             --{field}-text"
+        ));
+    }
+    Ok(Some(json))
 }
 
 /// `file` is empty if the text didn't come from one.

@@ -25,9 +25,11 @@ impl ContentLoader<'_> {
         let (schedules, limiters) = tokio::try_join!(read_schedules(context), read_limiters(context))?;
         let pauses = Vec::from_iter(store.pauses().await?.into_iter().map(PauseView::from));
         let (groups, group_count) = self.load_groups().await?;
+        let tags = self.observed.borrow().queue.by_tag().into_iter().map(|load| load.tag);
+        let names = Vec::from_iter(tags.chain(groups.iter().map(|group| group.name.clone())));
 
         Ok(html! {
-            @if self.access == Access::ReadWrite { (render_pause_form()) }
+            @if self.access == Access::ReadWrite { (render_pause_form(&names)) }
             section { (render_pauses(&pauses, &limiters, &self.observed.borrow().queue, self.access)) }
             section { (render_schedules(&schedules)) }
             section { (render_limiters(&to_full_page(&limiters))) }

@@ -17,7 +17,7 @@ use agentcoord_views::output::grid::{Row, RowKind};
 use agentcoord_views::output::inbox::Inbox;
 use agentcoord_views::output::page::Part;
 use agentcoord_views::output::{Answer, Grid};
-use agentcoord_views::panes::actions::{Access, Action, Input, available_actions};
+use agentcoord_views::panes::actions::{Access, available_actions};
 use agentcoord_views::panes::{MAX_SEARCHED_ROWS, Pane, read_details};
 use agentcoord_views::tasks::view::step::WholeStep;
 use jiff::tz::TimeZone;
@@ -279,7 +279,6 @@ impl ContentLoader<'_> {
             Access::ReadWrite => available_actions(row_kind, page.state()),
             Access::ReadOnly => Vec::new(),
         };
-        let agent_names = self.list_agent_names(&actions).await?;
 
         let revoke_forms = match (row_kind, self.access) {
             (RowKind::Lock, Access::ReadWrite) => render_revoke_forms(&read_locks(self.context, &[id.to_owned()]).await?.list_covering()),
@@ -292,7 +291,7 @@ impl ContentLoader<'_> {
             id,
             title,
             digest: digest.as_deref(),
-            agent_names: &agent_names,
+            agent_names: &[],
         };
 
         Ok(Content {
@@ -306,22 +305,6 @@ impl ContentLoader<'_> {
                 }
             },
         })
-    }
-
-    /// Lists the agents to choose from, if one of these actions takes an agent.
-    async fn list_agent_names(&self, actions: &[Action]) -> Result<Vec<String>, CliError> {
-        if actions.iter().all(|action| action.input != Some(Input::AgentName)) {
-            return Ok(Vec::new());
-        }
-
-        let agents = Pane::Agents.read(self.context).await?;
-        let page = output::to_full_page(agents.as_ref());
-
-        let rows = output::find_grid(&page).map_or(&[][..], Grid::rows);
-        Ok(rows
-            .iter()
-            .filter_map(|row| Some(row.subject.as_ref()?.id.clone()))
-            .collect())
     }
 }
 

@@ -1,11 +1,14 @@
 //! Loads a task's own page.
 
 use agentcoord::task::StreamReader;
+use agentcoord::workflow::WaitCause;
 use agentcoord_history::story::Story;
 use agentcoord_views::error::CliError;
+use agentcoord_views::operations::agents::{AgentScope, list_agents};
 use agentcoord_views::operations::tasks::lookup::find_task;
 use agentcoord_views::output::grid::RowKind;
-use agentcoord_views::panes::actions::{Access, ActionKind, RETRY_CHOICES, available_actions};
+use agentcoord_views::panes::actions::{Access, ActionKind, RETRY_CHOICES, SEND, available_actions};
+use agentcoord_views::tasks::assign::takes_assigned_tasks;
 use agentcoord_views::tasks::show::read_in_full;
 use maud::html;
 
@@ -54,12 +57,22 @@ impl ContentLoader<'_> {
             let rest = actions.split_off(retry + 1);
             actions.extend(RETRY_CHOICES.into_iter().chain(rest));
         }
+        if self.access == Access::ReadWrite && task.facts().wait().is_some_and(|wait| wait.cause == WaitCause::Message) {
+            actions.insert(0, SEND);
+        }
+
+        let mut agent_names = Vec::new();
+        if actions.iter().any(|action| action.kind == ActionKind::Assign) {
+            let agents = list_agents(context, AgentScope::Live).await?.into_iter();
+            let others = agents.filter(|agent| task.session.as_ref() != Some(&agent.session));
+            agent_names.extend(others.filter(takes_assigned_tasks).map(|agent| agent.name));
+        }
         let forms = ActionForms {
             row_kind: ROW_KIND,
             id,
             title,
             digest: None,
-            agent_names: &self.list_agent_names(&actions).await?,
+            agent_names: &agent_names,
         };
 
         Ok(Content {

@@ -47,7 +47,7 @@ pub(crate) struct GroupRow {
 }
 
 /// Renders the form that pauses any tasks, folded away behind its label.
-pub(crate) fn render_pause_form() -> Markup {
+pub(crate) fn render_pause_form(names: &[String]) -> Markup {
     html! {
         div.actions.add-task {
             details {
@@ -59,7 +59,8 @@ pub(crate) fn render_pause_form() -> Markup {
                             option value="group" { "In the group" }
                             option value="all" { "All tasks" }
                         }
-                        input name="name" placeholder="Name" aria-label="Name" autocomplete="off" autocapitalize="off";
+                        input name="name" list="scopes" placeholder="Name" aria-label="Name" autocomplete="off" autocapitalize="off";
+                        datalist #scopes { @for name in names { option value=(name) {} } }
                     }
                     input name="text" placeholder="Reason (optional)" aria-label="Reason" autocomplete="off";
                     button { "pause" } " " button type="reset" { "go back" }

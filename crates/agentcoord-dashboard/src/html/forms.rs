@@ -31,11 +31,13 @@ impl ActionForms<'_> {
         // A form that's already open invites a click, so only a harmless one may start that way.
         let starts_open = matches!(actions, [only] if !is_destructive(only));
 
+        let is_possible = |action: &&Action| action.input != Some(Input::AgentName) || !self.agent_names.is_empty();
+
         html! {
             @if !actions.is_empty() {
                 div.actions {
-                    @for action in actions {
-                        @if action.input.is_some() {
+                    @for action in actions.iter().filter(is_possible) {
+                        @if is_folded(action) {
                             details open[starts_open] {
                                 summary { (self.label(action.kind)) "…" }
                                 (self.render_form(action))
@@ -64,8 +66,11 @@ impl ActionForms<'_> {
                 data-digest=[self.digest]
             {
                 @if let Some(input) = action.input { (self.render_input(input)) }
+                @if action.kind == ActionKind::Requeue {
+                    p { "This takes the task from its agent. Any step that's running starts again." }
+                }
                 button.danger[is_destructive(action)] { (self.label(action.kind)) }
-                @if action.input.is_some() { " " button type="reset" { "go back" } }
+                @if is_folded(action) { " " button type="reset" { "go back" } }
                 code { (escape_line(&command.to_string())) }
             }
         }
@@ -89,8 +94,10 @@ impl ActionForms<'_> {
                 html! { input name="text" required placeholder="Step" aria-label="Step" autocomplete="off"; }
             }
             Input::AgentName => html! {
-                select name="text" aria-label="Agent" {
-                    @for name in self.agent_names { option value=(name) { (escape_line(name)) } }
+                select name="text" required aria-label="Agent" {
+                    option value="" { "Choose an agent" }
+                    // The IDs keep the choice on the same agent while others come and go.
+                    @for name in self.agent_names { option id={ "assignee-" (escape_line(name)) } value=(name) { (escape_line(name)) } }
                 }
             },
         }
@@ -123,6 +130,8 @@ pub(crate) fn render_add_task_form() -> Markup {
                 form action=(View::Pane(Pane::Tasks).url()) data-action=(ADD_TASK) {
                     input name="text" required placeholder="Title" aria-label="Title" autocomplete="off";
                     textarea name="description" placeholder="Description (optional)" aria-label="Description" {}
+                    input name="tag" placeholder="Tag (optional)" aria-label="Tag" autocomplete="off" autocapitalize="off";
+                    textarea name="payload" placeholder="Payload, as JSON or text (optional)" aria-label="Payload" {}
                     button { "add task" } " " button type="reset" { "go back" }
                     code { "agentcoord tasks add …" }
                 }
@@ -157,6 +166,11 @@ fn render_text_area(label: &str) -> Markup {
     html! { textarea name="text" required placeholder=(label) aria-label=(label) {} }
 }
 
+/// Whether an action takes a second step, to enter something or to confirm it.
+fn is_folded(action: &Action) -> bool {
+    action.input.is_some() || action.kind == ActionKind::Requeue
+}
+
 /// Whether an action stops someone's work. Those are the ones that ask for a reason.
 fn is_destructive(action: &Action) -> bool {
     action.input == Some(Input::Reason)
@@ -166,7 +180,7 @@ pub(crate) fn success_label(kind: ActionKind) -> &'static str {
     match kind {
         ActionKind::Approve => "Approved",
         ActionKind::Reject => "Rejected",
-        ActionKind::Message | ActionKind::Reply => "Sent",
+        ActionKind::Message | ActionKind::Reply | ActionKind::Send => "Sent",
         ActionKind::Snooze => "Alerts snoozed",
         ActionKind::Evict => "Evicted",
         ActionKind::Revoke => "Revoked",

@@ -31,6 +31,7 @@ pub(crate) struct Frame<'a> {
     pub(crate) repository: &'a str,
     /// These are only linked at the foot of the page.
     pub(crate) unused_tabs: &'a [View],
+    pub(crate) is_read_only: bool,
     /// How many things need a person.
     pub(crate) need_count: usize,
     /// Why the backend isn't responding, or why another one is standing in.
@@ -47,6 +48,7 @@ impl Frame<'_> {
                 (self.render_header(&menu_entry))
                 // Without the wrapper, a warning would take the place of `main`, and of anything that's typed there.
                 div { @if let Some(warning) = self.warning { p.trouble role="alert" { (warning) } } }
+                @if self.is_read_only { p.read-only { "This dashboard is read-only, because it was started without --allow-changes." } }
                 main {
                     @if let View::Step(task) = self.view {
                         a.back href=(details_url(RowKind::Task, task)) { "Task " (escape_line(task)) }
@@ -130,6 +132,7 @@ pub(crate) fn render_document(body_html: &str, etag: &str) -> Markup {
             // `page.js` sends the ETag back, and gets a response once there's a newer version.
             body data-shown=(etag) {
                 (PreEscaped(body_html))
+                div #unsent {}
                 p #lost role="status" hidden { (DISCONNECTED_MESSAGE) }
                 div #said role="status" {}
             }

@@ -1,5 +1,6 @@
 //! Sends a message to an agent.
 
+use agentcoord::core::agent::SessionKind;
 use agentcoord::core::board::{OpenThread, ThreadPriority};
 use agentcoord::core::limits;
 use agentcoord::core::principal::Principal;
@@ -25,6 +26,10 @@ pub async fn tell_agent(context: &Context, typed_name: &str, text: String) -> Re
     if agent.role == SEAT_ROLE && agent.tasks == 0 {
         context.note(&format!(
             "{name} has no task, so it only sees this if it gets another; to reach a task, run: agentcoord tell TASK MESSAGE"
+        ));
+    } else if agent.role != SEAT_ROLE && agent.kind == SessionKind::Process {
+        context.note(&format!(
+            "{name} is a program, and its tasks don't get this; to reach a task, run: agentcoord tasks send ID MESSAGE"
         ));
     }
     Ok(posted.into())

@@ -43,7 +43,7 @@ impl Search {
         let kind = self
             .decision_type
             .as_deref()
-            .filter(|kind| !["approved", "rejected"].contains(kind));
+            .filter(|kind| !["approved", "rejected", "voted for", "voted against"].contains(kind));
         Sought::new(since.as_deref(), self.agent.as_deref(), kind)
     }
 
@@ -64,7 +64,7 @@ impl Search {
         let type_matches = self
             .decision_type
             .as_ref()
-            .is_none_or(|kind| *kind == entry.decision_type || kind == entry.display_type());
+            .is_none_or(|kind| [entry.decision_type.as_str(), entry.verdict_or_type(), entry.display_type()].contains(&kind.as_str()));
         // Writers' clocks can differ, so check every entry's time instead of stopping at the first one that's too old.
         let time_matches = self
             .since

@@ -63,8 +63,17 @@ impl EntryView {
         })
     }
 
-    /// Returns the type to display. For a vote, that's its verdict.
+    /// Returns the type to display. For a vote, that says whether it has decided anything.
     pub fn display_type(&self) -> &str {
+        let needs_more = self.details.as_ref().is_some_and(|details| details["needs_more_votes"] == true);
+        match self.verdict_or_type() {
+            "approved" if needs_more => "voted for",
+            "rejected" if needs_more => "voted against",
+            other => other,
+        }
+    }
+
+    pub(super) fn verdict_or_type(&self) -> &str {
         match self.details.as_ref().and_then(|details| details["verdict"].as_str()) {
             _ if self.decision_type != VOTE_TYPE => &self.decision_type,
             Some("approve") => "approved",

@@ -16,3 +16,4 @@ pub mod runs;
 pub(crate) mod tags;
 pub mod tasks;
 pub mod threads;
+pub mod typed_json;

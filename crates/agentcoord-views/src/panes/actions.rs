@@ -18,6 +18,7 @@ pub enum ActionKind {
     Reject,
     Message,
     Reply,
+    Send,
     Snooze,
     Evict,
     Revoke,
@@ -38,6 +39,7 @@ impl ActionKind {
             Self::Reject => "reject",
             Self::Message => "message",
             Self::Reply => "reply",
+            Self::Send => "send message",
             Self::Snooze => "snooze",
             Self::Evict => "evict",
             Self::Revoke => "revoke",
@@ -56,7 +58,7 @@ impl ActionKind {
         match self {
             Self::Approve => "a",
             Self::Reject => "r",
-            Self::Message | Self::Reply => "w",
+            Self::Message | Self::Reply | Self::Send => "w",
             Self::Snooze => "l",
             Self::Evict => "e",
             Self::Revoke => "f",
@@ -72,7 +74,7 @@ impl ActionKind {
         match self {
             Self::Approve => "approve",
             Self::Reject => "reject",
-            Self::Message | Self::Reply => "write",
+            Self::Message | Self::Reply | Self::Send => "write",
             Self::Snooze => "leave alone",
             Self::Evict => "end",
             Self::Revoke => "free",
@@ -275,6 +277,14 @@ pub const RETRY_CHOICES: [Action; 3] = [
         states: &[],
     },
 ];
+
+/// The dashboard offers this for a task that's waiting for a message.
+pub const SEND: Action = Action {
+    kind: ActionKind::Send,
+    subcommand: "tasks send",
+    input: Some(Input::Message),
+    states: &[],
+};
 
 /// Lists the actions for a row of this kind. Given its state, this leaves out the ones that don't apply.
 pub fn available_actions(row_kind: RowKind, state: Option<&str>) -> Vec<Action> {

@@ -19,11 +19,18 @@ use crate::exit::Exit;
 use crate::locks::revoke::revoke_lock;
 use crate::operations::tasks::lookup::{assign_task, find_task};
 use crate::operations::tasks::titles::add_titles;
+use crate::operations::typed_json::to_json;
 use crate::tasks::assign::reassign_task;
 use crate::tasks::cancel::cancel_task;
 use crate::tasks::retry::{RetryFrom, retry_one};
+use crate::tasks::send::send_to_task;
 
 const SNOOZE_TIME: Duration = Duration::from_secs(3600);
+
+/// Reads what a person has entered for a message or a payload.
+pub fn read_json(field: &str, text: &str) -> Result<String, CliError> {
+    to_json(text).map_err(|cause| CliError::invalid(format!("the {field} is not valid JSON: {cause}")))
+}
 
 /// An action on one row.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,6 +67,7 @@ impl Request {
             ActionKind::Reject => self.vote(context, Verdict::Reject, Some(text)).await,
             ActionKind::Message => tell_agent(context, id, text).await.map(drop),
             ActionKind::Reply => post_reply(context, id, text, ReplyOptions::default()).await.map(drop),
+            ActionKind::Send => send_to_task(context, id, read_json("message", &text)?, None).await.map(drop),
             ActionKind::Snooze => snooze_alerts(context, id, SNOOZE_TIME).await.map(drop),
             ActionKind::Evict => evict_agent(context, id, text, true, None).await.map(drop),
             ActionKind::Revoke => self.revoke(context).await,

@@ -1,6 +1,6 @@
 //! Assigns a task to an agent.
 
-use agentcoord::core::agent::{AgentState, SessionKind};
+use agentcoord::core::agent::{Agent, AgentState, SessionKind};
 use agentcoord_caller::require_person;
 
 use super::view::OneTask;
@@ -10,11 +10,16 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::operations::tasks::lookup::assign_task;
 
+/// Returns whether an agent would hear of a task that it's given. A program never does.
+pub fn takes_assigned_tasks(agent: &Agent) -> bool {
+    agent.kind != SessionKind::Process
+}
+
 /// Assigns the task to the agent, even if another agent has claimed it.
 ///
 /// # Errors
-/// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND` for an unknown task or agent, or `WRONG_STATE` if the task can't be
-/// claimed or the agent has left.
+/// `HUMANS_ONLY` in an agent's shell, `NOT_FOUND` for an unknown task or agent, `WRONG_STATE` if the task can't be
+/// claimed or the agent has left, or `REFUSED` if the agent is a program.
 pub async fn reassign_task(context: &Context, id: &str, agent: &str) -> Result<OneTask, CliError> {
     require_person(context.settings(), "tasks assign")?;
 
@@ -25,12 +30,10 @@ pub async fn reassign_task(context: &Context, id: &str, agent: &str) -> Result<O
         return Err(CliError::new(Exit::Refused, "WRONG_STATE", message).next("list live agents", "agentcoord agents"));
     }
 
-    // Hooks notify coding agents of a new task, but other programs don't have hooks.
-    if agent.kind == SessionKind::Process {
-        context.note(&format!(
-            "{} won't be notified; it has to check for assigned tasks itself",
-            agent.name
-        ));
+    if !takes_assigned_tasks(&agent) {
+        let message = format!("{} is a program that only runs the tasks that it claims itself", agent.name);
+        let error = CliError::new(Exit::Refused, "REFUSED", message);
+        return Err(error.next("put a claimed task back in the queue", "agentcoord tasks release ID"));
     }
     if let Some(hint) = idle_hint(&agent) {
         context.note(&hint);

@@ -10,5 +10,6 @@ pub mod pause;
 pub mod resume;
 pub mod retry;
 pub mod schedules;
+pub mod send;
 pub mod show;
 pub mod view;

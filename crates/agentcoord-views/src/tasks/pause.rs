@@ -26,8 +26,7 @@ pub async fn pause_tasks(context: &Context, scope: TaskScope, reason: Option<Str
         format!("{scope} were already paused")
     };
     let mut lines = vec![line];
-    // This only helps to spot a typo, so it mustn't fail a pause that has taken effect.
-    if scope != TaskScope::All && matches_nothing(context, &scope).await.unwrap_or(false) {
+    if matches_nothing(context, &scope).await {
         lines.push(format!("there are no unfinished {scope} at the moment"));
     }
 
@@ -35,8 +34,13 @@ pub async fn pause_tasks(context: &Context, scope: TaskScope, reason: Option<Str
     Ok(fact.with_last(Tone::Faint, format!("To continue: {}", resume_command(&scope))))
 }
 
-/// Returns whether a tag or a group is known to have no unfinished tasks. To stay cheap, it only scans one page.
-async fn matches_nothing(context: &Context, scope: &TaskScope) -> Result<bool, CliError> {
+/// Returns whether a tag or a group is known to have no unfinished tasks. This only helps to spot a typo, so it mustn't
+/// fail a pause that has taken effect.
+pub async fn matches_nothing(context: &Context, scope: &TaskScope) -> bool {
+    *scope != TaskScope::All && is_first_page_empty(context, scope).await.unwrap_or(false)
+}
+
+async fn is_first_page_empty(context: &Context, scope: &TaskScope) -> Result<bool, CliError> {
     let filter = TaskFilter {
         statuses: TaskStatus::ALL
             .into_iter()

@@ -1,12 +1,9 @@
 //! `tasks send`.
 
-use agentcoord::core::workflow::{SendToTask, Sent};
-use agentcoord_caller::IfUnknown;
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
-use agentcoord_views::operations::tasks::lookup::find_task;
 use agentcoord_views::output::Fact;
-use agentcoord_views::output::text::task_label;
+use agentcoord_views::tasks::send::send_to_task;
 
 use crate::terminal::input;
 
@@ -28,31 +25,7 @@ pub(crate) struct Args {
     key: Option<String>,
 }
 
-/// Sends the message.
-///
-/// # Errors
-/// `NOT_FOUND` for an unknown task, or `WRONG_STATE` if it has finished.
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let message = input::json(context, "message", args.message, args.message_text)?.unwrap_or_default();
-    let task = find_task(context, &args.id).await?.task;
-    if task.facts().is_part_of_run() {
-        let error = CliError::invalid("a team's task would never read this message");
-        return Err(error.next("write to its agent", format!("agentcoord tell {} MESSAGE", task.key)));
-    }
-
-    let actor = context.invocation().principal(IfUnknown::Register).await?.actor;
-    let request = SendToTask::new(task.id.clone(), message, args.key);
-    let Sent { key, duplicate, .. } = context.connection().await?.run(&actor, request).await?;
-
-    let outcome = if duplicate {
-        "already sent with this key"
-    } else {
-        "sent"
-    };
-    let line = format!("{outcome} to {}", task_label(&key, &task.title));
-    Ok(Fact::new(
-        line,
-        &key,
-        [("task", key.as_str().into()), ("duplicate", duplicate.into())],
-    ))
+    send_to_task(context, &args.id, message, args.key).await
 }

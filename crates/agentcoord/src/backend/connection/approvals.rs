@@ -197,10 +197,13 @@ impl Connection {
         let voter = Principal::Person(name).to_string();
         self.check_ballot(&voter, approval, ballot)?;
 
-        let default_reason = match ballot.verdict {
-            Verdict::Approve => "approved",
-            Verdict::Reject => "rejected",
+        let (default_reason, needed) = match ballot.verdict {
+            Verdict::Approve => ("approved", approval.quorum),
+            Verdict::Reject => ("rejected", approval.rejections),
         };
+        let earlier = approval.votes.iter().filter(|vote| vote.verdict == ballot.verdict);
+        let needs_more = earlier.count() + 1 < needed as usize;
+        let default_reason = if needs_more { "more votes are needed" } else { default_reason };
         let reason = ballot.note.as_deref().unwrap_or(default_reason);
         let mut entry = Entry::new(voter, "approval", audit_context(approval), reason);
         let mut details = json!({
@@ -211,6 +214,9 @@ impl Connection {
             "signed": ballot.signature.is_some(),
             "signature": ballot.signature,
         });
+        if needs_more {
+            details["needs_more_votes"] = true.into();
+        }
         if let Some(Origin { task: id, .. }) = Origin::from_key(approval.record.key.as_deref()) {
             let task = self
                 .store()
