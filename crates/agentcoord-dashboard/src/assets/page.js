@@ -14,14 +14,22 @@ const MISCLICK_MESSAGE = 'The page changed just as you clicked. Please try again
 // A search can examine thousands of tasks, so it waits for a pause in the typing.
 const SEARCH_DELAY_MS = 150;
 const MAX_QUOTED_CHARS = 200;
+const SIGNED_OUT_MESSAGE = 'Nothing was done, because you are signed out. Open the new link that agentcoord serve printed.';
+const DIFF_LINE = '#diff :is([data-old], [data-new])';
 
 // The sign-in page has no #page.
 const page = document.getElementById('page');
 const disconnectedBanner = document.getElementById('lost');
 const messageBar = document.getElementById('said');
+const unsentForms = document.getElementById('unsent');
+
+// The forms that the user has typed into, by identity. They may have left the page since.
+const drafts = new Map();
+// The identities of the forms whose action is running.
+const running = new Set();
 
 let currentEtag = document.body.dataset.shown;
-let currentPath = location.pathname;
+let currentUrl = new URL(location.href);
 let currentPoll = new AbortController();
 let rowsMovedAt = 0;
 let lastTap = null;
@@ -41,8 +49,8 @@ function morph(node, target) {
   morphChildren(node, target);
 }
 
-// The user decides whether a <details> element is open, and a button is disabled while its action runs.
-const OWN_ATTRIBUTES = ['open', 'disabled'];
+// The user opens a <details> element and moves through a diff, and a button is disabled while its action runs.
+const OWN_ATTRIBUTES = ['open', 'disabled', 'tabindex'];
 
 function morphAttributes(element, target) {
   for (const { name } of [...element.attributes]) {
@@ -53,13 +61,21 @@ function morphAttributes(element, target) {
   }
 }
 
-// Removes the children whose ID isn't in the target, and notes the time if any row appears or disappears.
+// A form, and the <details> around it, are identified by what they do. Anything else only has an identity if it has an ID.
+function identify(node) {
+  const form = node?.matches?.('details') ? node.querySelector(':scope > form') : node;
+  if (!form?.dataset?.action) return node?.id;
+  return form.id || `${form.getAttribute('action')} ${form.dataset.action} ${form.dataset.place ?? ''}`;
+}
+
+// Removes the children whose identity isn't in the target, and notes the time if any row appears or disappears.
 function removeStaleChildren(element, target) {
-  const stale = new Map([...element.children].filter(child => child.id).map(child => [child.id, child]));
+  const stale = new Map([...element.children].filter(child => identify(child) && !child.matches('.on-line'))
+    .map(child => [identify(child), child]));
 
   for (const child of target.children) {
-    const existed = stale.delete(child.id);
-    if (child.id && !existed) rowsMovedAt = Date.now();
+    const existed = stale.delete(identify(child));
+    if (identify(child) && !existed) rowsMovedAt = Date.now();
   }
 
   for (const child of stale.values()) {
@@ -95,10 +111,11 @@ function skipLineForms(node) {
   return node?.matches?.('form.on-line') ? skipLineForms(node.nextSibling) : node;
 }
 
-// Children are matched by ID if they have one, and otherwise by position.
+// Children are matched by identity if they have one, and otherwise by position.
 function findMatchingChild(element, wanted, cursor) {
-  if (wanted.id) return [...element.children].find(child => child.id === wanted.id);
-  return cursor?.id ? null : cursor;
+  const identity = identify(wanted);
+  if (identity) return [...element.children].find(child => identify(child) === identity);
+  return identify(cursor) ? null : cursor;
 }
 
 // Fetches the page at the current URL, and then keeps polling. Given an ETag, the server waits for a newer version.
@@ -135,12 +152,62 @@ function showPage(html) {
   const next = new DOMParser().parseFromString(html, 'text/html');
 
   // Nothing that was typed or opened should carry over to another view.
-  if (currentPath !== location.pathname) page.querySelector('main').remove();
-  currentPath = location.pathname;
+  if (currentUrl.pathname !== location.pathname) page.querySelector('main').remove();
+  const hasStayed = currentUrl.pathname === location.pathname && currentUrl.search === location.search;
+  currentUrl = new URL(location.href);
 
+  const inView = hasStayed ? [...drafts.values()].filter(form => form.isConnected) : [];
+  const focused = document.activeElement;
   morph(page, next.getElementById('page'));
+  restoreDrafts();
+  inView.forEach(keepIfRemoved);
+  if (focused !== document.activeElement) drafts.get(identify(focused?.form))?.elements[focused.name]?.focus();
+
+  markRequestedLines();
   document.title = page.dataset.title;
   currentEtag = next.body.dataset.shown;
+}
+
+function rememberDraft({ target: { form } }) {
+  if (form?.dataset.action) drafts.set(identify(form), form);
+}
+
+// Puts what the user has typed back into the forms that have returned to the page.
+function restoreDrafts() {
+  for (const [identity, draft] of drafts) {
+    if (page.contains(draft)) continue;
+
+    if (draft.dataset.place) {
+      if (draft.getAttribute('action') === location.pathname) findLine(draft.dataset.place)?.after(draft);
+      continue;
+    }
+
+    const form = [...page.querySelectorAll('form')].find(form => identify(form) === identity);
+    if (!form) continue;
+    for (const { name, value } of draft.elements) {
+      if (form.elements[name]) form.elements[name].value = value;
+    }
+    form.closest('details')?.setAttribute('open', '');
+    drafts.set(identity, form);
+    draft.remove();
+  }
+}
+
+// If an update has removed a form that the user was typing into, it moves below the page. The server decides whether it
+// still applies.
+function keepIfRemoved(form) {
+  if (form.isConnected || drafts.get(identify(form)) !== form || running.has(identify(form))) return;
+
+  if (!form.querySelector('[type=reset]')) form.insertAdjacentHTML('beforeend', '<button type="reset">go back</button>');
+  unsentForms.append(form);
+}
+
+// An update leaves the text of a field alone, but the search and the filters have to match the URL.
+function fillInSearch() {
+  const query = new URLSearchParams(location.search);
+  for (const field of page.querySelectorAll('#find, .task-filters input:not([type=hidden])')) {
+    field.value = query.get(field.name || field.id) ?? '';
+  }
 }
 
 // Goes to another URL without loading the script and the stylesheet again.
@@ -149,6 +216,7 @@ async function navigate(url) {
   const isOtherPage = new URL(url).searchParams.get('cursor') !== new URLSearchParams(location.search).get('cursor');
   history.replaceState({ top: page.scrollTop }, '');
   history.pushState(null, '', url);
+  fillInSearch();
 
   await reload();
   if (isOtherView || isOtherPage) page.scrollTop = 0;
@@ -165,6 +233,11 @@ function postJson(url, body) {
 }
 
 async function showInMessageBar(response) {
+  if (response?.status === 401) {
+    messageBar.textContent = SIGNED_OUT_MESSAGE;
+    return;
+  }
+
   const text = response ? await response.text() : 'No response from the server. Check whether the action went through.';
 
   if (response?.headers.get('Content-Type')?.startsWith('text/html')) {
@@ -207,6 +280,7 @@ function guardAgainstDoubleTap(event) {
 
 function submitAction(event) {
   event.preventDefault();
+  if (running.has(identify(event.target))) return;
   messageBar.replaceChildren();
 
   if (event.target.matches('.task-filters')) {
@@ -240,21 +314,29 @@ function applyFilters(form) {
 }
 
 async function runAction(form, overrides = {}) {
+  const identity = identify(form);
+  if (running.has(identity)) return;
+
   const button = form.querySelector('button');
-  const { action, digest, title, busy, postscript = '' } = form.dataset;
-  const text = form.elements.text?.value.concat(postscript);
-  const description = form.elements.description?.value;
-  const scope = form.dataset.scope ?? form.elements.scope?.value;
-  const name = form.dataset.name ?? form.elements.name?.value;
-  const fields = { action, digest, title, text, description, scope, name };
+  const { busy, line = 'null', postscript = '', ...fields } = form.dataset;
+  for (const { name, value } of form.elements) {
+    if (name) fields[name] = value;
+  }
+  fields.text = fields.text?.concat(postscript);
 
   if (busy) messageBar.textContent = busy;
+  running.add(identity);
   button.disabled = true;
-  const response = await postJson(form.getAttribute('action'), { ...fields, ...overrides });
-  if (response?.ok) form.reset();
+  const response = await postJson(form.getAttribute('action'), { ...fields, line: JSON.parse(line), ...overrides });
+  if (response?.ok) {
+    (drafts.get(identity) ?? form).reset();
+    // The document doesn't hear about a form that has left it.
+    drafts.delete(identity);
+  }
 
   // The outcome invites the next click, so the page catches up first. Its last poll may have seen the action half done.
   if (response) await reload();
+  running.delete(identity);
   button.disabled = false;
   await showInMessageBar(response);
   messageBar.querySelector('#allow-secrets')?.addEventListener('click', () => runAction(form, { allow_secrets: true }));
@@ -283,28 +365,80 @@ function showFile(file) {
 
 // Puts a copy of the run's message form below the line of the diff that was clicked, and names that line in it.
 function startLineRequest(event) {
-  const line = event.target.closest('#diff :is([data-old], [data-new])');
+  const line = event.target.closest(DIFF_LINE);
   const original = document.querySelector('#verdict form.message');
   if (!line || !original) return;
 
   for (const field of document.querySelectorAll('form.on-line textarea')) {
-    if (field.value === field.defaultValue) field.form.remove();
+    if (field.value === field.defaultValue) field.form.reset();
   }
   if (String(getSelection())) return;
 
-  const path = line.closest('details').querySelector('summary code').textContent;
+  if (line.nextSibling?.matches?.('.on-line')) {
+    line.nextSibling.elements.text.focus();
+    return;
+  }
+
+  const path = readPath(line.closest('details'));
   const place = line.dataset.new ? `${path}:${line.dataset.new}` : `${path}, removed line ${line.dataset.old}`;
+  const { from, to } = line.closest('#changes').dataset;
+  const number = Number(line.dataset.new ?? line.dataset.old);
   const form = original.cloneNode(true);
   form.classList.add('on-line');
+  form.dataset.place = place;
+  form.dataset.line = JSON.stringify({ from, to, path, number, is_removed: !line.dataset.new });
   form.querySelector('button').disabled = false;
   // The line may have moved by the time an agent looks, so the message ends with its text.
-  form.dataset.postscript = `\n\nThat line of the diff is:\n${[...line.textContent].slice(0, MAX_QUOTED_CHARS).join('')}`;
+  form.dataset.postscript = `\n\nThat line of the diff is:\n${quoteLine(line)}`;
   line.after(form);
 
   const field = form.elements.text;
   field.value = field.defaultValue = `${place}: `;
   field.focus();
   field.setSelectionRange(field.value.length, field.value.length);
+}
+
+function readPath(file) {
+  return file.querySelector('summary code').textContent;
+}
+
+function quoteLine(line) {
+  return [...line.textContent].slice(0, MAX_QUOTED_CHARS).join('');
+}
+
+// Finds the line of the diff that a text starts with, as in `src/cart.py:12`.
+function findLine(text) {
+  const [, path, added, removed] = text.match(/^(.+?)(?::(\d+)|, removed line (\d+))(?::|$)/) ?? [];
+  const file = [...page.querySelectorAll('.changed-file')].find(file => readPath(file) === path);
+  return file?.querySelector(added ? `[data-new="${added}"]` : `[data-old="${removed}"]`);
+}
+
+// Marks each line that a request on the page is about, until that line changes.
+function markRequestedLines() {
+  // The page shows a request as prose, which has no backticks.
+  const simplify = text => text.replaceAll('`', '').trim();
+
+  for (const { textContent: request } of page.querySelectorAll('#tasks .decision')) {
+    const line = findLine(request);
+    if (line && simplify(request).endsWith(simplify(quoteLine(line)))) line.title = request.split('\n\n')[0];
+  }
+}
+
+// In a file's diff, the arrow keys move from line to line, and Enter acts as a click.
+function moveThroughDiff(event) {
+  if (!event.target.matches(`#diff pre, ${DIFF_LINE}`)) return;
+
+  const lines = [...event.target.closest('pre').querySelectorAll(DIFF_LINE)];
+  const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+  const next = lines[lines.indexOf(event.target) + step];
+  if (next) {
+    event.preventDefault();
+    next.tabIndex = -1;
+    next.focus();
+  } else if (event.key === 'Enter') {
+    event.preventDefault();
+    event.target.click();
+  }
 }
 
 function updateSearch(event) {
@@ -342,11 +476,14 @@ function addTooltipIfTruncated(event) {
 }
 
 function focusOpenedForm(event) {
-  if (event.target.open) event.target.querySelector('input, textarea, select')?.focus();
+  // A draft may come back while the user is still typing a search.
+  if (event.target.open && document.activeElement?.id !== 'find') event.target.querySelector('input, textarea, select')?.focus();
 }
 
 function closeForm(event) {
-  if (event.target.matches('.on-line')) {
+  drafts.delete(identify(event.target));
+
+  if (event.target.matches('.on-line, #unsent form')) {
     event.target.remove();
   } else {
     event.target.closest('details')?.removeAttribute('open');
@@ -354,6 +491,7 @@ function closeForm(event) {
 }
 
 async function restoreHistoryEntry() {
+  fillInSearch();
   await reload();
   page.scrollTop = history.state?.top ?? 0;
 }
@@ -363,7 +501,9 @@ document.addEventListener('click', guardAgainstDoubleTap, { capture: true });
 document.addEventListener('click', followLink);
 document.addEventListener('click', startLineRequest);
 document.addEventListener('input', updateSearch);
+document.addEventListener('input', rememberDraft);
 document.addEventListener('keydown', handleShortcut);
+document.addEventListener('keydown', moveThroughDiff);
 document.addEventListener('mouseover', addTooltipIfTruncated);
 document.addEventListener('toggle', focusOpenedForm, { capture: true });
 document.addEventListener('reset', closeForm);
@@ -376,6 +516,7 @@ if (page) {
   addEventListener('popstate', restoreHistoryEntry);
   document.title = page.dataset.title;
   history.replaceState(history.state, '', location.pathname + location.search);
+  markRequestedLines();
   poll();
 } else {
   signIn();
