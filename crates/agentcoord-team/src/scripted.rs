@@ -12,7 +12,9 @@ case $prompt in
     *"# An answer"*) step=answered ;;
     *) step=work ;;
 esac
-exec sh -e "$(dirname "$0")/$title.$step"
+script="$(dirname "$0")/$title.$step"
+[ -e "$script" ] || script="$(dirname "$0")/other"
+exec sh -e "$script"
 "##;
 
 /// A kind of turn.
@@ -43,6 +45,11 @@ impl ScriptedAgent {
     /// Sets what it does in one turn on a task. The script runs in the worktree, and prints the final message.
     pub fn teach(&self, title: &str, step: Step, script: &str) -> io::Result<()> {
         fs::write(self.script(title, step), script)
+    }
+
+    /// Sets what it does in any turn that it hasn't been taught.
+    pub fn teach_default(&self, script: &str) -> io::Result<()> {
+        fs::write(self.0.join("other"), script)
     }
 
     /// Returns the file that has a script.

@@ -241,3 +241,21 @@ fn missing_git_and_bad_options_are_explained() {
     assert_eq!(user.run(&["demo", "--serve", "--agents", "3"]).exit, 2);
     assert_eq!(list_files(temp.path()).len(), 1);
 }
+
+#[test]
+fn requested_change_lands_with_the_release() {
+    let repository = Repository::new();
+    let mut demo = Demo::start(&repository.bare());
+    demo.server.read_all_up_to(WAITING);
+    let inside = demo.terminal(&repository);
+    assert!(inside.run(&["log", "--json"]).stdout.contains("human:demo"));
+
+    let request = json!({"action": "tell", "text": "Use src/limits.py"});
+    assert_eq!(demo.server.post("/tasks/T1", &request).status, 200);
+    demo.vote(&inside, "approve", "");
+
+    let story = demo.server.read_all_up_to(OVER);
+    assert!(story.contains("takes it to main"), "{story}");
+    assert!(git(&inside, &["grep", "limits.py", "main", "--", "requests"]).contains("Use src"));
+    assert_eq!(demo.stop(Signal::INT), 0);
+}

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use agentcoord_system::machine::LOGIN;
 use agentcoord_team::scripted::{ScriptedAgent, Step};
 use agentcoord_views::error::CliError;
 use agentcoord_views::exit::Exit;
@@ -72,6 +73,11 @@ const SCRIPTS: [(&str, Step, u64, &str); 6] = [
     ),
 ];
 
+/// What an agent does when a person requests a change.
+const REQUEST_SCRIPT: &str = r#"mkdir -p requests
+    echo "$AGENTCOORD_TASK" > "requests/$AGENTCOORD_TASK_ID.txt"
+    echo 'I can only follow a script, so I wrote your request down in requests/.'"#;
+
 /// How long a person has to see the question before the demo answers it.
 const TIME_TO_READ: Duration = Duration::from_secs(12);
 
@@ -83,24 +89,30 @@ pub(super) struct PlanRun<'a> {
 impl PlanRun<'_> {
     /// Runs the plan to its end, and calls `tell` with the name and the text of each scene.
     pub(super) async fn play(&self, mut tell: impl FnMut(&'static str, String)) -> Result<(), CliError> {
-        let agent = self.write_plan().map_err(failed)?;
+        let plan = format!("# Release 1.4\n\n- [ ] {RATE_LIMIT}\n- [ ] {PAGINATE}\n- [ ] {RETRY}\n");
+        std::fs::write(self.sandbox.repository().join("PLAN.md"), plan).map_err(failed)?;
         let text = "`agentcoord team PLAN.md` gives three scripted agents a task and a worktree each";
         tell("team", text.to_owned());
+
+        self.finish(tell).await
+    }
+
+    /// Runs the team until it has no work left.
+    pub(super) async fn finish(&self, mut tell: impl FnMut(&'static str, String)) -> Result<(), CliError> {
+        let agent = self.teach_agent().map_err(failed)?;
 
         // Without a terminal, a run ends once it only has a question left. The next run continues from there.
         while self.follow_run(&agent, &mut tell).await? {}
         Ok(())
     }
 
-    fn write_plan(&self) -> std::io::Result<ScriptedAgent> {
+    fn teach_agent(&self) -> std::io::Result<ScriptedAgent> {
         let agent = ScriptedAgent::create(&self.sandbox.home().join("scripts"))?;
         for (title, step, seconds, script) in SCRIPTS {
             let seconds = if self.is_fast { 0 } else { seconds };
             agent.teach(title, step, &format!("sleep {seconds}\n{script}\n"))?;
         }
-
-        let plan = format!("# Release 1.4\n\n- [ ] {RATE_LIMIT}\n- [ ] {PAGINATE}\n- [ ] {RETRY}\n");
-        std::fs::write(self.sandbox.repository().join("PLAN.md"), plan)?;
+        agent.teach_default(REQUEST_SCRIPT)?;
         Ok(agent)
     }
 
@@ -127,8 +139,7 @@ impl PlanRun<'_> {
                 "landed" => tell("land", format!("\"{title}\" passes the check, and lands")),
                 "asked" => {
                     tell("ask", format!("\"{title}\" waits for an answer: {}", text("question")));
-                    self.answer(text("thread")).await?;
-                    tell("answer", format!("the demo replies for you: {ANSWER}"));
+                    tell("answer", self.answer(text("thread")).await?);
                     has_answered = true;
                 }
                 _ => {}
@@ -145,13 +156,21 @@ impl PlanRun<'_> {
         Ok(was_waiting)
     }
 
-    async fn answer(&self, thread: &str) -> Result<(), CliError> {
+    /// Answers the question unless the person does, and says what has happened.
+    async fn answer(&self, thread: &str) -> Result<String, CliError> {
         if !self.is_fast {
             tokio::time::sleep(TIME_TO_READ).await;
         }
 
+        let mut inbox = self.sandbox.agentcoord(&self.sandbox.repository());
+        inbox.args(["inbox", "--output=id"]);
+        if !self.sandbox.run(inbox).await?.contains(thread) {
+            return Ok("you have answered it".to_owned());
+        }
+
         let mut reply = self.sandbox.agentcoord(&self.sandbox.repository());
-        reply.args(["board", "reply", thread, ANSWER]);
-        self.sandbox.run(reply).await.map(drop)
+        reply.args(["board", "reply", thread, ANSWER]).env(LOGIN[0], "demo");
+        self.sandbox.run(reply).await?;
+        Ok(format!("the demo replies for you: {ANSWER}"))
     }
 }

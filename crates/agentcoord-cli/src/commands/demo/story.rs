@@ -348,14 +348,33 @@ impl<'a> Story<'a> {
         if !is_approved {
             self.tell("hold", "the release is off, and main stays as it is".to_owned());
         } else if has_branch {
-            let mut land = self.sandbox.agentcoord(&self.sandbox.repository());
-            land.args(["land", BRANCH]);
-            self.sandbox.run(land).await?;
-            self.tell(
-                "release",
-                format!("`agentcoord land {BRANCH}` checks the branch once more, and takes it to main"),
-            );
+            self.land().await?;
         }
+        Ok(())
+    }
+
+    /// Lands the plan's branch, after any changes that the person has requested.
+    async fn land(&mut self) -> Result<(), CliError> {
+        let sandbox = self.sandbox;
+        let on_main = sandbox.shell(&sandbox.repository(), "git rev-list --count main");
+        if sandbox.run(on_main).await? != "1" {
+            self.tell("release", format!("you have already taken {BRANCH} to main"));
+            return Ok(());
+        }
+
+        let is_fast = self.script.is_fast;
+        if self.planner.store().await?.now().await?.0.pending > 0 {
+            self.tell("team", "the team continues with what you have requested".to_owned());
+            PlanRun { sandbox, is_fast }.finish(|step, text| self.tell(step, text)).await?;
+        }
+
+        let mut land = sandbox.agentcoord(&sandbox.repository());
+        land.args(["land", BRANCH]);
+        sandbox.run(land).await?;
+        self.tell(
+            "release",
+            format!("`agentcoord land {BRANCH}` checks the branch once more, and takes it to main"),
+        );
         Ok(())
     }
 
