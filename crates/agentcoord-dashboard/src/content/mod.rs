@@ -291,7 +291,7 @@ impl ContentLoader<'_> {
             id,
             title,
             digest: digest.as_deref(),
-            agent_names: &[],
+            agent_names: &self.list_assignees(&actions, id).await?,
         };
 
         Ok(Content {

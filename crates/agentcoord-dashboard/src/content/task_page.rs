@@ -7,7 +7,7 @@ use agentcoord_views::error::CliError;
 use agentcoord_views::operations::agents::{AgentScope, list_agents};
 use agentcoord_views::operations::tasks::lookup::find_task;
 use agentcoord_views::output::grid::RowKind;
-use agentcoord_views::panes::actions::{Access, ActionKind, RETRY_CHOICES, SEND, available_actions};
+use agentcoord_views::panes::actions::{Access, Action, ActionKind, RETRY_CHOICES, SEND, available_actions};
 use agentcoord_views::tasks::assign::takes_assigned_tasks;
 use agentcoord_views::tasks::show::read_in_full;
 use maud::html;
@@ -25,6 +25,18 @@ use crate::runs::TeamParts;
 const ROW_KIND: RowKind = RowKind::Task;
 
 impl ContentLoader<'_> {
+    /// Lists the agents that could take over a task, if one of these actions is to reassign it.
+    pub(super) async fn list_assignees(&self, actions: &[Action], id: &str) -> Result<Vec<String>, CliError> {
+        if actions.iter().all(|action| action.kind != ActionKind::Assign) {
+            return Ok(Vec::new());
+        }
+
+        let task = find_task(self.context, id).await?.task;
+        let mut agents = list_agents(self.context, AgentScope::Live).await?;
+        agents.retain(|agent| takes_assigned_tasks(agent) && task.session.as_ref() != Some(&agent.session));
+        Ok(agents.into_iter().map(|agent| agent.name).collect())
+    }
+
     pub(super) async fn load_task_page(&self, id: &str) -> Result<Content, CliError> {
         let context = self.context;
         let detail = find_task(context, id).await?;
@@ -61,18 +73,12 @@ impl ContentLoader<'_> {
             actions.insert(0, SEND);
         }
 
-        let mut agent_names = Vec::new();
-        if actions.iter().any(|action| action.kind == ActionKind::Assign) {
-            let agents = list_agents(context, AgentScope::Live).await?.into_iter();
-            let others = agents.filter(|agent| task.session.as_ref() != Some(&agent.session));
-            agent_names.extend(others.filter(takes_assigned_tasks).map(|agent| agent.name));
-        }
         let forms = ActionForms {
             row_kind: ROW_KIND,
             id,
             title,
             digest: None,
-            agent_names: &agent_names,
+            agent_names: &self.list_assignees(&actions, id).await?,
         };
 
         Ok(Content {
