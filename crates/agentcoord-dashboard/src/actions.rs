@@ -130,7 +130,9 @@ async fn add_task(context: &Context, form: &ActionForm) -> Result<Markup, CliErr
     let mut task = NewTask::titled(title);
     task.description = non_empty(&form.description);
     task.tags.extend(non_empty(&form.tag));
-    task.payload = non_empty(&form.payload).map(|text| read_json("payload", &text)).transpose()?;
+    task.payload = non_empty(&form.payload)
+        .map(|text| read_json("payload", &text))
+        .transpose()?;
 
     add::add_task(context, task).await?;
     Ok(render_success("Added", title))
@@ -154,7 +156,10 @@ async fn pause_or_resume(context: &Context, form: &ActionForm) -> Result<Markup,
         pause_tasks(context, scope.clone(), non_empty(&form.text)).await?;
         if matches_nothing(context, &scope).await {
             context.note("the pause applies to later tasks, so resume it if the name is mistyped");
-            return Ok(render_success("Nothing to pause yet", &format!("there are no unfinished {subject}")));
+            return Ok(render_success(
+                "Nothing to pause yet",
+                &format!("there are no unfinished {subject}"),
+            ));
         }
         Ok(render_success("Paused", &subject))
     } else {
@@ -192,7 +197,12 @@ async fn act_on_row(context: &Context, row_kind: RowKind, id: &str, form: &Actio
     // Ignore the row's state. It may have changed since the page was shown, and the operation explains that best.
     let action = available_actions(row_kind, None)
         .into_iter()
-        .chain(RETRY_CHOICES.into_iter().chain([SEND]).filter(|_| row_kind == RowKind::Task))
+        .chain(
+            RETRY_CHOICES
+                .into_iter()
+                .chain([SEND])
+                .filter(|_| row_kind == RowKind::Task),
+        )
         .find(|action| action.kind.form_value() == form.action)
         .ok_or_else(|| CliError::invalid(format!("unknown action `{}`", form.action)))?;
 

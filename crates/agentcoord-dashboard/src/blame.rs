@@ -26,7 +26,10 @@ impl DiffLine {
             let Some(changes) = &task.changes else { continue };
             // A task can't have removed a line that's still in its last commit, or added one before its first.
             let excluded = if self.is_removed { &changes.to } else { &changes.from };
-            if commit != *excluded && git.is_ancestor(&changes.from, &commit)? && git.is_ancestor(&commit, &changes.to)? {
+            if commit != *excluded
+                && git.is_ancestor(&changes.from, &commit)?
+                && git.is_ancestor(&commit, &changes.to)?
+            {
                 return Ok(Some(task));
             }
         }
@@ -35,7 +38,11 @@ impl DiffLine {
 
     /// Finds the commit that has added the line, or the last one that had it if it was removed.
     fn blame(&self, git: &Git) -> Option<CommitId> {
-        let range = format!("{}..{}", CommitId::parse(&self.from).ok()?, CommitId::parse(&self.to).ok()?);
+        let range = format!(
+            "{}..{}",
+            CommitId::parse(&self.from).ok()?,
+            CommitId::parse(&self.to).ok()?
+        );
         let output = git
             .command(["blame", "--porcelain", "--no-textconv", "--ignore-revs-file="])
             .args(self.is_removed.then_some("--reverse"))

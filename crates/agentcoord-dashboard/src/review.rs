@@ -31,7 +31,11 @@ pub(crate) async fn send_message(
 
 /// Returns the ID of the task that has changed this line, or else the run's branch. A request about the line goes there,
 /// so that it's dropped together with that task.
-pub(crate) async fn find_addressee(context: &Context, branch: &str, line: Option<&DiffLine>) -> Result<String, CliError> {
+pub(crate) async fn find_addressee(
+    context: &Context,
+    branch: &str,
+    line: Option<&DiffLine>,
+) -> Result<String, CliError> {
     let Some(line) = line else { return Ok(branch.to_owned()) };
     let run = read_run(context, branch).await?;
     let task = line.find_task(&Git::at(&context.settings().root), &run)?;

@@ -117,7 +117,9 @@ impl<'a> App<'a> {
         self.restart_loading();
 
         let context = self.context.for_action().await;
-        let votes_are_signed = context.as_ref().is_ok_and(|context| context.settings().value(APPROVERS).is_some());
+        let votes_are_signed = context
+            .as_ref()
+            .is_ok_and(|context| context.settings().value(APPROVERS).is_some());
         let running = run_in_order(context.as_ref(), requests);
 
         // To sign a vote, `ssh-keygen` may need the terminal to ask for a passphrase or a touch of a security key.

@@ -2,6 +2,7 @@
 //! Chromium.
 #![allow(clippy::unwrap_used)]
 
+mod actions;
 mod charts;
 mod chromium;
 #[path = "../it/http.rs"]

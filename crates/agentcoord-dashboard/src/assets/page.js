@@ -202,12 +202,9 @@ function keepIfRemoved(form) {
   unsentForms.append(form);
 }
 
-// An update leaves the text of a field alone, but the search and the filters have to match the URL.
+// An update leaves the text of a field alone, but the search has to match the URL.
 function fillInSearch() {
-  const query = new URLSearchParams(location.search);
-  for (const field of page.querySelectorAll('#find, .task-filters input:not([type=hidden])')) {
-    field.value = query.get(field.name || field.id) ?? '';
-  }
+  document.getElementById('find').value = new URLSearchParams(location.search).get('find') ?? '';
 }
 
 // Goes to another URL without loading the script and the stylesheet again.

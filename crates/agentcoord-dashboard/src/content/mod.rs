@@ -281,7 +281,9 @@ impl ContentLoader<'_> {
         };
 
         let revoke_forms = match (row_kind, self.access) {
-            (RowKind::Lock, Access::ReadWrite) => render_revoke_forms(&read_locks(self.context, &[id.to_owned()]).await?.list_covering()),
+            (RowKind::Lock, Access::ReadWrite) => {
+                render_revoke_forms(&read_locks(self.context, &[id.to_owned()]).await?.list_covering())
+            }
             _ => Markup::default(),
         };
 

@@ -69,7 +69,8 @@ impl ContentLoader<'_> {
             let rest = actions.split_off(retry + 1);
             actions.extend(RETRY_CHOICES.into_iter().chain(rest));
         }
-        if self.access == Access::ReadWrite && task.facts().wait().is_some_and(|wait| wait.cause == WaitCause::Message) {
+        if self.access == Access::ReadWrite && task.facts().wait().is_some_and(|wait| wait.cause == WaitCause::Message)
+        {
             actions.insert(0, SEND);
         }
 

@@ -16,7 +16,8 @@ pub use self::plan::PlanOutcome;
 use self::plan::{LandedPlan, Tips};
 pub use self::side_landing::Landing;
 pub(crate) use self::side_landing::{
-    SideLanding, explain_plainly, lock_branch, lock_feedback, name_revert_branch, remove_worktree, settle_interrupted_revert, work_on,
+    SideLanding, explain_plainly, lock_branch, lock_feedback, name_revert_branch, remove_worktree,
+    settle_interrupted_revert, work_on,
 };
 use self::title::to_subject;
 use crate::error::{Result, TeamError};
@@ -51,7 +52,11 @@ impl<'a> Handover<'a> {
         let (record, _) = find_run_and_base(&refs, branch)?;
 
         let dir = record.dir(context.checkout);
-        let locks = [lock_runner(&dir)?, lock_branch(&dir, branch)?, lock_feedback(&dir, branch, try_lock)?];
+        let locks = [
+            lock_runner(&dir)?,
+            lock_branch(&dir, branch)?,
+            lock_feedback(&dir, branch, try_lock)?,
+        ];
         // Feedback may have arrived before we had the locks.
         let (mut record, base) = find_run_and_base(&refs, branch)?;
         if refs.remote.is_some() {

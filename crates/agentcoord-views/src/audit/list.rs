@@ -61,10 +61,14 @@ impl Search {
             .agent
             .as_ref()
             .is_none_or(|agent| *agent == entry.agent || agent == name);
-        let type_matches = self
-            .decision_type
-            .as_ref()
-            .is_none_or(|kind| [entry.decision_type.as_str(), entry.verdict_or_type(), entry.display_type()].contains(&kind.as_str()));
+        let type_matches = self.decision_type.as_ref().is_none_or(|kind| {
+            [
+                entry.decision_type.as_str(),
+                entry.verdict_or_type(),
+                entry.display_type(),
+            ]
+            .contains(&kind.as_str())
+        });
         // Writers' clocks can differ, so check every entry's time instead of stopping at the first one that's too old.
         let time_matches = self
             .since

@@ -65,7 +65,10 @@ impl EntryView {
 
     /// Returns the type to display. For a vote, that says whether it has decided anything.
     pub fn display_type(&self) -> &str {
-        let needs_more = self.details.as_ref().is_some_and(|details| details["needs_more_votes"] == true);
+        let needs_more = self
+            .details
+            .as_ref()
+            .is_some_and(|details| details["needs_more_votes"] == true);
         match self.verdict_or_type() {
             "approved" if needs_more => "voted for",
             "rejected" if needs_more => "voted against",

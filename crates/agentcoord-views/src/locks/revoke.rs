@@ -65,7 +65,13 @@ impl Render for View {
 ///
 /// # Errors
 /// `HUMANS_ONLY` in an agent's shell, or `NOT_FOUND` if the path isn't locked.
-pub async fn revoke_lock(context: &Context, path: &str, number: Option<Token>, reason: String, by: Option<String>) -> Result<View, CliError> {
+pub async fn revoke_lock(
+    context: &Context,
+    path: &str,
+    number: Option<Token>,
+    reason: String,
+    by: Option<String>,
+) -> Result<View, CliError> {
     require_person(context.settings(), "locks revoke")?;
 
     let machine = context.silent(context.settings().for_machine(), Options::default());

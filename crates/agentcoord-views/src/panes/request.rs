@@ -67,7 +67,9 @@ impl Request {
             ActionKind::Reject => self.vote(context, Verdict::Reject, Some(text)).await,
             ActionKind::Message => tell_agent(context, id, text).await.map(drop),
             ActionKind::Reply => post_reply(context, id, text, ReplyOptions::default()).await.map(drop),
-            ActionKind::Send => send_to_task(context, id, read_json("message", &text)?, None).await.map(drop),
+            ActionKind::Send => send_to_task(context, id, read_json("message", &text)?, None)
+                .await
+                .map(drop),
             ActionKind::Snooze => snooze_alerts(context, id, SNOOZE_TIME).await.map(drop),
             ActionKind::Evict => evict_agent(context, id, text, true, None).await.map(drop),
             ActionKind::Revoke => self.revoke(context).await,
@@ -93,7 +95,10 @@ impl Request {
             return revoke(None).await.map(drop);
         };
 
-        let message = format!("the lock on {} has changed hands or ended, so take another look", self.id);
+        let message = format!(
+            "the lock on {} has changed hands or ended, so take another look",
+            self.id
+        );
         let changed = || CliError::new(Exit::Refused, "REFUSED", &message);
         for number in shown.split(',') {
             let number = Token(number.parse().map_err(|_| changed())?);

@@ -31,7 +31,10 @@ pub async fn reassign_task(context: &Context, id: &str, agent: &str) -> Result<O
     }
 
     if !takes_assigned_tasks(&agent) {
-        let message = format!("{} is a program that only runs the tasks that it claims itself", agent.name);
+        let message = format!(
+            "{} is a program that only runs the tasks that it claims itself",
+            agent.name
+        );
         let error = CliError::new(Exit::Refused, "REFUSED", message);
         return Err(error.next("put a claimed task back in the queue", "agentcoord tasks release ID"));
     }

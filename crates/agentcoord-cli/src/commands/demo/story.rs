@@ -365,7 +365,9 @@ impl<'a> Story<'a> {
         let is_fast = self.script.is_fast;
         if self.planner.store().await?.now().await?.0.pending > 0 {
             self.tell("team", "the team continues with what you have requested".to_owned());
-            PlanRun { sandbox, is_fast }.finish(|step, text| self.tell(step, text)).await?;
+            PlanRun { sandbox, is_fast }
+                .finish(|step, text| self.tell(step, text))
+                .await?;
         }
 
         let mut land = sandbox.agentcoord(&sandbox.repository());

@@ -1,5 +1,6 @@
 //! `serve`, without a browser.
 
+mod actions;
 mod locks;
 mod monitoring;
 mod server;

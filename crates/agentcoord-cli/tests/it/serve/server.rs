@@ -279,6 +279,7 @@ fn remote_dashboard_is_read_only_by_default() {
     let server = ProxiedServer::start(&terminal, &[]);
     let page = server.get(&path);
     assert!(page.status == 200 && !page.body.contains("<form"), "{page:?}");
+    assert!(page.body.contains("is read-only"), "{page:?}");
 
     let refused = server.post(&path, &vote);
     assert!(

@@ -203,7 +203,11 @@ impl Connection {
         };
         let earlier = approval.votes.iter().filter(|vote| vote.verdict == ballot.verdict);
         let needs_more = earlier.count() + 1 < needed as usize;
-        let default_reason = if needs_more { "more votes are needed" } else { default_reason };
+        let default_reason = if needs_more {
+            "more votes are needed"
+        } else {
+            default_reason
+        };
         let reason = ballot.note.as_deref().unwrap_or(default_reason);
         let mut entry = Entry::new(voter, "approval", audit_context(approval), reason);
         let mut details = json!({
