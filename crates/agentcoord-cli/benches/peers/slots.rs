@@ -2,6 +2,7 @@
 //! `crates/agentcoord-cli/src/bin/` in that version's checkout, and run `cargo build --release --bin slots`.
 //!
 //! Its arguments are a Redis URL and the number of slots. Each line on stdin is `add` or `work` and a number of tasks.
+#![expect(clippy::print_stdout, reason = "the benchmark reads its answers")]
 
 use std::error::Error;
 

@@ -167,7 +167,8 @@ async fn uncontended_acquire_takes_at_most_twelve_calls() {
         .await
         .unwrap();
     let complete_calls = server.command_count().await - before;
-    assert!(complete_calls <= 12, "{complete_calls} calls");
+    // One of them asks whether anybody is following the task.
+    assert!(complete_calls <= 13, "{complete_calls} calls");
 
     let before = server.command_count().await;
     client.send(&ann, Heartbeat::default()).await.unwrap();

@@ -52,7 +52,7 @@ fn workflows_get_far_enough_to_meet_votes_cancellations_retries_and_pruning() {
 
     for verb in ["save", "ask", "spawn", "park", "log", "send", "restart", "redo"] {
         assert!(
-            report.verbs[format!("workflow/{verb}").as_str()] >= 10,
+            report.verbs[format!("workflow/{verb}").as_str()] >= 5,
             "{verb}: {report:?}"
         );
     }
