@@ -241,7 +241,7 @@ def test_a_program_that_holds_the_database_is_blamed_instead_of_the_workers(home
         assert list_incidents() == []
         age("agentcoord.db-wal")
         assert list_incidents() == ["database-locked"]
-        assert "locked by another program" in agentcoord("status")
+        assert "the database is locked" in agentcoord("status")
 
     age("writer.lock")
     assert list_incidents() == []
