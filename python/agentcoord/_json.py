@@ -5,8 +5,10 @@ from __future__ import annotations
 import json
 import re
 import reprlib
+from contextlib import suppress
 from decimal import Decimal
-from typing import Any
+from itertools import chain
+from typing import Any, NamedTuple
 
 from ._typed.plain import SCALARS
 from .errors import InvalidInput
@@ -53,11 +55,14 @@ _decode = json.JSONDecoder(parse_float=_parse_float).decode
 _encode = json.JSONEncoder(allow_nan=False, ensure_ascii=False).encode
 
 
-def decode(text: str | None) -> Any:
+def decode(text: str | None, *, keeps_digits: bool = True) -> Any:
+    """Checking whether a float keeps a number's digits takes three times as long as parsing it."""
+    if text is None:
+        return None
     try:
-        return None if text is None else _decode(text)
+        return _decode(text) if keeps_digits else json.loads(text)
     except RecursionError:
-        return _decode_without_recursion(text or "")
+        return _decode_without_recursion(text)
 
 
 def _decode_without_recursion(text: str) -> Any:
@@ -84,7 +89,7 @@ def decode_as(cls: object, name: str, text: str | None) -> Any:
 
 def split_members(text: str) -> dict[str, str]:
     """Returns the text of each member of a JSON object, with its part of the shape."""
-    members = {name: _encode_plain(value) for name, value in decode(text).items()}
+    members = {name: _encode_plain(value, is_typed=False).text for name, value in decode(text).items()}
     if not text.endswith((" ", "\t")):
         return members
 
@@ -96,30 +101,44 @@ def split_members(text: str) -> dict[str, str]:
     return members
 
 
-def encode(
-    name: str, value: object, *, label: str | None = None, has_shape: bool = True, is_typed: bool = False
-) -> str | None:
+def encode(name: str, value: object, *, has_shape: bool = True) -> str | None:
     """Returns the argument called `name` as JSON text. `None` stays `None`.
 
-    A value that JSON can't represent, such as a dataclass, is converted first, and gets the `label` if there is one.
-    `is_typed` asks for that with any value. Its shape follows the JSON, unless `has_shape` is false because nothing
-    will read it as a type.
+    The shape of a typed value follows the JSON, unless `has_shape` is false because nothing will read it as a type.
     """
     if value is None:
         return None
 
-    text = ""
+    encoded = convert(name, value)
+    if encoded.is_typed and has_shape:
+        return append_shape(name, value, encoded.text, encoded.decode(), is_step=False)
+    return encoded.text
+
+
+class Encoded(NamedTuple):
+    text: str
+    is_typed: bool
+    has_exact_numbers: bool
+
+    def decode(self) -> Any:
+        return decode(self.text, keeps_digits=self.has_exact_numbers)
+
+
+def convert(name: str, value: object, *, label: str | None = None, is_typed: bool = False) -> Encoded:
+    """Encodes a value without its shape.
+
+    A value that JSON can't represent, such as a dataclass, is converted first, and gets the `label` if there is one.
+    `is_typed` asks for that with any value.
+    """
     try:
-        try:
-            text = "" if is_typed else _encode_plain(value)
-        except TypeError:
-            is_typed = True
+        if not is_typed:
+            with suppress(TypeError):
+                return _encode_plain(value, is_typed=False)
 
-        if is_typed:
-            from ._typed.encoding import to_plain
+        from ._typed.encoding import to_plain
 
-            plain = to_plain(value)
-            text = _encode_plain(plain if label is None else {_LABEL_KEY: label, "value": plain})
+        plain = to_plain(value)
+        return _encode_plain(plain if label is None else {_LABEL_KEY: label, "value": plain}, is_typed=True)
     except TypeError as error:
         raise TypeError(f"{name} isn't JSON: {error}") from None
     except (ValueError, RecursionError) as error:
@@ -127,9 +146,16 @@ def encode(
         message = f"{name} isn't JSON: {error}; use {allowed}"
         raise InvalidInput(message, field=name, given=reprlib.repr(value), allowed=allowed) from None
 
-    # UTF-8 can't represent a lone surrogate, but JSON can escape it.
-    text = text.encode(errors="backslashreplace").decode()
-    return _append_shape(name, value, text, is_step=label is not None) if is_typed and has_shape else text
+
+def dump(value: object, label: str) -> Encoded:
+    """Like `convert`, but much faster. It's only for objects that hold JSON's own types, and has to be checked."""
+    from pydantic_core import from_json, to_json
+
+    data = to_json({_LABEL_KEY: label, "value": value}, by_alias=False, round_trip=True)
+    if b"NaN" in data or b"Infinity" in data:
+        # This raises an error, unless those are just words in a string.
+        from_json(data, allow_inf_nan=False)
+    return Encoded(data.decode(), is_typed=True, has_exact_numbers=False)
 
 
 def encode_input(name: str, value: object, *, has_shape: bool = True) -> str | None:
@@ -183,13 +209,12 @@ def _is_simple(value: Any, depth: int) -> bool:
     return all(_is_simple(item, depth - 1) for item in value)
 
 
-def _append_shape(name: str, value: object, text: str, *, is_step: bool) -> str:
+def append_shape(name: str, value: object, text: str, plain: object, *, is_step: bool) -> str:
     """Also checks what will come back. A step does that itself, since it knows the type that it's read as."""
     from ._typed.changes import FIELD_ADVICE, summarize, warn_once
     from ._typed.shapes import describe, describe_with_losses
     from ._typed.trailer import encode_trailer
 
-    plain = decode(text)["value"] if is_step else decode(text)
     try:
         shape, losses = (describe(value, plain), []) if is_step else describe_with_losses(value, plain)
     except Exception as error:
@@ -213,41 +238,33 @@ def list_defaults(value: object, text: str | None) -> list[str]:
     return list(find_defaults(value, decode(text)))
 
 
-def has_label(text: str) -> bool:
-    return text.startswith(f'{{"{_LABEL_KEY}"')
-
-
 def split_label(decoded: Any) -> tuple[str | None, Any]:
-    """Returns the label that `encode` added, if any, and the value without it."""
+    """Returns the label that `convert` added, if any, and the value without it."""
     if isinstance(decoded, dict) and decoded.keys() == {_LABEL_KEY, "value"}:
         return decoded[_LABEL_KEY], decoded["value"]
     return None, decoded
 
 
-def _encode_plain(value: object) -> str:
-    return _encode_exactly(value) if _has_exact_numbers(value) else _encode(value)
+def _encode_plain(value: object, *, is_typed: bool) -> Encoded:
+    has_exact_numbers = _has_exact_numbers(value)
+    text = _encode_exactly(value) if has_exact_numbers else _encode(value)
+    # UTF-8 can't represent a lone surrogate, but JSON can escape it.
+    return Encoded(text.encode(errors="backslashreplace").decode(), is_typed, has_exact_numbers)
 
 
 def _has_exact_numbers(value: object) -> bool:
     """Returns whether `json`, which is much faster than `_encode_exactly`, would lose some digits."""
-    if type(value) in SCALARS:
-        return False
+    seen: set[int] = set()
+    level: list[Any] = [value]
 
-    seen = set()
-    groups: list[Any] = [(value,)]
-
-    while groups:
-        group = groups.pop()
-        types = set(map(type, group))
+    while types := set(map(type, level)) - SCALARS:
         if ExactFloat in types or Decimal in types:
             return True
-        if types <= SCALARS:
-            continue
 
-        for item in group:
-            if isinstance(item, (dict, list, tuple)) and id(item) not in seen:
-                seen.add(id(item))
-                groups.append(item.values() if isinstance(item, dict) else item)
+        types = {cls for cls in types if issubclass(cls, dict | list | tuple)}
+        groups = {id(item): item for item in level if type(item) in types and id(item) not in seen}
+        seen.update(groups)
+        level = list(chain.from_iterable(item.values() if isinstance(item, dict) else item for item in groups.values()))
     return False
 
 

@@ -72,6 +72,13 @@ def list_members(cls: Any) -> Members:
     return (cls,)
 
 
+def select_member(declared: Members, name: str) -> Any:
+    """Returns the only type with this name, preferring one that has the same type arguments."""
+    matches = [cls for cls in declared if getattr(cls, "__name__", None) == name]
+    matches = matches or [cls for cls in declared if get_label(cls) == name.partition("[")[0]]
+    return matches[0] if matches and matches.count(matches[0]) == len(matches) else None
+
+
 def join_members(members: Members) -> object:
     return functools.reduce(operator.or_, members)
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, get_origin
 from ..errors import InvalidInput
 from . import providers
 from .encoding import BYTES_KEY
+from .plain import SCALARS
 
 if TYPE_CHECKING:
     from pydantic import TypeAdapter
@@ -89,12 +90,12 @@ def _has_pydantic() -> bool:
 
 def _restore_bytes(plain: object) -> object:
     if isinstance(plain, list):
-        return [_restore_bytes(item) for item in plain]
+        return [item if type(item) in SCALARS else _restore_bytes(item) for item in plain]
     if not isinstance(plain, dict):
         return plain
-    if plain.keys() == {BYTES_KEY}:
+    if len(plain) == 1 and BYTES_KEY in plain:
         return base64.b64decode(plain[BYTES_KEY])
-    return {key: _restore_bytes(item) for key, item in plain.items()}
+    return {key: item if type(item) in SCALARS else _restore_bytes(item) for key, item in plain.items()}
 
 
 def _describe_type(cls: object) -> str:

@@ -13,6 +13,7 @@ A shape is a JSON object. All its members are optional:
 | `items`, `order` | The distinct shapes of a container's items and, if there are several, which one each item has. |
 | `zone` | The time zone of a `datetime`. |
 | `standard` | Whether the class is one of `STANDARD_TYPES`, which can come back even where any type is allowed. |
+| `floats` | In a step's result, whether all its numbers with a fraction are floats, whose digits needn't be kept. |
 | `required` | In a step's result, the types that didn't come back in the first run. |
 """
 
@@ -28,6 +29,7 @@ from zoneinfo import ZoneInfo
 
 from ..errors import InvalidInput
 from . import providers
+from .bulk import Shape, try_restoring
 from .changes import is_pure_json, list_changes, warn_once
 from .classes import (
     Members,
@@ -41,10 +43,9 @@ from .classes import (
     list_item_types,
     list_members,
     pair_items,
+    select_member,
 )
 from .decoding import has_union_rule, read_as
-
-Shape = dict[str, Any]
 
 STANDARD_TYPES = (bytes, date, datetime, Decimal, time, timedelta, UUID)
 """The types that a program doesn't have to declare."""
@@ -104,13 +105,16 @@ class _Reader:
             raise
 
     def _restore(self, value: Any, declared: Members, plain: Any, shape: Shape) -> Any:
+        if try_restoring([value], declared, [plain], shape):
+            return value
+
         plain = shape.get("value", plain)
-        cls = _select(declared, shape["class"]) if "class" in shape else None
+        cls = select_member(declared, shape["class"]) if "class" in shape else None
         if cls is not None:
             if "value" in shape or _needs_reading(value, cls, declared):
                 value = self._read_member(value, cls, plain, shape)
         elif "standard" in shape and self._is_exact and (not declared or Any in declared or object in declared):
-            value = self._read_member(value, _select(STANDARD_TYPES, shape["class"]) or Any, plain, shape)
+            value = self._read_member(value, select_member(STANDARD_TYPES, shape["class"]) or Any, plain, shape)
         elif "class" in shape and has_base_model(declared) and isinstance(plain, dict):
             # pydantic has made an empty `BaseModel` of it, which is of no use to anyone.
             return self._read_undeclared(plain, shape)
@@ -127,7 +131,7 @@ class _Reader:
         return value
 
     def _read_undeclared(self, plain: object, shape: Shape) -> Any:
-        cls = _select(self._hints, shape.get("class", "list"))
+        cls = select_member(self._hints, shape.get("class", "list"))
         return read_as(Any, self._name, plain) if cls is None else self.read(cls, plain, shape)
 
     def _read_member(self, value: Any, cls: object, plain: object, shape: Shape) -> Any:
@@ -203,13 +207,6 @@ class _Reader:
         except (LookupError, ValueError, OverflowError):
             warn_once(f"the time zone {zone!r} comes back as a fixed offset; run `pip install tzdata`")
             return value
-
-
-def _select(declared: Members, name: str) -> Any:
-    """Returns the only type with this name, preferring one that has the same type arguments."""
-    matches = [cls for cls in declared if getattr(cls, "__name__", None) == name]
-    matches = matches or [cls for cls in declared if get_label(cls) == name.partition("[")[0]]
-    return matches[0] if matches and matches.count(matches[0]) == len(matches) else None
 
 
 def _check_class(name: str, written: str, value: Any, declared: Members, plain: object) -> None:

@@ -8,12 +8,15 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Iterator
+from contextlib import suppress
 from datetime import datetime
 from enum import Enum
+from types import GenericAlias
 from typing import Any, get_args
 from zoneinfo import ZoneInfo
 
 from ..errors import InvalidInput
+from .bulk import Shape, describe_in_bulk, is_identical, join_item_shapes, list_unset
 from .changes import Change, is_pure_json, list_changes
 from .classes import (
     Members,
@@ -27,7 +30,7 @@ from .classes import (
 )
 from .encoding import to_plain
 from .plain import SCALARS
-from .restoring import STANDARD_TYPES, Shape, list_item_shapes, read_with_shape
+from .restoring import STANDARD_TYPES, list_item_shapes, read_with_shape
 
 
 def describe(value: object, plain: object) -> Shape:
@@ -52,6 +55,8 @@ class _Describer:
         cls: Any = type(value)
         if cls in SCALARS or (cls in (list, dict) and is_pure_json(value)):
             return {}
+        if is_thorough and not is_any_model and (shape := _try_describing_in_bulk(value, plain)):
+            return shape
         if has_fields(cls):
             # pydantic may write nothing for a field that's declared as `BaseModel`.
             if is_any_model and plain == {} and (own := _dump_alone(value)):
@@ -59,7 +64,7 @@ class _Describer:
             return self._describe_object(value, plain, is_thorough)
 
         items = [self.describe(item, stored, is_thorough, is_any_model) for _, item, stored in pair_items(value, plain)]
-        shape = _join_item_shapes(items)
+        shape = join_item_shapes(items)
         if is_thorough and cls not in (list, dict):
             shape["class"] = cls.__name__
             self.has_doubts |= isinstance(value, set | frozenset)
@@ -75,7 +80,7 @@ class _Describer:
         names = [name for name in list_fields(cls) if name in stored]
 
         shape: Shape = {"class": cls.__name__}
-        if unset := _list_unset(value, names):
+        if unset := list_unset(value, names):
             shape["unset"] = unset
         if undeclared := [name for name in _list_any_model_fields(cls) if _is_undeclared(value, name)]:
             shape["undeclared"] = undeclared
@@ -121,19 +126,19 @@ class _Describer:
             shape["raw"] = raw
 
 
-def _join_item_shapes(items: list[Shape]) -> Shape:
-    if not any(items):
-        return {}
-    positions: dict[str, int] = {}
-    order = [positions.setdefault(repr(item), len(positions)) for item in items]
-    distinct = list(dict(zip(order, items, strict=True)).values())
-    return {"items": distinct, "order": order} if len(distinct) > 1 else {"items": distinct}
+def _try_describing_in_bulk(value: Any, plain: object) -> Shape | None:
+    """Returns the shape of an object, or of a list of objects of one class, if it comes back without any remedies."""
+    classes: set[Any] = set(map(type, value)) if type(value) is list else {type(value)}
+    if len(classes) != 1 or not has_fields(cls := classes.pop()):
+        return None
 
-
-def _list_unset(value: Any, names: list[str]) -> list[str]:
-    if (given := getattr(value, "model_fields_set", None)) is not None:
-        return [name for name in names if name not in given]
-    return [name for name in names if not value.__dataclass_fields__[name].init]
+    declared = GenericAlias(list, cls) if type(value) is list else cls
+    # Describing the objects one by one raises the same error, in a place that knows what to make of it.
+    with suppress(Exception):
+        shape, _ = describe_in_bulk(value)
+        if is_identical(value, read_with_shape(declared, "its JSON", plain, shape)):
+            return shape
+    return None
 
 
 @functools.lru_cache(maxsize=1024)

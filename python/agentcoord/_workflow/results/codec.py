@@ -17,11 +17,13 @@ from typing import Any
 
 from ... import _json, _native
 from ..._typed import classes, providers
+from ..._typed.bulk import Shape, describe_in_bulk, is_identical
 from ..._typed.changes import Change, is_pure_json, list_changes
 from ..._typed.classes import get_label
 from ..._typed.decoding import check_type
+from ..._typed.encoding import has_one_json_form
 from ..._typed.plain import SCALARS
-from ..._typed.restoring import STANDARD_TYPES, Shape, read_with_shape
+from ..._typed.restoring import STANDARD_TYPES, read_with_shape
 from ..._typed.trailer import encode_trailer, find_shape
 from ...errors import InvalidInput
 from .annotations import find_return_type, list_members, list_type_arguments
@@ -77,7 +79,7 @@ class ResultCodec:
         try:
             text = _json.encode_simple(result)
             if text is None:
-                text = self._encode_and_compare(result)
+                text = self._try_encoding_in_bulk(result) or self._encode_and_compare(result)
             elif self.cls is None:
                 # A list or a dict is copied, since the function may still be using it.
                 self.returned = result if type(result) in SCALARS else _json.decode(text)
@@ -101,14 +103,14 @@ class ResultCodec:
         if self.returned is not _UNREAD:
             return self.returned
 
-        label, plain = _json.split_label(_json.decode(text))
+        shape = find_shape(text) or {}
+        label, plain = _json.split_label(_json.decode(text, keeps_digits=not shape.pop("floats", False)))
         if label is None and self.cls is None:
             return plain
         if label == _LOST and self.step.check_for_loss(text, self._is_optional()):
             return None
 
         try:
-            shape = find_shape(text) or {}
             result = self._read(label, plain, shape)
             self._require_types(result, shape.get("required", []))
             return result
@@ -119,16 +121,41 @@ class ResultCodec:
                 f"{error}; make the type accept it, or repeat the call with `agentcoord tasks retry --from-step`"
             )
 
+    def _try_encoding_in_bulk(self, result: object) -> str | None:
+        """Encodes a result with objects in it, if it comes back identical without any remedies."""
+        label = get_label(type(result))
+        # The slower way meets the same error, and knows what to make of it.
+        with suppress(Exception):
+            shape, types = describe_in_bulk(result)
+            if not shape:
+                return None
+
+            if all(map(has_one_json_form, types)):
+                encoded = _json.dump(result, label)
+            else:
+                encoded = _json.convert("its result", result, label=label, is_typed=True)
+
+            returned = self._read(label, encoded.decode()["value"], shape)
+            if is_identical(result, returned):
+                self.returned = returned
+                has_only_floats = float in types and not encoded.has_exact_numbers
+                return encoded.text + encode_trailer({**shape, "floats": True} if has_only_floats else shape)
+        return None
+
     def _encode_and_compare(self, result: object) -> str:
         """Reads the result back, and adds any types that it has lost to its shape."""
-        text = _json.encode("its result", result, label=get_label(type(result))) or "null"
-        label, plain = _json.split_label(_json.decode(text))
+        encoded = _json.convert("its result", result, label=get_label(type(result)))
+        label, plain = _json.split_label(encoded.decode())
         if label is None:
             if not self._compare(result, plain):
                 self.returned = plain if self.cls is None else _UNREAD
-                return text
+                return encoded.text
             label = get_label(type(result))
-            text = _json.encode("its result", result, label=label, is_typed=True) or "null"
+            encoded = _json.convert("its result", result, label=label, is_typed=True)
+
+        text = encoded.text
+        if encoded.is_typed:
+            text = _json.append_shape("its result", result, text, encoded.decode()["value"], is_step=True)
 
         shape = find_shape(text) or {}
         try:
