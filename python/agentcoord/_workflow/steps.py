@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 import sys
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from contextlib import closing, contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING
@@ -57,6 +57,9 @@ _section = _Enclosing("section")
 _handled: ContextVar[BaseException | None] = ContextVar("agentcoord handled error", default=None)
 _enqueued: WeakKeyDictionary[_native.Task, str] = WeakKeyDictionary()
 
+call_watchers: ContextVar[tuple[Callable[[str], None], ...]] = ContextVar("agentcoord call watchers", default=())
+"""These get the name of each step, section and wait."""
+
 
 def record_enqueued(task: _native.Task, definition: str) -> None:
     """Remembers a task that a replay would create again. That's only a mistake if a step or a wait follows."""
@@ -83,6 +86,8 @@ def open_call(
 def _begin_call(task: _native.Task, kind: str, name: str, fingerprint: Fingerprint | None) -> _native.Step:
     name = parse.text("name", name)
     record_used(task, name)
+    for watcher in call_watchers.get():
+        watcher(name)
     require_awaited(task)
     if _enqueued and (definition := _enqueued.get(task)):
         task.halt_fatally(

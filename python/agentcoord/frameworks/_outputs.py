@@ -40,6 +40,14 @@ def read_output(saved: dict[str, Any], declared: Iterable[object]) -> Any:
     raise LookupError(f"its saved `{saved['class']}` fits none of the agent's output types")
 
 
+def read_output_exactly(saved: dict[str, Any], declared: Iterable[object]) -> Any:
+    """Raises `LookupError` unless it has the class that it was saved with."""
+    output = read_output(saved, declared)
+    if get_label(type(output)) != saved["class"]:
+        raise LookupError(f"the agent's output types have no `{saved['class']}`")
+    return output
+
+
 def read_output_leniently(saved: dict[str, Any], declared: Iterable[object], warn: Callable[[str], None]) -> Any:
     """Falls back on JSON whose fields are also attributes, since most handlers only read a few of them."""
     try:

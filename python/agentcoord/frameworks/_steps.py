@@ -1,19 +1,21 @@
 """Turns an agent's calls into a task's steps and approvals, and keeps a changed agent from repeating them.
 
-A replay runs today's agent against yesterday's replies, so a deploy can send it down another path. If the run was
-over, the adapter then gives the handler its saved result or error. If it wasn't, the task fails before the agent acts.
+A finished run returns its saved result at once, or each turn of a chat would run all the earlier ones again. A
+framework's result can't always be rebuilt, so the run tries that as it finishes, and saves whether it came back whole.
+A run whose hooks have made calls of their own doesn't count, since the handler's later calls may depend on those.
 
-Even a finished agent is replayed rather than skipped, because programs rely on its hooks, and a framework's result
-can't be rebuilt completely.
+Any other replay runs today's agent against yesterday's replies, so a deploy can send it down another path. If the run
+was over, the adapter then gives the handler its saved result or error. If it wasn't, the task fails before the agent
+acts.
 """
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Generator
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from typing import Any, NoReturn
+from typing import Any, NoReturn, TypeVar
 
 from .. import _json, _native
 from .._awaiting import run
@@ -21,12 +23,15 @@ from .._bridge import parse
 from .._bridge.parse import Duration
 from .._workflow.failures.causes import find_causes, mark
 from .._workflow.failures.severity import unwrap
+from .._workflow.steps import call_watchers
 from ..aio import Task
 from ..errors import Denied, Fatal, LeaseLost, SessionEnded, Snooze
 from ._names import END, ERROR, Names, is_milestone, is_reply, switch_streaming
 from ._trail import Trail
 
 Function = Callable[[], Awaitable[object]]
+Record = dict[str, Any]
+T = TypeVar("T")
 
 # The runs whose steps enclose the current code.
 _enclosing: ContextVar[tuple[AgentSteps, ...]] = ContextVar("agentcoord agent runs", default=())
@@ -59,7 +64,8 @@ class AgentSteps:
         self._unused_reply: str | None = None
         # The latest reply that may have text in the stream.
         self._shown_reply: str | None = None
-        self._record: dict[str, Any] | None = None
+        self._record: Record | None = None
+        self._has_other_calls = False
         self.has_used_reply = True
         """Whether the run has acted since it last asked the model. If not, another attempt could get a better reply."""
 
@@ -73,6 +79,37 @@ class AgentSteps:
             if self._trail.is_over:
                 self._task._task.pass_over(self._prefix)
         return self._trail
+
+    async def skip(self, rebuild: Callable[[Record], T]) -> T | None:
+        """Returns the result of a finished run, or `None` if the run has to be replayed."""
+        trail = await self.load()
+        record = _json.decode(self._task._task.peek_result(self._prefix + END))
+        if not record or not record.get("is_whole"):
+            return None
+        try:
+            result = rebuild(record)
+        except (LookupError, ValueError):
+            # A deploy has changed the output's type, the agents or the framework.
+            return None
+
+        self._task._task.skip_calls([self._prefix + name for name in {*trail.saved, *trail.failed} - {END}])
+        # Concurrent runs have to finish in the same order as before.
+        await self.read_record()
+        return result
+
+    @contextmanager
+    def watch_calls(self) -> Generator[None, None, None]:
+        """Surrounds the run, to find out whether its hooks make any steps or waits."""
+
+        def notice(name: str) -> None:
+            self._has_other_calls |= self not in _enclosing.get() and not name.startswith(self._prefix)
+
+        outer = call_watchers.get()
+        call_watchers.set((*outer, notice))
+        try:
+            yield
+        finally:
+            call_watchers.set(outer)
 
     async def save_reply(self, function: Function, *, is_streamed: bool = False) -> Any:
         """Runs a step that asks the model, and returns JSON."""
@@ -193,7 +230,7 @@ class AgentSteps:
             f"`agentcoord tasks retry {self._task.id} --from-step {shlex.quote(self._prefix + step)}`"
         )
 
-    async def finish(self, describe: Callable[[], dict[str, Any]]) -> None:
+    async def finish(self, describe: Callable[[], Record], is_whole: Callable[[Record], bool]) -> None:
         """Saves what's needed to rebuild the run's result. Raises `Diverged` if a replay has ended in another way."""
         trail = await self.load()
         missed = trail.find_missed()
@@ -204,15 +241,16 @@ class AgentSteps:
         elif missed:
             self._stop(f"would finish as if `{missed}` hadn't happened", missed)
         else:
-            await self._task.step(self._prefix + END, _describe_if_possible, describe)
+            check = None if self._has_other_calls else is_whole
+            await self._task.step(self._prefix + END, _describe_if_possible, describe, check)
 
-    async def read_record(self) -> dict[str, Any]:
+    async def read_record(self) -> Record:
         """Returns what `finish` has saved, which is empty if the result couldn't be stored."""
         if self._record is None:
             self._record = await self._run_step(END, _diverge)
         return self._record or {}
 
-    async def recover(self, error: BaseException, *, is_rejection: bool, is_limit: bool) -> dict[str, Any]:
+    async def recover(self, error: BaseException, *, is_rejection: bool, is_limit: bool) -> Record:
         """Returns the saved result, if only the replay of a finished run has failed. Otherwise, raises the run's error.
 
         `is_rejection` says that the framework has rejected a reply, and `is_limit` that it has enforced a limit.
@@ -233,7 +271,7 @@ class AgentSteps:
             await self._run_step(f"{reply}-rejected", self.withdraw_reply)
         raise await self._record_error(trail, error)
 
-    async def _fall_back(self, trail: Trail, error: Exception) -> dict[str, Any]:
+    async def _fall_back(self, trail: Trail, error: Exception) -> Record:
         if not (record := await self.read_record()):
             self._stop("can't replay the run, whose result couldn't be stored", next(iter(trail.saved)))
         # This leaves out the run's name, or a long chat would get a warning for every turn.
@@ -265,13 +303,15 @@ class AgentSteps:
         self._task._task.warn(warning)
 
 
-def _describe_if_possible(describe: Callable[[], dict[str, Any]]) -> Any:
+def _describe_if_possible(describe: Callable[[], Record], is_whole: Callable[[Record], bool] | None) -> Any:
+    record: Record = {}
     # The run has succeeded, and can still be replayed without this.
     with suppress(Exception):
-        text = _json.encode("the result", describe()) or ""
+        text = _json.encode("the result", {**describe(), "is_whole": False}) or ""
         _native.Step.check_size(text)
-        return _json.decode(text)
-    return {}
+        record = _json.decode(text)
+        record["is_whole"] = is_whole is not None and is_whole(record)
+    return record
 
 
 async def _do_nothing() -> None:

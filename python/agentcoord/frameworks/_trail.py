@@ -30,6 +30,9 @@ class Trail:
     def count_replies_ahead(self) -> int:
         return sum(map(is_reply, self._unreached))
 
+    def has_streamed_replies(self) -> bool:
+        return any(is_reply(name) and "-stream" in name for name in self.saved)
+
     def find_missed(self, before: str | None = None) -> str | None:
         """Returns the first milestone that the replay hasn't reached, of those saved before a call, or else of all."""
         for name in self.saved:

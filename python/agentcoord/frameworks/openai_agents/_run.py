@@ -6,6 +6,7 @@ import copy
 import json
 from contextlib import closing
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from agents import (
@@ -28,10 +29,11 @@ from agents.tracing import TracingConfig
 from ..._bridge.parse import Duration
 from ...aio import Task
 from ...errors import Fatal
+from .._outputs import read_output_leniently
 from .._steps import AgentSteps
 from .._trail import Trail
 from ._models import DurableProvider, wrap_model
-from ._results import describe_result, rebuild_result
+from ._results import describe_result, is_whole, rebuild_result
 from ._tools import is_for_worker, wrap_tool
 
 
@@ -62,10 +64,18 @@ async def run_durably(
 
     with closing(_DurableAgents(steps)) as agents:
         agent = agents.wrap(agent)
+        rebuild = partial(rebuild_result, given=input, context=options.get("context"))
+        if saved := await steps.skip(partial(rebuild, find_agent=agents.find_copy)):
+            return saved
+
         config = _keep_replay_out_of_traces(config, await steps.load())
         try:
-            result = await _run_to_end(steps, agent, input, config, options)
-            await steps.finish(lambda: describe_result(result, input))
+            with steps.watch_calls():
+                result = await _run_to_end(steps, agent, input, config, options)
+            await steps.finish(
+                lambda: describe_result(result, input),
+                lambda record: is_whole(result, rebuild(record, find_agent=agents.find_copy)),
+            )
             return result
         except Exception as caught:
             error = caught
@@ -76,7 +86,7 @@ async def run_durably(
         # Inside `except`, the steps of a concurrent run would count as reacting to this error.
         is_rejection, is_limit = isinstance(error, ModelBehaviorError), isinstance(error, MaxTurnsExceeded)
         record = await steps.recover(error, is_rejection=is_rejection, is_limit=is_limit)
-        return rebuild_result(record, input, options.get("context"), agents.find, steps.warn)
+        return rebuild(record, find_agent=agents.find, read_output=partial(read_output_leniently, warn=steps.warn))
 
 
 async def _run_to_end(
@@ -157,6 +167,10 @@ class _DurableAgents:
         durable.handoffs = [self._wrap_handoff(handoff) for handoff in agent.handoffs]
         durable.get_mcp_tools = get_mcp_tools  # type: ignore[method-assign]
         return durable
+
+    def find_copy(self, name: str) -> Agent[Any]:
+        """Raises `LookupError` if no agent has this name."""
+        return {durable.name: durable for _, durable in reversed(self._copies)}[name]
 
     def find(self, name: str) -> Agent[Any]:
         """Returns the agent with this name, or else the one that the run started with."""

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
 from pydantic_ai import (
@@ -27,6 +29,8 @@ from pydantic_ai.durable_exec import (
 )
 from pydantic_ai.models import Model, ModelRequestContext
 from pydantic_ai.output import OutputContext
+from pydantic_ai.result import FinalResult
+from pydantic_graph import End
 
 from ..._bridge.parse import Duration
 from ..._workflow.failures.severity import mark_permanent
@@ -78,6 +82,7 @@ class Durable(BaseDurabilityCapability[Any]):
             event_stream_handler = emit_text(steps.emit, steps.withdraw_reply, event_stream_handler)
         super().__init__(name=name, models=models, event_stream_handler=event_stream_handler)
         self._steps = steps
+        self._has_event_handler = event_stream_handler is not None
         self._default_run_id = f"{task.id}/{name}"
         # Pydantic AI makes a shallow copy of this object for each run, and the copies share this.
         self._state = RunState()
@@ -96,14 +101,35 @@ class Durable(BaseDurabilityCapability[Any]):
         return conversation_id_from_run_id(run_id)
 
     async def wrap_run(self, ctx: RunContext[Any], *, handler: WrapRunHandler) -> AgentRunResult[Any]:
-        with replay_scope():
-            return await super().wrap_run(ctx, handler=handler)
+        self._state.metadata = copy.copy(ctx.metadata)
+        with replay_scope(), self._steps.watch_calls():
+            return await self._skip_run(ctx) or await super().wrap_run(ctx, handler=handler)
+
+    async def _skip_run(self, ctx: RunContext[Any]) -> AgentRunResult[Any] | None:
+        trail = await self._steps.load()
+        # If we haven't asked for a stream, the caller has, and may be putting the answer together from its events.
+        is_read_by_caller = not self._has_event_handler and trail.has_streamed_replies()
+        root = ctx.root_capability
+        if root is None or is_read_by_caller or self._state.has_begun:
+            return None
+
+        result = await self._steps.skip(partial(self._state.rebuild_exactly, ctx))
+        if result is None:
+            return None
+        # The result was saved before the other capabilities had their chance to change it.
+        await root.before_run(ctx)
+        return await root.after_run(ctx, result=self._state.adopt(ctx, result))
 
     async def before_run(self, ctx: RunContext[Any]) -> None:
         if self._state.has_begun:
             raise Fatal(f"Durable(task, {self.name!r}) has already been used; give each run its own, with a new name")
         self._state.has_begun = True
         await super().before_run(ctx)
+
+    async def wrap_node_run(self, ctx: RunContext[Any], *, node: Any, handler: Any) -> Any:
+        """Ends a skipped run whose caller advances it by hand, with `AgentRun.next`."""
+        result = self._state.rebuilt
+        return await handler(node) if result is None else End(FinalResult(result.output))
 
     async def before_model_request(
         self, ctx: RunContext[Any], request_context: ModelRequestContext
@@ -137,10 +163,12 @@ class Durable(BaseDurabilityCapability[Any]):
         return read_output_leniently(record["output"], self._state.list_output_types(ctx), self._steps.warn)
 
     async def after_run(self, ctx: RunContext[Any], *, result: AgentRunResult[Any]) -> AgentRunResult[Any]:
-        if self._state.is_rebuilt:
+        if self._state.rebuilt is not None:
             return result
         try:
-            await self._steps.finish(lambda: self._state.describe_result(ctx, result))
+            await self._steps.finish(
+                partial(self._state.describe_result, ctx, result), partial(self._state.is_whole, ctx, result)
+            )
         except Diverged as error:
             return await self.on_run_error(ctx, error=error)
         return result
@@ -155,7 +183,7 @@ class Durable(BaseDurabilityCapability[Any]):
             if is_non_retryable(raised) and not may_ask_again:
                 mark_permanent(raised)
             raise
-        return self._state.rebuild_result(ctx, record, self._steps.warn)
+        return self._state.adopt(ctx, self._state.rebuild_leniently(ctx, record, self._steps.warn))
 
     async def handle_deferred_tool_calls(
         self, ctx: RunContext[Any], *, requests: DeferredToolRequests
