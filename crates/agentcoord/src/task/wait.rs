@@ -9,14 +9,11 @@ use std::time::Duration;
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::task::{TaskId, TaskStatus, Untyped};
 use agentcoord_core::{Result, Store, boxed};
-use futures_util::future::BoxFuture;
-use futures_util::{StreamExt, stream};
-use tokio::sync::watch::Receiver;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
-use crate::backend::connection::{Blockers, Change, Changes, Connection, TaskState, Wanted, ended_tasks};
-use crate::messaging::events::StreamItem;
+use super::source::make_source;
+use crate::backend::connection::{Blockers, Connection, TaskState, ended_tasks};
 use crate::session::{BuilderFuture, CloseSignal, CoordinationClient, Handler, leader};
 
 /// How long a session's follower keeps running after a wait, so that the next one doesn't have to open the log again.
@@ -196,7 +193,7 @@ impl TasksWait {
         // It takes a leader to notice dead workers and expired claims, and this may be the only process left.
         let _candidacy = leader::join(&self.connection);
         let follower = self.connection.task_follower();
-        let mut watch = follower.watch(progress.unfinished(), &self.connection, open_log);
+        let mut watch = follower.watch(progress.unfinished(), make_source(&self.connection));
 
         while !progress.is_done(self.any) {
             let in_time = match deadline {
@@ -225,22 +222,6 @@ impl<R: 'static> IntoFuture for WaitTasksBuilder<R> {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move { Ok(self.0.run().await?.into_iter().map(TaskOutcome::cast).collect()) })
     }
-}
-
-pub(super) fn open_log(connection: Connection, wanted: Receiver<Wanted>) -> BoxFuture<'static, Result<Changes>> {
-    Box::pin(async move {
-        let mut events = connection.events(None).only(wanted);
-        events.begin().await?;
-
-        let changes = stream::unfold(events, |mut events| async move {
-            let change = events.next().await.map(|item| match item {
-                StreamItem::Event(event) => Change::Event(event),
-                StreamItem::Gap { .. } | StreamItem::Lost { .. } | StreamItem::Ahead { .. } => Change::Unknown,
-            });
-            Some((change, events))
-        });
-        Ok(changes.boxed())
-    })
 }
 
 /// Builds a request to wait for one task. Await it to get the outcome.

@@ -15,7 +15,7 @@ use agentcoord_core::time::LeaseClock;
 use agentcoord_core::{Result, Store, boxed};
 use futures_util::{Stream, StreamExt};
 
-use super::wait::open_log;
+use super::source::make_source;
 use crate::backend::connection::{Connection, Notice, TaskChange, TaskListener};
 use crate::messaging::updates::Updates;
 use crate::session::{CloseSignal, CoordinationClient};
@@ -295,7 +295,9 @@ impl Watcher {
 }
 
 fn listen(connection: &Connection, key: &str) -> TaskListener {
-    connection.task_follower().listen(key.to_owned(), connection, open_log)
+    connection
+        .task_follower()
+        .listen(key.to_owned(), make_source(connection))
 }
 
 /// Compares two states of a task, ignoring bookkeeping such as a renewed lease or a recheck of a wait.

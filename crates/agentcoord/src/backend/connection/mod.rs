@@ -58,9 +58,11 @@ pub(crate) use link::WeakUpkeep;
 use requests::{RequestNumberGuard, Requests};
 use schedule_checks::NextCheck;
 use stream_pages::outbox::Outbox;
+pub(crate) use subscription::Subscription;
 use task_watch::SharedFollower;
 pub(crate) use task_watch::{
-    Change, Changes, Notice, SearchingFollower, TaskChange, TaskListener, TaskState, Wanted, ended_tasks,
+    Change, Changes, Check, Notice, Relay, SearchingFollower, Source, TaskChange, TaskListener, TaskState, Wanted,
+    ended_tasks,
 };
 pub(crate) use ticket_watcher::TicketWatcher;
 use tokio::sync::Mutex as AsyncMutex;

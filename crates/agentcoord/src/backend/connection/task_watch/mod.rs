@@ -5,22 +5,24 @@
 //! and a listener search the log, so that neither downloads other tasks' events. For a wait, a record or an event only
 //! says which task to look at again. The exception is a completion, which can't be undone and so needs no second look.
 
+mod command;
 mod graph;
 mod listeners;
 mod relays;
 mod search;
+mod source;
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use agentcoord_core::op::decode;
-use agentcoord_core::record::{Event, Image, TaskRecord};
+use agentcoord_core::record::{Image, TaskRecord};
 use agentcoord_core::task::TaskStatus;
 use agentcoord_core::{Disposition, Error, Result, Store};
+use command::Command;
 use futures_util::TryStreamExt;
-use futures_util::future::{BoxFuture, try_join};
-use futures_util::stream::BoxStream;
+use futures_util::future::try_join;
 pub(crate) use graph::TaskState;
 use graph::{Graph, Report, WatchId};
 use listeners::Listeners;
@@ -28,44 +30,30 @@ pub(crate) use listeners::{Notice, TaskChange};
 use parking_lot::Mutex;
 use relays::Relays;
 pub(crate) use search::{SearchingFollower, Wanted};
+pub(crate) use source::{Change, Changes, Check, Relay, Source};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
-
-use super::Connection;
 
 /// How many changes are kept for a listener that isn't reading them.
 const MAX_QUEUED_NOTICES: usize = 256;
 
 const CANNOT_FOLLOW: &str = "could not follow the event log";
 
-/// What a follower learns from the event log.
-pub(crate) enum Change {
-    Event(Box<Event>),
-    /// Some events are missing, so anything may have changed.
-    Unknown,
-}
-
-/// The changes in the event log, from the moment that it was opened.
-pub(crate) type Changes = BoxStream<'static, Result<Change>>;
-
-/// Opens the event log, which may skip the events that aren't wanted.
-pub(crate) type OpenLog = fn(Connection, watch::Receiver<Wanted>) -> BoxFuture<'static, Result<Changes>>;
-
 /// A connection's follower, while any wait or listener is using it.
 #[derive(Debug, Default)]
 pub(crate) struct SharedFollower(Mutex<Weak<Follower>>);
 
 impl SharedFollower {
-    /// Watches some tasks. `connection` and `open_log` are only used if the follower isn't running already.
-    pub(crate) fn watch(&self, keys: Vec<String>, connection: &Connection, open_log: OpenLog) -> TaskWatch {
-        TaskWatch::new(self.join(connection, open_log), keys)
+    /// Watches some tasks. `source` is only used if the follower isn't running already.
+    pub(crate) fn watch(&self, keys: Vec<String>, source: Arc<dyn Source>) -> TaskWatch {
+        TaskWatch::new(self.join(source), keys)
     }
 
     /// Listens to one task. The listener either gets every change after this call, or is told that it hasn't.
-    pub(crate) fn listen(&self, key: String, connection: &Connection, open_log: OpenLog) -> TaskListener {
-        let follower = self.join(connection, open_log);
+    pub(crate) fn listen(&self, key: String, source: Arc<dyn Source>) -> TaskListener {
+        let follower = self.join(source);
         let (sender, notices) = mpsc::channel(MAX_QUEUED_NOTICES);
         follower
             .wanted
@@ -74,10 +62,10 @@ impl SharedFollower {
         TaskListener { follower, key, notices }
     }
 
-    fn join(&self, connection: &Connection, open_log: OpenLog) -> Arc<Follower> {
+    fn join(&self, source: Arc<dyn Source>) -> Arc<Follower> {
         let mut shared = self.0.lock();
         let running = shared.upgrade().filter(|follower| !follower.commands.is_closed());
-        let follower = running.unwrap_or_else(|| Arc::new(Follower::start(connection, open_log)));
+        let follower = running.unwrap_or_else(|| Arc::new(Follower::start(source)));
         *shared = Arc::downgrade(&follower);
         follower
     }
@@ -94,25 +82,8 @@ struct Follower {
     task: AbortHandle,
 }
 
-#[derive(Debug)]
-enum Command {
-    Watch(WatchId, Vec<String>, UnboundedSender<Report>),
-    Unwatch(WatchId, Vec<String>),
-    Listen(String, mpsc::Sender<Notice>),
-    Unlisten(String),
-    /// The log is being followed from here on.
-    Opened,
-    Changed(TaskChange),
-    /// A task's record has been read.
-    Read(Image),
-    /// Events are missing.
-    RecheckAll,
-}
-
 impl Follower {
-    fn start(connection: &Connection, open_log: OpenLog) -> Self {
-        // Each wait has its own timeout, so the follower that they share waits out any outage.
-        let connection = connection.waiting_until(None);
+    fn start(source: Arc<dyn Source>) -> Self {
         let wanted = watch::Sender::new(Wanted::default());
         let (commands, mut inbox) = unbounded_channel();
         let failure = Arc::new(Mutex::new(None));
@@ -120,14 +91,14 @@ impl Follower {
         let task = tokio::spawn({
             let commands = commands.clone();
             let failure = Arc::clone(&failure);
-            let relays = Relays::new(connection.clone(), commands.clone(), wanted.clone());
+            let relays = Relays::new(Arc::clone(&source), commands.clone(), wanted.clone());
             let wanted = wanted.subscribe();
             async move {
                 let mut graph = Graph::default();
                 let mut listeners = Listeners::default();
                 let Err(error) = try_join(
-                    follow_log(&connection, open_log, wanted, &commands),
-                    serve(&connection, relays, &mut graph, &mut listeners, &mut inbox),
+                    follow_log(source.as_ref(), wanted, &commands),
+                    serve(source.as_ref(), relays, &mut graph, &mut listeners, &mut inbox),
                 )
                 .await;
                 // Waits and listeners look for the failure once their channels close, at the end of this block.
@@ -170,16 +141,15 @@ impl Drop for Follower {
 
 /// Follows the event log whenever something is wanted from it.
 async fn follow_log(
-    connection: &Connection,
-    open_log: OpenLog,
+    source: &dyn Source,
     mut wanted: watch::Receiver<Wanted>,
     commands: &UnboundedSender<Command>,
 ) -> Result<Infallible> {
     loop {
         wait_for_need(&mut wanted, true).await;
-        let opening = open_log(connection.clone(), wanted.clone());
+        let forwarding = forward_changes(source, wanted.clone(), commands);
         tokio::select! {
-            failure = forward_changes(opening, commands) => return failure,
+            failure = forwarding => return failure,
             () = wait_for_need(&mut wanted, false) => {}
         }
     }
@@ -194,13 +164,14 @@ async fn wait_for_need(wanted: &mut watch::Receiver<Wanted>, is_needed: bool) {
 }
 
 async fn forward_changes(
-    opening: BoxFuture<'static, Result<Changes>>,
+    source: &dyn Source,
+    wanted: watch::Receiver<Wanted>,
     commands: &UnboundedSender<Command>,
 ) -> Result<Infallible> {
     // The receiver belongs to this same task, so it's still there.
     let send = |command| drop(commands.send(command));
 
-    let mut changes = opening.await?;
+    let mut changes = source.open_log(wanted).await?;
     send(Command::Opened);
     while let Some(change) = changes.try_next().await? {
         match change {
@@ -228,13 +199,13 @@ fn update_graph(graph: &mut Graph, image: Image) {
 /// Applies commands in batches. A batch's reads finish before the next batch starts, so a wait never gets a state that
 /// was read before it began.
 async fn serve(
-    connection: &Connection,
+    source: &dyn Source,
     mut relays: Relays,
     graph: &mut Graph,
     listeners: &mut Listeners,
     inbox: &mut UnboundedReceiver<Command>,
 ) -> Result<Infallible> {
-    let store = connection.store().await?;
+    let store = source.open_store().await?;
     let mut batch = Vec::new();
     loop {
         inbox.recv_many(&mut batch, usize::MAX).await;

@@ -2,36 +2,29 @@
 //! tasks, this asks for the whole event log instead.
 
 use std::collections::HashMap;
-use std::time::Duration;
+use std::sync::Arc;
 
 use agentcoord_core::Store;
 use agentcoord_core::engine::Channel;
 use agentcoord_core::record::Image;
 use agentcoord_core::table::Table;
-use agentcoord_fs::ModeEngine;
+use futures_util::FutureExt;
 use tokio::sync::mpsc::UnboundedSender;
-use tokio::sync::{oneshot, watch};
-use tokio::time::{Instant, sleep};
+use tokio::sync::watch;
 
-use super::Command;
+use super::command::Command;
 use super::graph::Graph;
 use super::search::Wanted;
-use crate::backend::connection::subscription::Subscription;
-use crate::backend::connection::{Connection, RECHECK_INTERVAL};
+use super::source::{Relay, Source};
 
 /// With more tasks in the graph than this, rechecking each of them may cost more than reading the log.
 const MAX_AWAITED: usize = 256;
 /// With more tasks being listened to than this, a search costs the server more than sending the log.
 const MAX_LISTENED: usize = 64;
-/// The shortest time between two checks for a change that nobody has announced.
-const MIN_RECHECK_INTERVAL: Duration = Duration::from_millis(100);
-
-/// A background task that acts on one task's wake-ups, until this is dropped.
-type Relay = oneshot::Sender<()>;
 
 /// The relays of a connection's follower, by their task's short ID.
 pub(super) struct Relays {
-    connection: Connection,
+    source: Arc<dyn Source>,
     commands: UnboundedSender<Command>,
     wanted: watch::Sender<Wanted>,
     awaited: HashMap<String, Relay>,
@@ -40,12 +33,12 @@ pub(super) struct Relays {
 
 impl Relays {
     pub(super) fn new(
-        connection: Connection,
+        source: Arc<dyn Source>,
         commands: UnboundedSender<Command>,
         wanted: watch::Sender<Wanted>,
     ) -> Self {
         Self {
-            connection,
+            source,
             commands,
             wanted,
             awaited: HashMap::new(),
@@ -83,12 +76,11 @@ impl Relays {
     }
 
     fn needs_everything(&self, graph: &Graph) -> bool {
-        let mode = self.connection.host().namespace().mode_word();
         let wanted = self.wanted.borrow();
         // The limits are lower on the way back, so that a number close to one of them doesn't keep causing switches.
         let divisor = if wanted.everything { 2 } else { 1 };
 
-        mode.is_none_or(|word| word.engine != ModeEngine::Redis)
+        !self.source.is_on_redis()
             || graph.keys().len() > MAX_AWAITED / divisor
             || wanted.listened.len() > MAX_LISTENED / divisor
     }
@@ -98,49 +90,19 @@ impl Relays {
         let channels = vec![Channel::TaskEnded(key.to_owned())];
         let (key, store, commands) = (key.to_owned(), store.clone(), self.commands.clone());
 
-        self.start(channels, move || {
-            read_task(store.clone(), key.clone(), commands.clone())
-        })
+        let read = move || read_task(store.clone(), key.clone(), commands.clone()).boxed();
+        self.source.start_relay(channels, Box::new(read))
     }
 
     fn relay_changes(&self, key: &str) -> Relay {
         let channels = vec![Channel::TaskChanged(key.to_owned()), Channel::TaskEnded(key.to_owned())];
         let wanted = self.wanted.clone();
 
-        self.start(channels, move || {
+        let search = move || {
             wanted.send_modify(|_| {});
-            std::future::ready(())
-        })
-    }
-
-    /// Calls `check` once it has subscribed, after each wake-up, and from time to time.
-    fn start<F>(&self, channels: Vec<Channel>, check: impl Fn() -> F + Send + Sync + 'static) -> Relay
-    where
-        F: Future<Output = ()> + Send + 'static,
-    {
-        let mut subscription = Subscription::owning(self.connection.clone(), channels);
-        let (relay, mut dropped) = oneshot::channel();
-        let started = Instant::now();
-
-        tokio::spawn(async move {
-            loop {
-                // The previous release's workers announce nothing. A short wait shouldn't take much longer with them.
-                let interval = (started.elapsed() / 4).clamp(MIN_RECHECK_INTERVAL, RECHECK_INTERVAL);
-                let round = async {
-                    if subscription.wait(Some(Instant::now() + interval)).await.is_err() {
-                        sleep(interval).await;
-                    }
-                    check().await;
-                };
-                tokio::select! {
-                    biased;
-                    _ = &mut dropped => break,
-                    () = round => {}
-                }
-            }
-            subscription.unsubscribe().await;
-        });
-        relay
+            std::future::ready(()).boxed()
+        };
+        self.source.start_relay(channels, Box::new(search))
     }
 }
 
