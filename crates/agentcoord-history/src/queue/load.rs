@@ -57,7 +57,7 @@ impl TagLoad {
 pub struct Minute {
     /// How many completed.
     pub completed: u64,
-    /// How many became failed or dead.
+    /// How many became failed or dead, and haven't been retried or cancelled since.
     pub failed: u64,
 }
 
@@ -65,7 +65,7 @@ pub struct Minute {
 #[derive(Debug, Default)]
 pub struct QueueLoad {
     pub(super) open: OpenTasks,
-    minutes: BTreeMap<u64, Minute>,
+    completed_by_minute: BTreeMap<u64, u64>,
     /// Tasks that had ended by this time were counted when this was read.
     counted_until: WallMs,
 }
@@ -109,22 +109,29 @@ impl QueueLoad {
     }
 
     pub(super) fn count_ending(&mut self, at: WallMs, status: TaskStatus) {
-        if at <= self.counted_until {
+        if at <= self.counted_until || status != TaskStatus::Completed {
             return;
         }
-        let minute = self.minutes.entry(at / MINUTE_MS).or_default();
-        minute.completed += u64::from(status == TaskStatus::Completed);
-        minute.failed += u64::from(matches!(status, TaskStatus::Failed | TaskStatus::Dead));
-        if self.minutes.len() as u64 > KEPT_MINUTES {
-            self.minutes.pop_first();
+        *self.completed_by_minute.entry(at / MINUTE_MS).or_default() += 1;
+        if self.completed_by_minute.len() as u64 > KEPT_MINUTES {
+            self.completed_by_minute.pop_first();
         }
     }
 
     pub(super) fn last_hour(&self, now: WallMs) -> Vec<Minute> {
-        let minutes = (0..KEPT_MINUTES).rev().map(|age| (now / MINUTE_MS).saturating_sub(age));
+        let first = (now / MINUTE_MS).saturating_sub(KEPT_MINUTES - 1);
+        let mut minutes = Vec::from_iter((first..first + KEPT_MINUTES).map(|minute| Minute {
+            completed: self.completed_by_minute.get(&minute).copied().unwrap_or_default(),
+            failed: 0,
+        }));
+
+        // Failures are counted from the tasks rather than from events, so that they agree with a list of those tasks.
+        let since = now.saturating_sub(KEPT_MINUTES * MINUTE_MS);
+        for at in self.open.failure_times().filter(|at| *at >= since) {
+            let index = (at / MINUTE_MS).saturating_sub(first).min(KEPT_MINUTES - 1);
+            minutes[index as usize].failed += 1;
+        }
         minutes
-            .map(|minute| self.minutes.get(&minute).copied().unwrap_or_default())
-            .collect()
     }
 
     pub(super) fn by_tag(&self) -> Vec<TagLoad> {

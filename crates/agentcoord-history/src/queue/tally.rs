@@ -60,6 +60,7 @@ struct OpenTask {
     /// Only set until the task has finished.
     group: Option<String>,
     ready_since: Option<WallMs>,
+    failed_at: Option<WallMs>,
 }
 
 /// The tasks that are neither completed nor cancelled.
@@ -127,6 +128,7 @@ impl OpenTasks {
             tags,
             group: group.map(str::to_owned),
             ready_since,
+            failed_at: task.completed_at.filter(|_| task.status.is_final()),
         };
         self.tallies.count(&task, 1);
         self.tasks.insert(key.to_owned(), task);
@@ -136,6 +138,11 @@ impl OpenTasks {
         if let Some(task) = self.tasks.remove(key) {
             self.tallies.count(&task, -1);
         }
+    }
+
+    /// Lists when each failed or dead task ended.
+    pub(super) fn failure_times(&self) -> impl Iterator<Item = WallMs> {
+        self.tasks.values().filter_map(|task| task.failed_at)
     }
 
     pub(super) fn set_ready_times(&mut self, times: &HashMap<String, WallMs>) {

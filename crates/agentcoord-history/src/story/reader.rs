@@ -179,8 +179,9 @@ impl Story {
 
         // A task that has only been offered to a waiting agent may never reach it, so that isn't a claim yet.
         if task.offer.is_some() {
-            let is_retry = self.record.as_ref().is_some_and(|before| before.status.is_final());
-            if !is_creation && !is_retry && !is_restart(event, key) {
+            let has_run = |before: &TaskRecord| before.status.is_final() || TaskState::of(before) == TaskState::Active;
+            let is_back_in_queue = self.record.as_ref().is_some_and(has_run);
+            if !is_creation && !is_back_in_queue && !is_restart(event, key) {
                 return Ok(None);
             }
             task.record.status = TaskStatus::Pending;

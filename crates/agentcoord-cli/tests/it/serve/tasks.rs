@@ -8,6 +8,7 @@ use agentcoord::backend::BackendChoice;
 use agentcoord::core::limits::TASKS_PER_LOOK;
 use agentcoord::{CoordinationClient, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
+use agentcoord_testkit::wait;
 use serde_json::{Value, json};
 
 use crate::http::Server;
@@ -231,4 +232,21 @@ fn header_names_the_namespace_unless_that_is_random() {
         let page = Server::start(&terminal, &[]).get("/").body;
         assert!(page.contains(&format!("<header><strong>{name}<")), "{page}");
     }
+}
+
+#[test]
+fn history_has_a_requeue_that_a_waiting_worker_took_at_once() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let server = Server::start(&terminal, &[]);
+    let id = add(&terminal, &["Reply"]);
+    terminal.agent("ann").data(&["tasks", "claim"]);
+    let waiting = terminal.agent("bob").start(&["tasks", "claim", "--wait", "10m"]);
+    wait::until("bob's wait", || terminal.run(&["log"]).stdout.contains("is waiting for a task"));
+
+    terminal.data(&["tasks", "release", &id]);
+    waiting.finish().expect_success();
+
+    let page = server.get(&format!("/tasks/{id}")).body;
+    assert!(page.contains("put it back in the queue"), "{page}");
 }
