@@ -22,4 +22,4 @@ mod timeline;
 pub use cursor::{Cursor, EventPage};
 pub use history::History;
 pub use internal_locks::is_internal_lock;
-pub use timeline::{BackendSwitch, Delegation, Lane, Span, SpanKind, TaskOutcome, TaskResult, Timeline, Wait};
+pub use timeline::{BackendSwitch, Delegation, Holdup, Lane, Span, SpanKind, TaskOutcome, TaskResult, Timeline, Wait};

@@ -335,7 +335,7 @@ mod tests {
         let kinds = [
             task("Task"),
             SpanKind::Build("make".to_owned()),
-            SpanKind::Wait(Wait::Task),
+            SpanKind::Wait(Wait::Task(None)),
             landed,
         ];
 

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use agentcoord::core::limits::OUTCOME_REPEATS;
 use agentcoord::monitoring::outcome::{Landing, LandingResult, Refusal};
 use agentcoord_history::narration::describe_landing_result;
-use agentcoord_history::{Span, SpanKind, TaskResult, Wait};
+use agentcoord_history::{Holdup, Span, SpanKind, TaskResult, Wait};
 use agentcoord_util::escape::shorten_principal;
 use agentcoord_views::output::text::{brief, count};
 
@@ -58,6 +58,7 @@ impl Caption {
             SpanKind::Lock(paths) => Self::new("", [format!("Lock on {}", paths.join(", "))]),
             SpanKind::Wait(wait) => describe_wait(wait),
             SpanKind::Blocked { refusal, attempts } => describe_refusal(refusal, *attempts),
+            SpanKind::Fix(id) => Self::new("fix", [format!("Fixing task {id}")]),
             SpanKind::Build(command) => Self::new(command, ["Build".to_owned(), command.clone()]),
             SpanKind::Check { failure: None } => Self::new("check", ["Check passed".to_owned()]),
             SpanKind::Check { failure: Some(reason) } => Self::new("check", [format!("Check failed: {reason}")]),
@@ -82,8 +83,20 @@ fn describe_task_result(result: Option<&TaskResult>, is_open: bool) -> String {
 
 fn describe_wait(wait: &Wait) -> Caption {
     let (awaited, detail) = match wait {
-        Wait::Lock(paths) => ("a lock", Some(paths.join(", "))),
-        Wait::Task => ("a task", None),
+        Wait::Lock(paths, None) => ("a lock", Some(paths.join(", "))),
+        Wait::Lock(paths, Some(holder)) => {
+            let lines = [format!("Waiting for a lock, behind {holder}"), paths.join(", ")];
+            return Caption::new(format!("{holder} · {}", brief(paths)), lines);
+        }
+        Wait::Task(None) => ("a task", None),
+        Wait::Task(Some((holdup, title))) => {
+            let awaited = match holdup {
+                Holdup::Answer => "an answer",
+                Holdup::Approval => "approval",
+                Holdup::OtherTasks => "a dependency",
+            };
+            (awaited, Some(format!("It's holding up {title}")))
+        }
         Wait::BuildSlot(command) => ("a build slot", Some(command.clone())),
         Wait::Landing(branch) => ("a landing", Some(branch.clone())),
         Wait::Approval(description) => ("approval", Some(description.clone())),

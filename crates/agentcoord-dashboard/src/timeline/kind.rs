@@ -43,7 +43,7 @@ impl Kind {
                 Some(TaskResult::Failed { .. }) => Self::Failed,
                 _ => Self::Task,
             },
-            SpanKind::Active | SpanKind::Lock(_) => Self::Busy,
+            SpanKind::Active | SpanKind::Lock(_) | SpanKind::Fix(_) => Self::Busy,
             SpanKind::Idle | SpanKind::Wait(_) => Self::Wait,
             SpanKind::Blocked { .. } => Self::Refused,
             SpanKind::Build(_) | SpanKind::Check { failure: None } => Self::Build,
@@ -129,7 +129,8 @@ impl Track {
             SpanKind::Wait(_) | SpanKind::Blocked { .. } | SpanKind::Build(_) | SpanKind::Check { .. } => {
                 Some(Self::Steps)
             }
-            SpanKind::Landing { .. } => Some(Self::Landings),
+            // A fix fills the gap between two landings.
+            SpanKind::Landing { .. } | SpanKind::Fix(_) => Some(Self::Landings),
         }
     }
 

@@ -70,8 +70,8 @@ pub(super) fn list(timeline: &Timeline) -> Vec<Collision> {
         };
 
         match &span.kind {
-            SpanKind::Wait(Wait::Lock(paths)) if paths.iter().all(|path| is_internal_lock(path)) => {}
-            SpanKind::Wait(Wait::Lock(paths)) => {
+            SpanKind::Wait(Wait::Lock(paths, _)) if paths.iter().all(|path| is_internal_lock(path)) => {}
+            SpanKind::Wait(Wait::Lock(paths, _)) => {
                 let millis = span.end - span.start;
                 collisions.push(new_collision(paths, CollisionKind::Waited { millis }));
             }

@@ -187,10 +187,10 @@ impl State {
             SpanKind::Wait(Wait::Prompt(_)) => Self::Wait(WaitCause::Prompt),
             SpanKind::Wait(Wait::Landing(_)) => Self::Wait(WaitCause::Landing),
             SpanKind::Wait(Wait::BuildSlot(_)) => Self::Wait(WaitCause::BuildSlot),
-            SpanKind::Wait(Wait::Lock(_)) | SpanKind::Blocked { .. } => Self::Wait(WaitCause::Lock),
+            SpanKind::Wait(Wait::Lock(..)) | SpanKind::Blocked { .. } => Self::Wait(WaitCause::Lock),
             SpanKind::Wait(Wait::Approval(_)) => Self::Wait(WaitCause::Approval),
-            SpanKind::Wait(Wait::Task) => Self::Wait(WaitCause::Task),
-            SpanKind::Landing { .. } => return None,
+            SpanKind::Wait(Wait::Task(_)) => Self::Wait(WaitCause::Task),
+            SpanKind::Fix(_) | SpanKind::Landing { .. } => return None,
         })
     }
 }

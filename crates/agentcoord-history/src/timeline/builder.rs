@@ -7,6 +7,7 @@ use agentcoord::core::time::WallMs;
 use super::model::{BackendSwitch, Timeline};
 use super::sessions::Sessions;
 use super::spans::Spans;
+use super::task_waits::TaskWaits;
 use super::tasks::{self, Tasks};
 use super::{approvals, locks, outcomes, switches};
 
@@ -15,6 +16,7 @@ pub(crate) struct TimelineBuilder {
     spans: Spans,
     sessions: Sessions,
     tasks: Tasks,
+    held_locks: locks::HeldLocks,
     switches: Vec<BackendSwitch>,
     complete_since: Option<WallMs>,
     /// The time since which every event has been seen.
@@ -29,6 +31,7 @@ impl TimelineBuilder {
             spans: Spans::new(since),
             sessions: Sessions::default(),
             tasks: Tasks::default(),
+            held_locks: locks::HeldLocks::new(),
             switches: Vec::new(),
             complete_since: None,
             earliest: None,
@@ -44,7 +47,7 @@ impl TimelineBuilder {
 
         self.sessions.apply(&mut self.spans, event, at, earliest);
         self.tasks.apply(&mut self.spans, event, at, earliest);
-        locks::apply(&mut self.spans, event, at);
+        locks::apply(&mut self.spans, &mut self.held_locks, event, at);
         approvals::apply(&mut self.spans, event, at);
         outcomes::apply(&mut self.spans, event, at);
 
@@ -57,6 +60,8 @@ impl TimelineBuilder {
     pub(crate) fn note_missing_events(&mut self, until: WallMs) {
         self.spans.close_all(self.latest);
         self.sessions = Sessions::default();
+        self.held_locks.clear();
+        self.tasks.waits = TaskWaits::default();
         self.earliest = Some(until);
 
         if until >= self.spans.since() {
@@ -72,11 +77,12 @@ impl TimelineBuilder {
     /// Adds a current lock, unless the events have already shown it.
     pub(crate) fn add_lock(&mut self, lock: &LockRecord) {
         locks::open_hold(&mut self.spans, lock);
+        self.held_locks.insert(lock.number.to_string(), lock.clone());
     }
 
     /// Adds a request that's in a lock's queue, unless the events have already shown it.
     pub(crate) fn add_lock_wait(&mut self, key: &str, ticket: &LockTicketRecord) {
-        locks::open_wait(&mut self.spans, key, ticket);
+        locks::open_wait(&mut self.spans, &self.held_locks, key, ticket);
     }
 
     /// Whether an event has shown this session's record.

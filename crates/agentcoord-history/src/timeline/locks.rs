@@ -1,5 +1,7 @@
 //! Follows locks and the waits for them, and ends a refusal once the agent is no longer blocked.
 
+use std::collections::BTreeMap;
+
 use agentcoord::core::lock::LockPath;
 use agentcoord::core::op::Actor;
 use agentcoord::core::record::{Event, LockRecord, LockTicketRecord};
@@ -12,11 +14,16 @@ use super::spans::{Cause, OpenSpan, Spans, agent_lane};
 use crate::internal_locks::{is_internal_lock, is_merge_queue_lock};
 use crate::records::{deleted_keys, written_records};
 
-pub(super) fn apply(spans: &mut Spans, event: &Event, at: WallMs) {
+/// The locks that are being held, by number.
+pub(super) type HeldLocks = BTreeMap<String, LockRecord>;
+
+pub(super) fn apply(spans: &mut Spans, held: &mut HeldLocks, event: &Event, at: WallMs) {
     for lock in written_records::<LockRecord>(event).filter(|lock| lock.offer.is_none()) {
         follow_lock(spans, &lock, event, at);
+        held.insert(lock.key, lock.record);
     }
     for number in deleted_keys::<LockRecord>(event) {
+        held.remove(number);
         spans.close(&Cause::Lock(number.to_owned()), at);
         spans.close_where(at, |span| refusal_by_lock(span, number).is_some());
     }
@@ -26,7 +33,7 @@ pub(super) fn apply(spans: &mut Spans, event: &Event, at: WallMs) {
         if ticket.since == event.at {
             spans.close(&Cause::Refusal(agent_lane(&ticket.name)), at);
         }
-        open_wait(spans, &ticket.key, &ticket);
+        open_wait(spans, held, &ticket.key, &ticket);
     }
     for ticket in deleted_keys::<LockTicketRecord>(event) {
         spans.close(&Cause::LockTicket(ticket.to_owned()), at);
@@ -50,16 +57,20 @@ pub(super) fn open_hold(spans: &mut Spans, lock: &LockRecord) {
 }
 
 /// Opens a span for a request in a lock's queue.
-pub(super) fn open_wait(spans: &mut Spans, key: &str, ticket: &LockTicketRecord) {
+pub(super) fn open_wait(spans: &mut Spans, held: &HeldLocks, key: &str, ticket: &LockTicketRecord) {
     // It's the landing that waits in the merge queue, and the agent may well be doing something else.
     if ticket.paths.iter().any(|path| is_merge_queue_lock(path.as_str())) {
         return;
     }
 
+    let is_wanted = |path: &LockPath| ticket.paths.iter().any(|wanted| wanted.overlaps(path));
+    let is_in_the_way = |lock: &&LockRecord| lock.owner != ticket.owner && lock.paths.iter().any(is_wanted);
+    let holder = held.values().find(is_in_the_way).map(|lock| lock.name.clone());
+
     let wait = OpenSpan {
         who: agent_lane(&ticket.name),
         start: ticket.since,
-        kind: SpanKind::Wait(Wait::Lock(to_strings(&ticket.paths))),
+        kind: SpanKind::Wait(Wait::Lock(to_strings(&ticket.paths), holder)),
         session: Some(ticket.session.to_string()),
     };
     spans.open(Cause::LockTicket(key.to_owned()), wait);

@@ -9,7 +9,8 @@ mod outcomes;
 mod sessions;
 mod spans;
 mod switches;
+mod task_waits;
 mod tasks;
 
 pub(crate) use builder::TimelineBuilder;
-pub use model::{BackendSwitch, Delegation, Lane, Span, SpanKind, TaskOutcome, TaskResult, Timeline, Wait};
+pub use model::{BackendSwitch, Delegation, Holdup, Lane, Span, SpanKind, TaskOutcome, TaskResult, Timeline, Wait};

@@ -72,6 +72,8 @@ pub enum SpanKind {
         /// How many times it tried.
         attempts: u32,
     },
+    /// A team's agent was fixing the task with this short ID, whose work had been sent back.
+    Fix(String),
     /// This command held a build slot.
     Build(String),
     /// It ran the project's check outside the merge queue.
@@ -91,10 +93,10 @@ pub enum SpanKind {
 /// What an agent was waiting for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wait {
-    /// A lock on these paths.
-    Lock(Vec<String>),
-    /// A task to claim.
-    Task,
+    /// A lock on these paths, and the agent that held one of them when the wait began, if that's known.
+    Lock(Vec<String>, Option<String>),
+    /// A task to claim. If one that it could take was being held up, this has the reason and that task's title.
+    Task(Option<(Holdup, String)>),
     /// A build slot for this command.
     BuildSlot(String),
     /// The landing of this branch.
@@ -103,6 +105,15 @@ pub enum Wait {
     Approval(String),
     /// A person's answer to this prompt in its terminal.
     Prompt(String),
+}
+
+/// What keeps a task from being ready. Those that a person can provide come first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(missing_docs, reason = "the names say it all")]
+pub enum Holdup {
+    Answer,
+    Approval,
+    OtherTasks,
 }
 
 /// A task that finished, or an attempt at it that failed.

@@ -43,6 +43,7 @@ pub(super) fn apply(spans: &mut Spans, event: &Event, at: WallMs) {
             let result = Some(result);
             (SpanKind::Landing { landing, result }, millis)
         }
+        Outcome::Worked(turn) if turn.is_fix => (SpanKind::Fix(turn.task), turn.millis),
         // The claim on the task already covers this time.
         Outcome::Worked(_) => return,
         Outcome::Checked { failure, millis } => (SpanKind::Check { failure }, millis),

@@ -78,6 +78,14 @@ impl Spans {
         }
     }
 
+    /// Continues the span for `cause` as a new one, if that's of a different kind.
+    pub(super) fn change_kind(&mut self, cause: Cause, kind: SpanKind, at: WallMs) {
+        if let Some(span) = self.get_mut(&cause).filter(|span| span.kind != kind).cloned() {
+            self.close(&cause, at);
+            self.open(cause, OpenSpan { start: at, kind, ..span });
+        }
+    }
+
     /// Closes all the open spans that match, other than claims and locks.
     pub(super) fn close_where(&mut self, end: WallMs, matches: impl Fn(&OpenSpan) -> bool) {
         for span in in_stable_order(self.open.extract_if(|_, span| matches(span))) {

@@ -1,18 +1,19 @@
-//! Follows claims, and waits for a task.
+//! Follows claims.
 //!
 //! It looks at the records that an event wrote rather than at its verb, because any transaction can end a claim: a
 //! worker's batch does, and so does a transaction that finds an expired lease along the way.
 
 use std::collections::HashSet;
 
-use agentcoord::core::record::{Event, FailedAttemptRecord, TaskRecord, TaskTicketRecord};
+use agentcoord::core::record::{Event, FailedAttemptRecord, TaskRecord};
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::TaskStatus;
 use agentcoord::core::time::WallMs;
 
 use super::delegations::Delegations;
-use super::model::{SpanKind, TaskOutcome, TaskResult, Wait};
+use super::model::{SpanKind, TaskOutcome, TaskResult};
 use super::spans::{Cause, OpenSpan, Spans, agent_lane};
+use super::task_waits::TaskWaits;
 use crate::records::{deleted_keys, written_records};
 
 /// Collects the tasks that finish and the attempts that fail.
@@ -20,6 +21,7 @@ use crate::records::{deleted_keys, written_records};
 pub(super) struct Tasks {
     pub(super) outcomes: Vec<TaskOutcome>,
     pub(super) delegations: Delegations,
+    pub(super) waits: TaskWaits,
     /// The tasks that were just completed or cancelled. Updating their dependents writes them again, possibly within
     /// the same millisecond.
     finished: HashSet<String>,
@@ -46,25 +48,13 @@ impl Tasks {
             if at >= spans.since() {
                 self.outcomes.extend(outcome);
             }
+            self.waits.follow_task(&task.key, Some(task.record));
+        }
+        for key in deleted_keys::<TaskRecord>(event) {
+            self.waits.follow_task(key, None);
         }
 
-        follow_waits(spans, event, at);
-    }
-}
-
-/// Opens a span for each agent that starts waiting for a task, and closes it when the agent stops.
-fn follow_waits(spans: &mut Spans, event: &Event, at: WallMs) {
-    for ticket in written_records::<TaskTicketRecord>(event) {
-        let wait = OpenSpan {
-            who: agent_lane(&ticket.name),
-            start: ticket.since,
-            kind: SpanKind::Wait(Wait::Task),
-            session: Some(ticket.session.to_string()),
-        };
-        spans.open(Cause::TaskTicket(ticket.key), wait);
-    }
-    for ticket in deleted_keys::<TaskTicketRecord>(event) {
-        spans.close(&Cause::TaskTicket(ticket.to_owned()), at);
+        self.waits.apply(spans, event, at);
     }
 }
 

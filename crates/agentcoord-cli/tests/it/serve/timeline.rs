@@ -6,6 +6,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 
 use crate::http::{Server, bearer};
+use crate::land::fixture::Project;
 use crate::recorder::Recorder;
 use crate::terminal::Repository;
 
@@ -117,4 +118,39 @@ fn pruned_range_and_unknown_range_are_explained() {
 
     let refused = server.get("/timeline?range=3y");
     assert!(refused.status == 400 && refused.body.contains("`24h`"), "{refused:?}");
+}
+
+#[test]
+fn waits_name_the_dependency_or_the_holder_that_they_are_behind() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let server = Server::start(&terminal, &[]);
+    let schema = terminal.run(&["-o", "id", "tasks", "add", "Schema"]).expect_success();
+    terminal.agent("ann").data(&["tasks", "claim"]);
+    terminal.agent("ann").data(&["locks", "acquire", "docs/"]);
+
+    let _idle = terminal.agent("bob").start(&["tasks", "claim", "--wait", "10m"]);
+    wait_for_timeline(&server, "Waiting for a task");
+    terminal.data(&["tasks", "add", "API", "--depends-on", schema.trim()]);
+    wait_for_timeline(&server, "Waiting for a dependency\nIt's holding up API");
+
+    let _queued = terminal.agent("cy").start(&["locks", "acquire", "docs/a.md", "--wait", "10m"]);
+    wait_for_timeline(&server, "Waiting for a lock, behind ann");
+}
+
+#[test]
+fn team_shows_its_fix_and_its_wait_for_an_answer() {
+    let project = Project::new("change PLAN.md '- [ ] Ask' '- [ ] Break'").with_check("test ! -e bad");
+    let agent = "cat > /dev/null; case $AGENTCOORD_TASK in
+        *Break*) if [ -e bad ]; then mv bad good; else echo x > bad; fi;;
+        *) echo 'QUESTION: which one?';;
+    esac";
+    std::fs::write(project.path("agent"), agent).unwrap();
+    project.start("repo", "agentcoord team PLAN.md --yes -- sh $TOP/agent").finish();
+
+    let server = Server::start(&project.person("repo"), &[]);
+    for (search, text) in [("fixing", "Fixing task"), ("answer", "Waiting for an answer\nIt's holding up Ask")] {
+        let page = server.get(&format!("/timeline?find={search}")).body;
+        assert!(page.contains(text), "{page}");
+    }
 }
