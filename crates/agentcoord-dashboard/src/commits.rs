@@ -1,21 +1,24 @@
 //! Reads the commits that a landing or a run has added.
 
 use agentcoord_git::{CommitId, Git};
+use agentcoord_land::{Submission, to_landing_result};
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
 use agentcoord_views::exit::Exit;
-use agentcoord_views::operations::landings::Repository;
+use agentcoord_views::operations::landings::open_queue;
 use anyhow::Context as _;
 
 use crate::diff::Diff;
-use crate::html::commits::render_commits;
+use crate::html::commits::{render_check, render_commits, render_failed_landing};
 use crate::html::layout::Content;
+use crate::merge_queue::find_log;
 use crate::passed_check::find_passed_check;
 
 const MAX_COMMITS: usize = 50;
 
-/// `range` comes from a URL, so it's only accepted as one or two complete commit IDs.
-pub(crate) fn load_commits(context: &Context, range: &str) -> Result<Content, CliError> {
+/// `range` comes from a URL, so it's only accepted as one or two complete commit IDs. `run` is the branch of the
+/// run that these commits belong to, if any.
+pub(crate) fn load_commits(context: &Context, range: &str, run: Option<&str>) -> Result<Content, CliError> {
     let git = Git::at(&context.settings().root);
     let find = |id: &str| -> Result<CommitId, CliError> {
         let id = CommitId::parse(id).map_err(|_| CliError::invalid("expected the complete ID of a commit"))?;
@@ -35,12 +38,22 @@ pub(crate) fn load_commits(context: &Context, range: &str) -> Result<Content, Cl
     };
     let commits = git.log_revisions(&format!("{base}..{tip}"), MAX_COMMITS)?;
     let diff = Diff::read(&git, &base, &tip).context("could not read the diff")?;
-    let submissions = Repository::open(context)?.land_context(context).queue.submissions()?;
-    let check = find_passed_check(&git, &submissions, &commits)?;
+    let queue = open_queue(context)?;
+    let submissions = queue.submissions()?;
+    let check = match run.and_then(|branch| find_failed_landing(&submissions, branch)) {
+        Some(failed) => to_landing_result(&failed.state).map(|why| render_failed_landing(&why, find_log(&queue, failed))),
+        None => find_passed_check(&git, &submissions, &commits)?.as_ref().map(render_check),
+    };
     let command = format!("git diff {} {}", base.short(), tip.short());
 
     Ok(Content {
         heading: commits.last().map(|first| first.subject.clone()),
-        body: render_commits(&commits, check.as_ref(), &diff, &command),
+        body: render_commits(&commits, &check.unwrap_or_default(), &diff, &command),
     })
+}
+
+/// Finds a run's failed landing, unless more work has landed on its branch since then.
+fn find_failed_landing<'a>(submissions: &'a [Submission], branch: &str) -> Option<&'a Submission> {
+    let is_news = |one: &&Submission| one.branch == branch || (one.target.branch == branch && one.state.is_landed());
+    submissions.iter().rfind(is_news).filter(|one| one.state.is_failed())
 }

@@ -12,7 +12,7 @@ use agentcoord::core::record::TaskRecord;
 use agentcoord::core::time::WallMs;
 use agentcoord::monitoring::outcome::{Landing, LandingResult};
 use agentcoord_history::{Span, SpanKind, Timeline};
-use agentcoord_land::{Position, Submission, to_landing_result};
+use agentcoord_land::{LandingFailure, Position, Queue, Submission, to_landing_result};
 use agentcoord_util::duration;
 use agentcoord_util::escape::shorten_principal;
 use agentcoord_util::text::shorten_title;
@@ -59,6 +59,8 @@ pub(crate) struct Attempt {
     pub(crate) estimated_wait: Option<Duration>,
     /// The commit that it landed on top of, if this clone's queue remembers that.
     pub(crate) base: Option<String>,
+    /// The output of its failed check, within this clone's queue.
+    pub(crate) log: Option<String>,
 }
 
 #[derive(Clone, PartialEq)]
@@ -72,7 +74,7 @@ pub(crate) enum State {
 }
 
 impl Attempt {
-    fn from_submission(submission: Submission, state: State) -> Self {
+    fn from_submission(queue: &Queue, submission: Submission, state: State) -> Self {
         // The queue only records how long a submission took if it landed.
         let took = match submission.state {
             agentcoord_land::State::Landed { seconds, .. } => Duration::from_secs(seconds),
@@ -82,6 +84,7 @@ impl Attempt {
         Self {
             at: duration::millis(submission.queued_at.duration_since(UNIX_EPOCH).unwrap_or_default() + took),
             base: submission.landed_on.as_ref().map(ToString::to_string),
+            log: find_log(queue, &submission),
             landing: Landing::from(&submission),
             who: submission.agent.map(|name| Principal::Agent(&name).to_string()),
             task_title: None,
@@ -142,7 +145,7 @@ impl MergeQueue {
         queued.sort_by_key(|attempt| Reverse(attempt.is_at_front()));
 
         let mut recent = list_recent(timeline, params.range, &stopped);
-        let mut failed = list_unfixed(stopped.iter().chain(&recent), &queued);
+        let mut failed = list_unfixed(&stopped, &recent, &queued);
 
         let store = context.store().await?;
         let tasks = read_tasks(&store, queued.iter().chain(&failed).chain(&recent)).await?;
@@ -198,10 +201,23 @@ fn list_recent(timeline: Option<&Timeline>, range: TimeRange, stopped: &[Attempt
 }
 
 /// Lists the latest attempt of each branch, if it failed and the branch hasn't been queued again.
-fn list_unfixed<'a>(ended: impl Iterator<Item = &'a Attempt>, queued: &[Attempt]) -> Vec<Attempt> {
+fn list_unfixed(stopped: &[Attempt], recent: &[Attempt], queued: &[Attempt]) -> Vec<Attempt> {
     let is_queued_again = |branch: &str| queued.iter().any(|other| other.landing.branch == branch);
 
-    let mut latest = find_latest_attempts(ended);
+    let mut latest = find_latest_attempts(stopped.iter().chain(recent));
+    for attempt in &mut latest {
+        // Only the queue knows where the output is, and whether a landing was cancelled after it had failed.
+        let is_same = |other: &&Attempt| {
+            // The queue doesn't record a person's name.
+            other.landing == attempt.landing && (other.who.is_none() || other.who == attempt.who)
+        };
+        if let Some(remembered) = stopped.iter().rfind(is_same) {
+            attempt.log.clone_from(&remembered.log);
+            if matches!(remembered.state, State::Finished(LandingResult::Withdrawn { .. })) {
+                attempt.state = remembered.state.clone();
+            }
+        }
+    }
     latest.retain(|attempt| attempt.needs_fix() && !is_queued_again(&attempt.landing.branch));
     latest
 }
@@ -228,6 +244,7 @@ fn list_finished(timeline: &Timeline, since: WallMs) -> Vec<Attempt> {
             at: span.end,
             estimated_wait: None,
             base: None,
+            log: None,
         }),
         _ => None,
     };
@@ -271,15 +288,23 @@ fn read_submissions(context: &Context) -> Result<Vec<Attempt>, CliError> {
             let state = classify_queued(&submission, &position);
             attempts.push(Attempt {
                 estimated_wait: position.estimated_wait,
-                ..Attempt::from_submission(submission, state)
+                ..Attempt::from_submission(&queue, submission, state)
             });
         } else if submission.state.is_landed() || !is_abandoned(&submission) {
             // It's no longer active, so if it has no result, its worker was killed.
             let state = result.map_or(State::Interrupted, State::Finished);
-            attempts.push(Attempt::from_submission(submission, state));
+            attempts.push(Attempt::from_submission(&queue, submission, state));
         }
     }
     Ok(attempts)
+}
+
+/// Finds the output of a submission's failed check, as a path within the queue's directory.
+pub(crate) fn find_log(queue: &Queue, submission: &Submission) -> Option<String> {
+    let agentcoord_land::State::Failed(LandingFailure::CheckFailed(failure)) = &submission.state else {
+        return None;
+    };
+    Some(failure.log.strip_prefix(queue.dir()).ok()?.to_str()?.to_owned())
 }
 
 fn classify_queued(submission: &Submission, position: &Position) -> State {

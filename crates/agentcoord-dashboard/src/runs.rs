@@ -89,7 +89,7 @@ impl RunLoader<'_> {
         let run = self.read_run(branch).await?;
         let range = run.changes.as_ref().map(|all| format!("{}..{}", all.from, all.to));
         // Git may have collected the commits since they were squashed.
-        let diff = range.and_then(|range| load_commits(self.context, &range).ok());
+        let diff = range.and_then(|range| load_commits(self.context, &range, Some(branch)).ok());
 
         let mut actions = HashMap::new();
         for task in &run.tasks {

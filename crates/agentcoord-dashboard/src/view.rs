@@ -40,6 +40,8 @@ pub(crate) enum View {
     Log,
     /// What a landing has changed, given as `BASE..TIP` or as one commit.
     Commits(String),
+    /// The output of a failed check, by its path in the merge queue's directory.
+    Output(String),
     /// The run that has this branch.
     Run(String),
     /// One row in full.
@@ -62,6 +64,7 @@ impl View {
 
         match noun {
             "commits" => return Some(Self::Commits(id.to_owned())),
+            "output" => return Some(Self::Output(id.to_owned())),
             "runs" => return Some(Self::Run(id.to_owned())),
             "steps" => return Some(Self::Step(id.to_owned())),
             _ => {}
@@ -106,7 +109,7 @@ impl View {
                 .find(|pane| pane.subcommand() == row_kind.noun())
                 .map_or(Self::Overview, |pane| Self::Pane(pane).menu_entry()),
             Self::Pane(Pane::Inbox) | Self::Run(_) => Self::Overview,
-            Self::Commits(_) => Self::MergeQueue,
+            Self::Commits(_) | Self::Output(_) => Self::MergeQueue,
             Self::Step(_) => Self::Pane(Pane::Tasks),
             _ => self.clone(),
         }
@@ -124,6 +127,7 @@ impl View {
             Self::Step(id) => format!("/steps/{}", percent_encode(id)),
             Self::Log => "/log".to_owned(),
             Self::Commits(range) => format!("/commits/{}", percent_encode(range)),
+            Self::Output(name) => format!("/output/{}", percent_encode(name)),
             Self::Run(branch) => format!("/runs/{}", percent_encode(branch)),
             Self::Details { row_kind, id } => details_url(*row_kind, id),
         }
@@ -177,6 +181,7 @@ impl View {
             Self::Step(_) => "Step",
             Self::Log => "Log",
             Self::Commits(_) => "Commits",
+            Self::Output(_) => "Failed check",
             Self::Run(id) | Self::Details { id, .. } => id,
         }
     }

@@ -32,7 +32,7 @@ use crate::html::graph::render_graph;
 use crate::html::layout::Content;
 use crate::html::merge_queue::render_merge_queue;
 use crate::html::output::{self, DetailsPage};
-use crate::html::story::render_agent_story;
+use crate::html::story::{render_agent_story, render_check_output};
 use crate::html::timeline::render_timeline;
 use crate::html::{lists, locks, log, table};
 use crate::merge_queue::MergeQueue;
@@ -66,7 +66,7 @@ impl ContentLoader<'_> {
 
         // A list keeps its matching rows. Any other page makes way for the results.
         let own = match view {
-            View::Details { .. } | View::Commits(_) | View::Run(_) | View::Step(_) | View::Flow => Content::default(),
+            View::Details { .. } | View::Commits(_) | View::Output(_) | View::Run(_) | View::Step(_) | View::Flow => Content::default(),
             _ => self.load_view(view, params).await?,
         };
         let elsewhere = self.search_elsewhere(view, params).await?;
@@ -102,7 +102,8 @@ impl ContentLoader<'_> {
                 ))
             }
             View::Log => Ok(Content::without_heading(log::render_log(self.log, params))),
-            View::Commits(range) => load_commits(self.context, range),
+            View::Commits(range) => load_commits(self.context, range, None),
+            View::Output(name) => Ok(Content::without_heading(render_check_output(self.context, name))),
             View::Run(branch) => self.runs().load_run(branch).await,
             View::Details {
                 row_kind: RowKind::Task,

@@ -1,6 +1,7 @@
 //! Renders what a landing or a run has changed. On a run's page, the script turns a click on a line into a change request.
 
 use agentcoord::core::redact;
+use agentcoord::monitoring::outcome::LandingResult;
 use agentcoord_git::LogEntry;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::digest::short_digest;
@@ -9,13 +10,16 @@ use agentcoord_util::text::summarize_paths;
 use agentcoord_views::output::text::count;
 use maud::{Markup, html};
 
+use super::prose::render_prose;
 use crate::diff::{Diff, FileDiff, Line};
 use crate::passed_check::{ChangedSince, PassedCheck};
+use crate::timeline::caption_landing_result;
+use crate::view::View;
 
 /// `command` shows the whole diff.
-pub(crate) fn render_commits(commits: &[LogEntry], check: Option<&PassedCheck>, diff: &Diff, command: &str) -> Markup {
+pub(crate) fn render_commits(commits: &[LogEntry], check: &Markup, diff: &Diff, command: &str) -> Markup {
     html! {
-        @if let Some(check) = check { (render_check(check)) }
+        (check)
         details #commits .folded open[commits.len() == 1] {
             summary { "Commits" }
             ul.list.commits {
@@ -47,7 +51,16 @@ pub(crate) fn render_commits(commits: &[LogEntry], check: Option<&PassedCheck>, 
     }
 }
 
-fn render_check(PassedCheck { commit, run, since }: &PassedCheck) -> Markup {
+pub(crate) fn render_failed_landing(result: &LandingResult, log: Option<String>) -> Markup {
+    html! {
+        div #check .failed {
+            strong { "The last landing failed." } " " (render_prose(&caption_landing_result(result)))
+            @if let Some(log) = log { " " a.link href=(View::Output(log).url()) { "View the output" } }
+        }
+    }
+}
+
+pub(crate) fn render_check(PassedCheck { commit, run, since }: &PassedCheck) -> Markup {
     html! {
         div #check .outdated[matches!(since, ChangedSince::Files(_))] {
             @match since {

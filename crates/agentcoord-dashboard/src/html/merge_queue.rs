@@ -2,13 +2,14 @@
 
 use agentcoord::monitoring::outcome::LandingResult;
 use agentcoord_util::duration;
+use agentcoord_util::escape::escape_line;
 use agentcoord_views::clock::Stamp;
 use agentcoord_views::merge_queue::listing::format_estimate;
 use agentcoord_views::output::grid::RowKind;
 use maud::{Markup, html};
 
 use super::charts::{clip, kind_class, render_empty_state, render_range_picker};
-use super::prose::render_code_spans;
+use super::prose::{render_code_spans, render_prose};
 use super::style::render_agent_link;
 use crate::merge_queue::{Attempt, Listing, MergeQueue, State};
 use crate::range::TimeRange;
@@ -128,12 +129,15 @@ fn render_attempt(attempt: &Attempt, place: Option<usize>) -> Markup {
             div.outcome {
                 // The reason quotes the check's command. In a conflict's paths, a backtick is only a backtick.
                 @if kind == Kind::FailedCheck {
-                    (render_code_spans(&clip(&state)))
+                    (render_prose(&state))
                 } @else if let Some(commits) = commits {
                     a href=(View::Commits(commits).url()) { (clip(&state)) }
+                } @else if kind == Kind::Failed {
+                    (escape_line(&state))
                 } @else {
                     (clip(&state))
                 }
+                @if let Some(log) = &attempt.log { " " a.link href=(View::Output(log.clone()).url()) { "View the output" } }
                 @if let Some(wait) = attempt.estimated_wait { ", about " (format_estimate(wait.as_secs())) " left" }
             }
             div.when { (time) }

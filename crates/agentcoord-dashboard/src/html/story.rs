@@ -112,7 +112,7 @@ fn render_changes_link(commits: &str) -> Markup {
     html! { a.link href=(View::Commits(commits.to_owned()).url()) { "View the changes" } }
 }
 
-fn render_check_output(context: &Context, log_name: &str) -> Markup {
+pub(crate) fn render_check_output(context: &Context, log_name: &str) -> Markup {
     match LogFile::find_check_log(context, log_name) {
         Some(log) => render_log(&log),
         None => html! { p.faint { "The output has been pruned, or is on another machine." } },

@@ -2,6 +2,7 @@
 
 mod actions;
 mod locks;
+mod merge_queue;
 mod monitoring;
 mod server;
 mod tasks;
