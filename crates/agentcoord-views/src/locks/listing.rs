@@ -7,6 +7,7 @@ use super::view::{LockTask, LockView, add_task_titles};
 use super::worktrees::Worktrees;
 use crate::context::Context;
 use crate::error::CliError;
+use crate::operations::blocked::find_blocks;
 use crate::operations::locks::committed::committed_locks;
 use crate::operations::locks::conflicts::collect_roles;
 use crate::output::grid::RowKind;
@@ -49,7 +50,8 @@ fn build_grid(items: &[&LockView]) -> Grid {
     .path("PATH");
 
     for lock in items {
-        let names = lock.waiter_names();
+        let mut names = Vec::from_iter(lock.waiter_names().into_iter().map(str::to_owned));
+        names.extend(lock.refused.iter().map(|name| format!("{name} (refused)")));
         let cells = [
             lock.path.clone(),
             lock.holder_name().unwrap_or("-").to_owned(),
@@ -102,11 +104,18 @@ impl LockList {
 
         let locks = paths.iter().flat_map(|(_, state)| &state.holders);
         let worktrees = Worktrees::find(context.settings(), &agents, locks);
+        let blocks = find_blocks(&store, &agents).await?;
         let roles = collect_roles(agents);
-        let mut items: Vec<_> = paths
-            .into_iter()
-            .flat_map(|(path, state)| LockView::for_path(&path, hide_covered_locks(state), &roles, &worktrees))
-            .collect();
+
+        let mut items = Vec::new();
+        for (path, state) in paths {
+            for mut lock in LockView::for_path(&path, hide_covered_locks(state), &roles, &worktrees) {
+                let holder = lock.holder_name().unwrap_or_default();
+                let refused = blocks.iter().filter(|(_, block)| block.is_refusal_by(holder, &path));
+                lock.refused = refused.map(|(name, _)| name.clone()).collect();
+                items.push(lock);
+            }
+        }
 
         items.retain(|lock| agent.is_none_or(|name| lock.involves(name)));
         let total = Total::exactly(items.len());

@@ -35,6 +35,9 @@ pub struct LockView {
     pub(super) since: Option<Stamp>,
     pub deadline: Option<Stamp>,
     pub waiters: Vec<WaiterView>,
+    /// The agents that it has blocked, and that haven't joined its queue. Only a list of locks has them.
+    #[serde(skip)]
+    pub refused: Vec<String>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -175,6 +178,7 @@ impl LockView {
             since: Some(Stamp(lock.since)),
             deadline: deadline_at.map(Stamp),
             waiters,
+            refused: Vec::new(),
         }
     }
 }

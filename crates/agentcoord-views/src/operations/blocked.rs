@@ -44,6 +44,12 @@ impl Block {
     pub fn describe(&self) -> String {
         format!("blocked on {} by {}", brief(&self.paths), self.by)
     }
+
+    /// Whether the agent was refused because of this holder's lock on a path, and isn't waiting in line.
+    pub(crate) fn is_refusal_by(&self, holder: &str, held: &LockPath) -> bool {
+        let overlaps = |path: &String| LockPath::parse(path).is_ok_and(|path| path.overlaps(held));
+        !self.is_queued && self.by == holder && self.paths.iter().any(overlaps)
+    }
 }
 
 /// Blocks, by the name of the blocked agent.
