@@ -3,10 +3,11 @@
 use agentcoord::core::time::WallMs;
 use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_views::clock::moment;
+use agentcoord_views::error::CliError;
 use agentcoord_views::operations::tasks::search::{Criteria, StateFilter};
 use agentcoord_views::panes::Pane;
 
-use crate::view::{View, ViewParams};
+use crate::view::{View, ViewParams, nonempty};
 
 pub(crate) const TASKS: View = View::Pane(Pane::Tasks);
 
@@ -16,17 +17,17 @@ pub(crate) const NO_TAG: &str = "(none)";
 pub(crate) const UNFINISHED: &str = "unfinished";
 pub(crate) const FINISHED: &str = "finished";
 
-/// The error is a sentence for the user.
-pub(crate) fn parse_criteria(params: &ViewParams) -> Result<Criteria, String> {
-    let nonempty = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+pub(crate) fn parse_criteria(params: &ViewParams) -> Result<Criteria, CliError> {
     let is_untagged = params.tag == NO_TAG;
 
     Ok(Criteria {
-        states: parse_states(&params.state)?,
+        states: parse_states(&params.state).map_err(CliError::invalid)?,
         tags: Vec::from_iter(if is_untagged { None } else { nonempty(&params.tag) }),
         is_untagged,
         group: nonempty(&params.group),
         key: nonempty(&params.key),
+        claimed_by: nonempty(&params.agent),
+        error: nonempty(&params.error),
         words: params
             .search
             .to_lowercase()
@@ -62,14 +63,14 @@ fn parse_states(words: &str) -> Result<Vec<StateFilter>, String> {
     Ok(states)
 }
 
-fn parse_time(name: &str, text: &str) -> Result<Option<WallMs>, String> {
+pub(crate) fn parse_time(name: &str, text: &str) -> Result<Option<WallMs>, CliError> {
     if text.is_empty() {
         return Ok(None);
     }
     let parsed = moment::parse_past(text);
     // Nothing prints these, so they'd pile up.
     drop(moment::take_notes());
-    parsed.map(|at| Some(at.0)).map_err(|error| format!("{name}: {error}"))
+    parsed.map(|at| Some(at.0)).map_err(|error| CliError::invalid(format!("{name}: {error}")))
 }
 
 impl ViewParams {
@@ -103,6 +104,8 @@ impl ViewParams {
             &self.key,
             &self.group,
             &self.tag,
+            &self.agent,
+            &self.error,
             &self.since,
             &self.until,
         ];

@@ -135,28 +135,8 @@ impl View {
 
     /// The view's URL with a query string.
     pub(crate) fn url_with(&self, params: &ViewParams) -> String {
-        let range = match params.range {
-            TimeRange::Auto => "",
-            range => range.name(),
-        };
-        let values = [
-            ("find", params.search.as_str()),
-            ("open", &params.expanded_id),
-            ("range", range),
-            ("task", &params.focus),
-            ("kind", &params.noun),
-            ("before", &params.before),
-            ("state", &params.state),
-            ("key", &params.key),
-            ("group", &params.group),
-            ("tag", &params.tag),
-            ("since", &params.since),
-            ("until", &params.until),
-            ("cursor", &params.cursor),
-            ("step", &params.step),
-        ];
-
-        let pairs: Vec<String> = values
+        let pairs: Vec<String> = params
+            .to_pairs()
             .into_iter()
             .filter(|(_, value)| !value.is_empty())
             .map(|(name, value)| format!("{name}={}", percent_encode(value)))
@@ -205,24 +185,59 @@ pub(crate) struct ViewParams {
     /// The kind of event or decision that the list is narrowed to, or empty for all.
     #[serde(rename = "kind")]
     pub(crate) noun: String,
-    /// The number of the decision that the list starts below, or empty for the latest.
-    pub(crate) before: String,
-    /// The tag that the tasks are narrowed to, or empty for all.
+    /// The tag that the tasks or threads are narrowed to, or empty for all.
     pub(crate) tag: String,
     /// Their states, separated by commas.
     pub(crate) state: String,
     pub(crate) key: String,
     pub(crate) group: String,
+    pub(crate) agent: String,
+    pub(crate) error: String,
+    /// The path or task that a thread is linked to.
+    pub(crate) about: String,
     /// Times or durations, as `tasks list` takes them.
     pub(crate) since: String,
     pub(crate) until: String,
-    /// Where the page of tasks starts, or empty for the first.
+    /// Where the page starts, or empty for the first.
     pub(crate) cursor: String,
     /// The name of the step whose result is shown.
     pub(crate) step: String,
 }
 
 impl ViewParams {
+    pub(crate) fn for_search(search: &str) -> Self {
+        Self {
+            search: search.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    /// Lists each parameter's name in a URL, and its value.
+    pub(crate) fn to_pairs(&self) -> Vec<(&'static str, &str)> {
+        let range = match self.range {
+            TimeRange::Auto => "",
+            range => range.name(),
+        };
+        vec![
+            ("find", self.search.as_str()),
+            ("open", &self.expanded_id),
+            ("range", range),
+            ("task", &self.focus),
+            ("kind", &self.noun),
+            ("state", &self.state),
+            ("key", &self.key),
+            ("group", &self.group),
+            ("tag", &self.tag),
+            ("about", &self.about),
+            ("agent", &self.agent),
+            ("error", &self.error),
+            ("since", &self.since),
+            ("until", &self.until),
+            ("cursor", &self.cursor),
+            ("step", &self.step),
+        ]
+    }
+
     /// The same search, with this row expanded.
     pub(crate) fn with_expanded(&self, id: &str) -> Self {
         Self {
@@ -248,6 +263,11 @@ impl ViewParams {
             .split_whitespace()
             .all(|word| text.contains(word))
     }
+}
+
+/// Turns a parameter into a filter, which an empty one doesn't set.
+pub(crate) fn nonempty(value: &str) -> Option<String> {
+    (!value.is_empty()).then(|| value.to_owned())
 }
 
 /// The URL that shows a row in full, such as `/tasks/3f`.

@@ -5,6 +5,7 @@
 mod actions;
 mod charts;
 mod chromium;
+mod finding;
 #[path = "../it/http.rs"]
 #[allow(dead_code)]
 mod http;

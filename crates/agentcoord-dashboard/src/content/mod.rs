@@ -1,11 +1,13 @@
 //! Loads the content of each view.
 
+mod board;
 mod flow;
 mod overview;
 mod task_page;
 mod tasks;
 
 use agentcoord_history::story::Subject;
+use agentcoord_views::agents::list::read_agents;
 use agentcoord_views::audit;
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
@@ -16,7 +18,7 @@ use agentcoord_views::operations::tasks::lookup::find_task;
 use agentcoord_views::output::grid::{Row, RowKind};
 use agentcoord_views::output::inbox::Inbox;
 use agentcoord_views::output::page::Part;
-use agentcoord_views::output::{Answer, Grid};
+use agentcoord_views::output::Stamp;
 use agentcoord_views::panes::actions::{Access, available_actions};
 use agentcoord_views::panes::{MAX_SEARCHED_ROWS, Pane, read_details};
 use agentcoord_views::tasks::view::step::WholeStep;
@@ -27,6 +29,7 @@ use tokio::sync::watch;
 use crate::commits::load_commits;
 use crate::histories::Histories;
 use crate::html::decisions::{DEAD_LETTER, render_decisions, render_filters};
+use crate::html::filters::{render_filter_form, render_list_or_error, render_state_choices};
 use crate::html::forms::{ActionForms, render_revoke_forms};
 use crate::html::graph::render_graph;
 use crate::html::layout::Content;
@@ -38,8 +41,9 @@ use crate::html::{lists, locks, log, table};
 use crate::merge_queue::MergeQueue;
 use crate::monitor::Observed;
 use crate::runs::RunLoader;
+use crate::task_filter::parse_time;
 use crate::timeline::Chart;
-use crate::view::{View, ViewParams};
+use crate::view::{View, ViewParams, nonempty};
 
 const MAX_RESULTS_PER_LIST: usize = 10;
 const MAX_DECISIONS: u16 = 100;
@@ -89,17 +93,20 @@ impl ContentLoader<'_> {
             View::Pane(Pane::Inbox) => self.load_inbox(view, params, usize::MAX).await,
             View::Pane(Pane::Locks) => self.load_locks(params).await.map(Content::without_heading),
             View::Pane(Pane::Tasks) => self.load_task_list(params).await.map(Content::without_heading),
-            View::Pane(pane) => self.load_pane(*pane, params).await.map(Content::without_heading),
+            View::Pane(Pane::Agents) => self.load_agents(view, params).await.map(Content::without_heading),
+            View::Pane(Pane::Board) => self.load_board(params).await.map(Content::without_heading),
             View::Flow => self.load_flow().await.map(Content::without_heading),
             View::Step(id) => self.load_step(id, &params.step).await,
             View::Timeline => self.load_timeline(params).await.map(Content::without_heading),
             View::Graph => self.load_graph(params).await.map(Content::without_heading),
             View::MergeQueue => self.load_merge_queue(params).await.map(Content::without_heading),
             View::Decisions => {
-                let found = self.find_decisions(params, MAX_DECISIONS).await?;
-                Ok(Content::without_heading(
-                    html! { (render_filters(params)) (render_decisions(&found, params)) },
-                ))
+                let found = self.find_decisions(params, MAX_DECISIONS).await;
+                Ok(Content::without_heading(html! {
+                    (render_filters(params))
+                    (render_filter_form(view, params, &["agent", "since"]))
+                    (render_list_or_error(found.map(|found| render_decisions(&found, params)))?)
+                }))
             }
             View::Log => Ok(Content::without_heading(log::render_log(self.log, params))),
             View::Commits(range) => load_commits(self.context, range, None),
@@ -129,12 +136,14 @@ impl ContentLoader<'_> {
 
     /// Lists the first matches in each list that the view doesn't show itself.
     async fn search_elsewhere(&self, view: &View, params: &ViewParams) -> Result<Markup, CliError> {
+        // The view's own filters don't apply to other lists.
+        let params = &ViewParams::for_search(&params.search);
         let mut sections = Vec::new();
 
         if ![View::Pane(Pane::Tasks), View::Graph].contains(view) {
-            sections.push(self.search_tasks(&params.search, MAX_RESULTS_PER_LIST).await?);
+            sections.push(self.search_tasks(params, MAX_RESULTS_PER_LIST).await?);
         }
-        for pane in [Pane::Agents, Pane::Locks, Pane::Board] {
+        for pane in [Pane::Agents, Pane::Locks] {
             if *view == View::Pane(pane) {
                 continue;
             }
@@ -155,14 +164,13 @@ impl ContentLoader<'_> {
                 }
             });
         }
+        if *view != View::Pane(Pane::Board) {
+            sections.push(self.search_board(params, MAX_RESULTS_PER_LIST).await?);
+        }
         if *view != View::Decisions {
-            let params = ViewParams {
-                search: params.search.clone(),
-                ..ViewParams::default()
-            };
-            let found = self.find_decisions(&params, MAX_RESULTS_PER_LIST as u16).await?;
+            let found = self.find_decisions(params, MAX_RESULTS_PER_LIST as u16).await?;
             if !found.items.is_empty() || found.cursor.is_some() {
-                sections.push(html! { h2 { "Decisions" } (render_decisions(&found, &params)) });
+                sections.push(html! { h2 { "Decisions" } (render_decisions(&found, params)) });
             }
         }
 
@@ -175,7 +183,7 @@ impl ContentLoader<'_> {
         Ok(html! {
             @for section in sections { (section) }
             @if !events.is_empty() && *view != View::Log {
-                h2 { a href=(View::Log.url_with(&params.collapsed())) { "Log" } }
+                h2 { a href=(View::Log.url_with(params)) { "Log" } }
                 (log::render_lines(&events))
             }
         })
@@ -183,14 +191,15 @@ impl ContentLoader<'_> {
 
     async fn find_decisions(&self, params: &ViewParams, limit: u16) -> Result<audit::list::View, CliError> {
         let search = audit::list::Search {
-            decision_type: Some(params.noun.clone()).filter(|kind| !kind.is_empty()),
+            decision_type: nonempty(&params.noun),
+            agent: nonempty(&params.agent),
+            since: parse_time("since", &params.since)?.map(Stamp),
             text: Some(params.search.clone()),
             // A bad deploy would bury everything that people have decided.
             except_type: (params.noun.is_empty() && params.search.is_empty()).then_some(DEAD_LETTER),
-            cursor: params.before.parse().ok(),
+            cursor: params.cursor.parse().ok(),
             limit,
             max_searched: Some(MAX_SEARCHED_DECISIONS),
-            ..Default::default()
         };
         audit::list::search_log(self.context, search).await
     }
@@ -223,13 +232,21 @@ impl ContentLoader<'_> {
         need.branch.as_deref()
     }
 
-    async fn load_pane(&self, pane: Pane, params: &ViewParams) -> Result<Markup, CliError> {
-        let list = pane.read(self.context).await?;
+    async fn load_agents(&self, view: &View, params: &ViewParams) -> Result<Markup, CliError> {
+        let page = output::to_full_page(&read_agents(self.context, params.state == "all").await?);
 
-        Ok(render_with_search(list.as_ref(), params, |grid, rows| match pane {
-            Pane::Agents => lists::render_agents(grid, rows, usize::MAX),
-            _ => table::render_table(grid, &rows),
-        }))
+        Ok(html! {
+            (render_state_choices(view, params, "live", &["all"]))
+            @for part in page.parts() {
+                @if let Part::Table(grid, _) = part {
+                    @let rows: Vec<&Row> = grid.rows().iter().filter(|row| params.matches(&row.cells)).collect();
+                    @if rows.is_empty() && !params.search.is_empty() { p.faint { "nothing found" } }
+                    (lists::render_agents(grid, rows, usize::MAX))
+                } @else {
+                    (output::render_part(part))
+                }
+            }
+        })
     }
 
     async fn load_locks(&self, params: &ViewParams) -> Result<Markup, CliError> {
@@ -308,27 +325,6 @@ impl ContentLoader<'_> {
                 }
             },
         })
-    }
-}
-
-/// Renders a command's output, passing the table rows that match the search to `render_rows`.
-fn render_with_search(
-    list: &dyn Answer,
-    params: &ViewParams,
-    render_rows: impl Fn(&Grid, Vec<&Row>) -> Markup,
-) -> Markup {
-    let page = output::to_full_page(list);
-
-    html! {
-        @for part in page.parts() {
-            @if let Part::Table(grid, _) = part {
-                @let rows: Vec<&Row> = grid.rows().iter().filter(|row| params.matches(&row.cells)).collect();
-                @if rows.is_empty() && !params.search.is_empty() { p.faint { "nothing found" } }
-                (render_rows(grid, rows))
-            } @else {
-                (output::render_part(part))
-            }
-        }
     }
 }
 

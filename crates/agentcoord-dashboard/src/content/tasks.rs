@@ -8,7 +8,6 @@ use agentcoord::core::ids::{IdPrefix, SHORT_ID};
 use agentcoord::core::task::Task;
 use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_history::queue::StateCounts;
-use agentcoord_util::escape::escape_line;
 use agentcoord_views::error::CliError;
 use agentcoord_views::operations::tasks::search::{Criteria, Found, Search, is_among_finished};
 use agentcoord_views::panes::actions::Access;
@@ -17,8 +16,9 @@ use agentcoord_views::tasks::view::row::load_payloads;
 use maud::{Markup, html};
 
 use super::ContentLoader;
+use crate::html::filters::{render_filter_form, render_list_or_error};
 use crate::html::forms::render_add_task_form;
-use crate::html::tasks::{TaskSection, render_filter_form, render_state_tabs, render_task_table};
+use crate::html::tasks::{TaskSection, render_state_tabs, render_task_table};
 use crate::monitor::catch_up;
 use crate::task_filter::{FINISHED, TASKS, UNFINISHED, parse_criteria};
 use crate::view::ViewParams;
@@ -31,34 +31,38 @@ pub(super) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 impl ContentLoader<'_> {
     pub(super) async fn load_task_list(&self, params: &ViewParams) -> Result<Markup, CliError> {
         let counts = self.count_states().await?;
-        let list = match parse_criteria(params) {
-            Ok(criteria) => self.load_matches(&criteria, params, SECTION_SIZE).await?,
-            Err(message) => Some(html! { p.bad role="alert" { (escape_line(&message)) } }),
-        };
-        let is_unfiltered = !params.filters_tasks() && params.state.is_empty();
+        let list = render_list_or_error(self.load_filtered(params).await)?;
 
         Ok(html! {
             @if self.access == Access::ReadWrite { (render_add_task_form()) }
             (render_state_tabs(&counts, params))
-            (render_filter_form(params))
-            div {
-                @if let Some(list) = list { (list) }
-                @else if is_unfiltered { div.empty { strong { "There are no tasks yet" } } }
-                @else { div.empty { p { "nothing found" } } }
+            (render_filter_form(&TASKS, params, &["key", "group", "tag", "agent", "error", "since", "until"]))
+            div { (list) }
+        })
+    }
+
+    async fn load_filtered(&self, params: &ViewParams) -> Result<Markup, CliError> {
+        let list = self.load_matches(&parse_criteria(params)?, params, SECTION_SIZE).await?;
+        let is_unfiltered = !params.filters_tasks() && params.state.is_empty();
+        let is_exact_key = !params.key.is_empty() && !params.key.ends_with('*');
+
+        Ok(html! {
+            @if let Some(list) = list { (list) }
+            @else if is_unfiltered { div.empty { strong { "There are no tasks yet" } } }
+            @else {
+                div.empty {
+                    p { "nothing found" }
+                    @if is_exact_key { p { "To match the start of a key, end it with *. To match any part, use the search." } }
+                }
             }
         })
     }
 
     /// Lists the first tasks that have a search's words, for any other page.
-    pub(super) async fn search_tasks(&self, search: &str, limit: usize) -> Result<Markup, CliError> {
-        let params = ViewParams {
-            search: search.to_owned(),
-            ..ViewParams::default()
-        };
-        let criteria = parse_criteria(&params).map_err(CliError::invalid)?;
-        let list = self.load_matches(&criteria, &params, limit).await?;
+    pub(super) async fn search_tasks(&self, params: &ViewParams, limit: usize) -> Result<Markup, CliError> {
+        let list = self.load_matches(&parse_criteria(params)?, params, limit).await?;
 
-        Ok(html! { @if let Some(list) = list { h2 { a href=(TASKS.url_with(&params)) { "Tasks" } } (list) } })
+        Ok(html! { @if let Some(list) = list { h2 { a href=(TASKS.url_with(params)) { "Tasks" } } (list) } })
     }
 
     /// Counts the tasks in each state, without reading any.

@@ -47,10 +47,10 @@ pub(crate) fn render_decisions(found: &Decisions, params: &ViewParams) -> Markup
                 }
             }
         }
-        @if let Some(before) = found.cursor.clone() {
+        @if let Some(cursor) = found.cursor.clone() {
             p.faint {
-                "This stops at entry " (before) ". "
-                a.link href=(View::Decisions.url_with(&ViewParams { before, ..params.clone() })) { "Continue with older ones" }
+                "This stops at entry " (cursor) ". "
+                a.link href=(View::Decisions.url_with(&ViewParams { cursor, ..params.clone() })) { "Continue with older ones" }
             }
         }
     }
@@ -59,7 +59,7 @@ pub(crate) fn render_decisions(found: &Decisions, params: &ViewParams) -> Markup
 fn filter_url(params: &ViewParams, kind: &str) -> String {
     View::Decisions.url_with(&ViewParams {
         noun: kind.to_owned(),
-        before: String::new(),
+        cursor: String::new(),
         ..params.clone()
     })
 }

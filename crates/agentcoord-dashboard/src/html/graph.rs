@@ -89,7 +89,7 @@ fn arrange_columns(graph: &TaskGraph) -> Vec<Vec<usize>> {
 fn render_search_results(graph: &TaskGraph, params: &ViewParams) -> Markup {
     let is_match = |node: &&Node| {
         let texts = [&node.key, node.title(), node.word(), node.agent().unwrap_or_default()];
-        params.matches(&texts.map(str::to_owned))
+        params.matches(&[&texts[..], &list_key_and_group(node)].concat())
     };
     let matches: Vec<&Node> = graph.nodes.iter().filter(is_match).collect();
 
@@ -177,11 +177,17 @@ fn render_card(graph: &TaskGraph, node: &Node) -> Markup {
                 @if let Some(agent) = node.agent() { (render_agent_link(agent)) }
                 @if node.task.is_some() { a.id href=(details_url(RowKind::Task, &node.key)) { (node.key) } }
             }
+            @for name in list_key_and_group(node) { div.key { (clip(name)) } }
             @if matches!(node.state, NodeState::Blocked | NodeState::Stuck) {
                 (render_blockers(&blockers, node.hidden_blockers))
             }
         }
     }
+}
+
+fn list_key_and_group(node: &Node) -> Vec<&str> {
+    let names = node.task.iter().flat_map(|task| [task.facts().own_key(), task.facts().group()]);
+    names.flatten().collect()
 }
 
 /// Names one of the tasks that are in the way, preferring one that will never finish, and counts the others.

@@ -7,6 +7,7 @@ mod charts;
 pub(crate) mod commits;
 pub(crate) mod decisions;
 pub(crate) mod feedback;
+pub(crate) mod filters;
 pub(crate) mod flow;
 pub(crate) mod forms;
 pub(crate) mod graph;

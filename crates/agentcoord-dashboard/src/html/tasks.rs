@@ -1,6 +1,4 @@
-//! Renders the list of tasks, with its tabs, its filters and the links to its other pages.
-
-use std::hash::{DefaultHasher, Hash, Hasher};
+//! Renders the list of tasks, with its tabs and the links to its other pages.
 
 use agentcoord::core::task::Task;
 use agentcoord::monitoring::task_state::TaskState;
@@ -122,39 +120,6 @@ pub(crate) fn render_state_links(counts: &StateCounts) -> Markup {
                 a class=(state_class(state)) href=(ViewParams::default().tasks_url(state.word())) {
                     span { (state.word()) } " " b { (format_count(counts.get(state))) }
                 }
-            }
-        }
-    }
-}
-
-/// `page.js` puts the fields into the URL.
-pub(crate) fn render_filter_form(params: &ViewParams) -> Markup {
-    let fields = [
-        ("key", &params.key, "any"),
-        ("group", &params.group, "any"),
-        ("tag", &params.tag, "any"),
-        ("since", &params.since, "2h, yesterday"),
-        ("until", &params.until, "now"),
-    ];
-    let cleared = ViewParams {
-        search: params.search.clone(),
-        ..ViewParams::default()
-    };
-    // An update keeps what has been typed. With other filters, the new ID makes it replace the form.
-    let mut hasher = DefaultHasher::new();
-    fields.hash(&mut hasher);
-
-    html! {
-        form.task-filters id={ "filters-" (hasher.finish()) } {
-            @for (name, value, example) in fields {
-                label.set[!value.is_empty()] {
-                    span { (name) }
-                    input name=(name) value=(value) placeholder=(example) autocomplete="off" autocapitalize="off";
-                }
-            }
-            button { "filter" }
-            @if fields.iter().any(|(_, value, _)| !value.is_empty()) {
-                a.link href=(cleared.tasks_url(&params.state)) { "Clear" }
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use agentcoord::backend::Store;
 use agentcoord::core::board::{Thread, ThreadFilter};
+use agentcoord::core::principal::Principal;
 use serde::Serialize;
 
 use super::view::{ThreadView, build_grid};
@@ -17,7 +18,7 @@ const MAX_COUNTED_THREADS: usize = 1_000;
 #[derive(Debug, Serialize)]
 pub struct View {
     items: Vec<ThreadView>,
-    cursor: Option<String>,
+    pub cursor: Option<String>,
     #[serde(flatten)]
     total: Total,
     #[serde(skip)]
@@ -41,11 +42,14 @@ impl Render for View {
     items!(|thread| thread.id.clone());
 }
 
-/// Lists threads.
+/// Lists threads. An author without a prefix such as `human:` is an agent.
 ///
 /// # Errors
 /// `INVALID` for an invalid cursor.
-pub async fn list_threads(context: &Context, filter: ThreadFilter) -> Result<View, CliError> {
+pub async fn list_threads(context: &Context, mut filter: ThreadFilter) -> Result<View, CliError> {
+    if let Some(name) = filter.posted_by.as_mut().filter(|name| !name.contains(':')) {
+        *name = Principal::Agent(name).to_string();
+    }
     let store = context.store().await?;
     let (items, cursor) = read_threads(&store, filter.clone()).await?;
     let is_complete = filter.cursor.is_none() && cursor.is_none();

@@ -16,7 +16,7 @@ pub struct ThreadView {
     /// The short ID.
     pub id: String,
     pub title: String,
-    status: ThreadStatus,
+    pub(super) status: ThreadStatus,
     priority: ThreadPriority,
     posted_by: String,
     posted_at: Stamp,

@@ -1,7 +1,6 @@
 //! `board list`.
 
 use agentcoord::core::board::{ThreadFilter, ThreadStatus};
-use agentcoord::core::principal::Principal;
 use agentcoord_views::board::list::{View, list_threads};
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
@@ -41,13 +40,7 @@ pub(crate) async fn run(context: &Context, args: Args) -> Result<View, CliError>
         statuses: args.statuses,
         tag: args.tag,
         link: args.link,
-        posted_by: args.by.map(|by| {
-            if by.contains(':') {
-                by
-            } else {
-                Principal::Agent(&by).to_string()
-            }
-        }),
+        posted_by: args.by,
         limit: args.limit.into(),
         cursor: args.cursor,
     };

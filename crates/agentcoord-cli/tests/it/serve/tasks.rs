@@ -250,3 +250,36 @@ fn history_has_a_requeue_that_a_waiting_worker_took_at_once() {
     let page = server.get(&format!("/tasks/{id}")).body;
     assert!(page.contains("put it back in the queue"), "{page}");
 }
+
+#[test]
+fn pages_have_the_filters_of_the_commands() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let broken = add(&terminal, &["Reply", "--key", "ticket-9042", "--group", "customer/42", "--max-attempts", "1"]);
+    terminal.agent("ann").data(&["tasks", "claim"]);
+    terminal.agent("ann").data(&["tasks", "fail", &broken, "-m", "503 from the mail server"]);
+    let active = add(&terminal, &["Index"]);
+    terminal.agent("bob").data(&["tasks", "claim"]);
+    terminal.agent("bob").data(&["audit", "log", "refund", "order 4100", "It was lost"]);
+    terminal.agent("gone").data(&["agents", "register"]);
+    terminal.agent("gone").data(&["agents", "deregister"]);
+    let server = Server::start(&terminal, &[]);
+
+    assert_eq!(find_ids(&server.get("/tasks?error=503*mail").body), [broken]);
+    assert_eq!(find_ids(&server.get("/tasks?agent=bob").body), [active]);
+
+    let overlong = format!("/tasks?group={}", "g".repeat(300));
+    for (path, text, is_shown) in [
+        ("/graph?find=9042", "customer/42", true),
+        ("/graph?find=customer", "ticket-9042", true),
+        ("/decisions?agent=bob&since=1h", "order 4100", true),
+        ("/decisions?agent=ann", "order 4100", false),
+        ("/agents?state=all", "/agents/gone", true),
+        ("/agents", "/agents/gone", false),
+        ("/tasks?key=ticket", "end it with *", true),
+        (overlong.as_str(), "name=\"group\"", true),
+    ] {
+        let page = server.get(path).body;
+        assert_eq!(page.contains(text), is_shown, "{path}: {page}");
+    }
+}
