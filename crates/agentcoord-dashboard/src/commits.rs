@@ -41,8 +41,12 @@ pub(crate) fn load_commits(context: &Context, range: &str, run: Option<&str>) ->
     let queue = open_queue(context)?;
     let submissions = queue.submissions()?;
     let check = match run.and_then(|branch| find_failed_landing(&submissions, branch)) {
-        Some(failed) => to_landing_result(&failed.state).map(|why| render_failed_landing(&why, find_log(&queue, failed))),
-        None => find_passed_check(&git, &submissions, &commits)?.as_ref().map(render_check),
+        Some(failed) => {
+            to_landing_result(&failed.state).map(|why| render_failed_landing(&why, find_log(&queue, failed)))
+        }
+        None => find_passed_check(&git, &submissions, &commits)?
+            .as_ref()
+            .map(render_check),
     };
     let command = format!("git diff {} {}", base.short(), tip.short());
 

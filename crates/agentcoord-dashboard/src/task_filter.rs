@@ -70,7 +70,9 @@ pub(crate) fn parse_time(name: &str, text: &str) -> Result<Option<WallMs>, CliEr
     let parsed = moment::parse_past(text);
     // Nothing prints these, so they'd pile up.
     drop(moment::take_notes());
-    parsed.map(|at| Some(at.0)).map_err(|error| CliError::invalid(format!("{name}: {error}")))
+    parsed
+        .map(|at| Some(at.0))
+        .map_err(|error| CliError::invalid(format!("{name}: {error}")))
 }
 
 impl ViewParams {

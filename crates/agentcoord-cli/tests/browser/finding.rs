@@ -13,7 +13,9 @@ fn old_thread_is_found_by_paging_filtering_and_searching() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     let post = |agent: &str, title: &str, message: &str| {
-        let said = terminal.agent(agent).run(&["-o", "id", "board", "post", title, message]);
+        let said = terminal
+            .agent(agent)
+            .run(&["-o", "id", "board", "post", title, message]);
         said.expect_success().trim().to_owned()
     };
     let closed = post("ann", "Keys", "They're in the vault");

@@ -134,7 +134,10 @@ fn one_served_team_takes_two_changes_a_drop_and_the_landing() {
 fn failed_landing_replaces_the_green_check_and_leads_to_its_output() {
     let project = Project::new("change PLAN.md '- [ ] Add a banner'")
         .with_check("if test -e banner && test -e rival; then echo 'two banners'; false; fi");
-    project.sh("repo", "agentcoord team PLAN.md --yes -- sh -c 'cat > /dev/null; echo x > banner'");
+    project.sh(
+        "repo",
+        "agentcoord team PLAN.md --yes -- sh -c 'cat > /dev/null; echo x > banner'",
+    );
     let mut server = Server::start(&project.person("repo"), &[]);
     let browser = Chromium::open(&mut server, SCREENS[0].0, SCREENS[0].1);
     browser.click("//div/a[.='team/plan']");
@@ -145,7 +148,10 @@ fn failed_landing_replaces_the_green_check_and_leads_to_its_output() {
     assert_eq!(browser.script(casing), "none");
 
     project.sh("repo", "change rival x");
-    project.person("repo").run(&["land", "team/plan", "--wait", "10m"]).assert_exit(8, "");
+    project
+        .person("repo")
+        .run(&["land", "team/plan", "--wait", "10m"])
+        .assert_exit(8, "");
     browser.find("//*[@id='check'][strong='The last landing failed.'][contains(., 'two banners')]");
     assert_nothing_is_wider_than_the_screen(&browser);
 

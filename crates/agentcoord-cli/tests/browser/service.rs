@@ -82,7 +82,7 @@ fn group_of_failures_comes_first_and_is_retried_as_it_was_shown() {
         browser.find("//h1[.='1 incident and 1 request need you']");
         browser.find("//tr[td[1]='mail']/td[@data-label='dead'][.='2']");
         browser.find("//figcaption[contains(., '0 done, 2 failed or dead')]");
-        browser.click("(//li)[1]/a[contains(., '503 in request *')]");
+        browser.click("(//li)[1]/a[contains(., '[mail] 503 in request *')]");
         browser.click("//summary[.='retry all…']");
         assert_nothing_is_wider_than_the_screen(&browser);
 

@@ -70,7 +70,9 @@ impl ContentLoader<'_> {
 
         // A list keeps its matching rows. Any other page makes way for the results.
         let own = match view {
-            View::Details { .. } | View::Commits(_) | View::Output(_) | View::Run(_) | View::Step(_) | View::Flow => Content::default(),
+            View::Details { .. } | View::Commits(_) | View::Output(_) | View::Run(_) | View::Step(_) | View::Flow => {
+                Content::default()
+            }
             _ => self.load_view(view, params).await?,
         };
         let elsewhere = self.search_elsewhere(view, params).await?;

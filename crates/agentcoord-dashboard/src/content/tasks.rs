@@ -42,7 +42,9 @@ impl ContentLoader<'_> {
     }
 
     async fn load_filtered(&self, params: &ViewParams) -> Result<Markup, CliError> {
-        let list = self.load_matches(&parse_criteria(params)?, params, SECTION_SIZE).await?;
+        let list = self
+            .load_matches(&parse_criteria(params)?, params, SECTION_SIZE)
+            .await?;
         let is_unfiltered = !params.filters_tasks() && params.state.is_empty();
         let is_exact_key = !params.key.is_empty() && !params.key.ends_with('*');
 

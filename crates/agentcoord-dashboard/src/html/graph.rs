@@ -186,7 +186,10 @@ fn render_card(graph: &TaskGraph, node: &Node) -> Markup {
 }
 
 fn list_key_and_group(node: &Node) -> Vec<&str> {
-    let names = node.task.iter().flat_map(|task| [task.facts().own_key(), task.facts().group()]);
+    let names = node
+        .task
+        .iter()
+        .flat_map(|task| [task.facts().own_key(), task.facts().group()]);
     names.flatten().collect()
 }
 

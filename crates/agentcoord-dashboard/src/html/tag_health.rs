@@ -1,13 +1,15 @@
 //! Renders how each tag's recent runs have ended.
 
 use agentcoord_util::duration::format_short;
-use agentcoord_util::escape::escape_line;
+use agentcoord_util::escape::{escape_block, escape_line};
 use agentcoord_views::output::ago;
 use agentcoord_views::output::grid::RowKind;
 use agentcoord_views::output::tags::{TagView, name_tag};
 use maud::{Markup, html};
 
 use crate::view::{ViewParams, details_url};
+
+const MIN_SHOWN_RUN_MS: u64 = 1_000;
 
 pub(crate) fn render_unwell_tags(tags: &[&TagView]) -> Markup {
     html! {
@@ -27,6 +29,9 @@ pub(crate) fn render_unwell_tags(tags: &[&TagView]) -> Markup {
 }
 
 pub(crate) fn render_recent_runs(tags: &[TagView]) -> Markup {
+    let has_run = |tag: &&TagView| tag.running_for_ms >= Some(MIN_SHOWN_RUN_MS) || !tag.describe_runs().is_empty();
+    let tags = Vec::from_iter(tags.iter().filter(has_run));
+
     html! {
         @if !tags.is_empty() {
             h2 { "Recent runs" }
@@ -51,7 +56,7 @@ fn render_row(tag: &TagView) -> Markup {
             td data-label="last completed" { (tag.last_completed.map(ago).unwrap_or_default()) }
             td.warn[tag.concern.is_some()] { (tag.describe_runs()) }
             td data-label="running for" {
-                @if let Some((task, millis)) = tag.running_task.as_ref().zip(tag.running_for_ms).filter(|(_, millis)| *millis >= 1_000) {
+                @if let Some((task, millis)) = tag.running_task.as_ref().zip(tag.running_for_ms).filter(|(_, millis)| *millis >= MIN_SHOWN_RUN_MS) {
                     span { a.link href=(details_url(RowKind::Task, task)) { (format_short(millis)) } }
                 }
             }
@@ -63,6 +68,28 @@ fn render_row(tag: &TagView) -> Markup {
 fn render_reason(tag: &TagView) -> Markup {
     html! {
         @if let Some(task) = &tag.latest_task { span { a.link href=(details_url(RowKind::Task, task)) { (task) } } " " }
-        (escape_line(tag.latest_reason.as_deref().unwrap_or_default()))
+        (escape_block(tag.latest_reason.as_deref().unwrap_or_default()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recent_runs_have_neither_blank_rows_nor_escaped_line_breaks() {
+        let tag = |name: &str, failed, reason: Option<&str>| TagView {
+            tag: name.to_owned(),
+            concern: None,
+            last_completed: None,
+            recent_runs: [("failed", failed)].into(),
+            latest_reason: reason.map(str::to_owned),
+            latest_task: None,
+            running_task: None,
+            running_for_ms: None,
+        };
+
+        let page = render_recent_runs(&[tag("idle", 0, None), tag("mail", 1, Some("503\nTry later"))]).into_string();
+        assert!(!page.contains("idle") && page.contains("503\nTry later"), "{page}");
     }
 }

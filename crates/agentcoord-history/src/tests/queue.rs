@@ -59,7 +59,9 @@ async fn failures_of_the_last_hour_leave_out_retried_tasks_whenever_the_count_be
     let mut keys = Vec::new();
     for title in ["Parse", "Index"] {
         keys.push(ada.create_titled(title).await);
-        ada.fail(&ada.claim().await, "unreadable", false).await.expect("claimed");
+        ada.fail(&ada.claim().await, "unreadable", false)
+            .await
+            .expect("claimed");
     }
     ada.redrive(&keys[0]).await.expect("failed");
 
@@ -72,6 +74,10 @@ async fn failures_of_the_last_hour_leave_out_retried_tasks_whenever_the_count_be
     let count = |stats: &QueueStats, now| stats.last_hour(now).iter().map(|minute| minute.failed).sum::<u64>();
     for (minutes, expected) in [(0, 1), (60, 1), (61, 0)] {
         let now = team.now() + minutes * MINUTE;
-        assert_eq!([count(&running, now), count(&restarted, now)], [expected; 2], "{minutes}");
+        assert_eq!(
+            [count(&running, now), count(&restarted, now)],
+            [expected; 2],
+            "{minutes}"
+        );
     }
 }

@@ -82,7 +82,14 @@ impl Spans {
     pub(super) fn change_kind(&mut self, cause: Cause, kind: SpanKind, at: WallMs) {
         if let Some(span) = self.get_mut(&cause).filter(|span| span.kind != kind).cloned() {
             self.close(&cause, at);
-            self.open(cause, OpenSpan { start: at, kind, ..span });
+            self.open(
+                cause,
+                OpenSpan {
+                    start: at,
+                    kind,
+                    ..span
+                },
+            );
         }
     }
 

@@ -63,7 +63,9 @@ impl TaskWaits {
     fn explain(&self, ticket: &TaskTicketRecord) -> SpanKind {
         let mut tasks = self.held_up.iter().take(MAX_EXAMINED_TASKS);
         let found = tasks.find(|(_, task)| can_claim(&ticket.tags, &ticket.capabilities, &task.tags, &task.requires));
-        SpanKind::Wait(Wait::Task(found.map(|((holdup, _), task)| (*holdup, task.title.clone()))))
+        SpanKind::Wait(Wait::Task(
+            found.map(|((holdup, _), task)| (*holdup, task.title.clone())),
+        ))
     }
 }
 

@@ -11,7 +11,10 @@ fn failure_is_shown_in_full_with_its_output_until_it_is_cancelled() {
 
     let server = Server::start(&project.person("repo"), &[]);
     let page = server.get("/merge-queue").body;
-    assert!(page.contains("Waiting for a fix") && page.contains("(exit code 1)"), "{page}");
+    assert!(
+        page.contains("Waiting for a fix") && page.contains("(exit code 1)"),
+        "{page}"
+    );
     let name = page.split_once("href=\"/output/").unwrap().1.split('"').next().unwrap();
     assert!(server.get(&format!("/output/{name}")).body.contains("the 42nd test"));
     assert!(server.get("/output/submissions.json").body.contains("has been pruned"));

@@ -242,7 +242,9 @@ fn history_has_a_requeue_that_a_waiting_worker_took_at_once() {
     let id = add(&terminal, &["Reply"]);
     terminal.agent("ann").data(&["tasks", "claim"]);
     let waiting = terminal.agent("bob").start(&["tasks", "claim", "--wait", "10m"]);
-    wait::until("bob's wait", || terminal.run(&["log"]).stdout.contains("is waiting for a task"));
+    wait::until("bob's wait", || {
+        terminal.run(&["log"]).stdout.contains("is waiting for a task")
+    });
 
     terminal.data(&["tasks", "release", &id]);
     waiting.finish().expect_success();
@@ -255,12 +257,27 @@ fn history_has_a_requeue_that_a_waiting_worker_took_at_once() {
 fn pages_have_the_filters_of_the_commands() {
     let repository = Repository::new();
     let terminal = repository.terminal();
-    let broken = add(&terminal, &["Reply", "--key", "ticket-9042", "--group", "customer/42", "--max-attempts", "1"]);
+    let broken = add(
+        &terminal,
+        &[
+            "Reply",
+            "--key",
+            "ticket-9042",
+            "--group",
+            "customer/42",
+            "--max-attempts",
+            "1",
+        ],
+    );
     terminal.agent("ann").data(&["tasks", "claim"]);
-    terminal.agent("ann").data(&["tasks", "fail", &broken, "-m", "503 from the mail server"]);
+    terminal
+        .agent("ann")
+        .data(&["tasks", "fail", &broken, "-m", "503 from the mail server"]);
     let active = add(&terminal, &["Index"]);
     terminal.agent("bob").data(&["tasks", "claim"]);
-    terminal.agent("bob").data(&["audit", "log", "refund", "order 4100", "It was lost"]);
+    terminal
+        .agent("bob")
+        .data(&["audit", "log", "refund", "order 4100", "It was lost"]);
     terminal.agent("gone").data(&["agents", "register"]);
     terminal.agent("gone").data(&["agents", "deregister"]);
     let server = Server::start(&terminal, &[]);

@@ -134,7 +134,9 @@ fn waits_name_the_dependency_or_the_holder_that_they_are_behind() {
     terminal.data(&["tasks", "add", "API", "--depends-on", schema.trim()]);
     wait_for_timeline(&server, "Waiting for a dependency\nIt's holding up API");
 
-    let _queued = terminal.agent("cy").start(&["locks", "acquire", "docs/a.md", "--wait", "10m"]);
+    let _queued = terminal
+        .agent("cy")
+        .start(&["locks", "acquire", "docs/a.md", "--wait", "10m"]);
     wait_for_timeline(&server, "Waiting for a lock, behind ann");
 }
 
@@ -146,10 +148,15 @@ fn team_shows_its_fix_and_its_wait_for_an_answer() {
         *) echo 'QUESTION: which one?';;
     esac";
     std::fs::write(project.path("agent"), agent).unwrap();
-    project.start("repo", "agentcoord team PLAN.md --yes -- sh $TOP/agent").finish();
+    project
+        .start("repo", "agentcoord team PLAN.md --yes -- sh $TOP/agent")
+        .finish();
 
     let server = Server::start(&project.person("repo"), &[]);
-    for (search, text) in [("fixing", "Fixing task"), ("answer", "Waiting for an answer\nIt's holding up Ask")] {
+    for (search, text) in [
+        ("fixing", "Fixing task"),
+        ("answer", "Waiting for an answer\nIt's holding up Ask"),
+    ] {
         let page = server.get(&format!("/timeline?find={search}")).body;
         assert!(page.contains(text), "{page}");
     }

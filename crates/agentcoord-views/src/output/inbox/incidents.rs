@@ -188,6 +188,9 @@ pub(super) fn list_failures(needs: &[NeedView], groups: &[FailureGroup]) -> Vec<
 
 fn describe_group(group: &FailureGroup, blocked: usize) -> IncidentRow {
     let mut what = with_step(group.site.step.as_ref(), &group.error);
+    if let Some(tag) = &group.tag {
+        what = format!("[{tag}] {what}");
+    }
     if blocked > 0 {
         what += &format!("; they block {}", count(blocked as u64, "other task"));
     }

@@ -29,6 +29,9 @@ pub struct FailureGroup {
     pub tasks: Vec<(String, WallMs)>,
     /// Where they failed, as far as that's the same for all.
     pub site: FailureSite,
+    /// The first tag that they all have.
+    #[doc(hidden)]
+    pub tag: Option<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -94,6 +97,7 @@ impl RecentFailures {
                 site.location
                     .take_if(|location| other.location.as_ref() != Some(location));
             }
+            let is_shared = |tag: &String| members.iter().all(|(task, _)| task.tags.contains(tag));
             groups.push(FailureGroup {
                 cause: cause.clone(),
                 error,
@@ -102,6 +106,7 @@ impl RecentFailures {
                     .map(|(task, _)| (task.key.clone(), task.completed_at.unwrap_or(0)))
                     .collect(),
                 site,
+                tag: members[0].0.facts().own_tags().into_iter().find(is_shared),
             });
         }
         groups
