@@ -29,7 +29,9 @@ pub(crate) fn render_locks(locks: &[LockView], params: &ViewParams) -> Markup {
     }
 
     groups.sort_by_key(|group| {
-        let is_uncontended = group.iter().all(|lock| lock.waiters.is_empty());
+        let is_uncontended = group
+            .iter()
+            .all(|lock| lock.waiters.is_empty() && lock.refused.is_empty());
         (is_uncontended, group[0].holder_name())
     });
 
@@ -51,7 +53,7 @@ fn is_match(lock: &LockView, params: &ViewParams) -> bool {
         lock.intent.as_deref(),
     ];
     let words: Vec<&str> = words.into_iter().flatten().chain(lock.waiter_names()).collect();
-    params.matches(&words)
+    params.matches(&words) || params.matches(&lock.refused)
 }
 
 fn belong_together(a: &LockView, b: &LockView) -> bool {
@@ -89,6 +91,7 @@ fn render_files(locks: &[&LockView], directory: &str, all: &[LockView]) -> Marku
         @for lock in locks {
             span.file {
                 a href=(details_url(RowKind::Lock, &lock.path)) { (escape_line(&lock.path[directory.len()..])) }
+                @if !lock.refused.is_empty() { " " span.warn { (escape_line(&text::brief(&lock.refused))) " refused" } }
                 @if !lock.waiters.is_empty() {
                     " " span.warn { (escape_line(&text::brief(&lock.waiter_names()))) " waiting" }
                     @if let Some(obstacle) = find_obstacle(lock, all) {

@@ -29,3 +29,22 @@ fn files_with_one_reason_are_one_entry_and_awaited_ones_come_first() {
     }
     assert!(list.find("zoe") < list.find("login"), "{list}");
 }
+
+#[test]
+fn agent_that_was_refused_a_file_is_listed_with_the_lock_in_its_way() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    for path in ["docs/", "src/a.rs"] {
+        terminal.agent("ann").data(&["locks", "acquire", path]);
+    }
+    terminal.agent("bob").data(&["agents", "register"]);
+    assert_eq!(
+        terminal.agent("bob").run(&["locks", "acquire", "docs/guide.md"]).exit,
+        4
+    );
+
+    let list = terminal.run(&["locks"]).expect_success();
+    assert_eq!(list.matches("bob (refused)").count(), 1, "{list}");
+    let page = Server::start(&terminal, &[]).get("/locks").body;
+    assert_eq!(page.matches("bob refused").count(), 1, "{page}");
+}
