@@ -48,18 +48,18 @@ fn workflows_get_far_enough_to_meet_votes_cancellations_retries_and_pruning() {
         ))
         .expect("identical backends")
     };
-    let report = run(1);
+    // Any change to the generator changes every run, so one seed would only pass by luck.
+    let reports = [1, 2, 3, 4].map(run);
+    let count = |verb: &str| reports.iter().map(|report| report.verbs[verb]).sum::<usize>();
 
     for verb in ["save", "ask", "spawn", "park", "log", "send", "restart", "redo"] {
-        assert!(
-            report.verbs[format!("workflow/{verb}").as_str()] >= 5,
-            "{verb}: {report:?}"
-        );
+        assert!(count(&format!("workflow/{verb}")) >= 25, "{verb}: {reports:?}");
     }
     for verb in ["approval/vote", "task/complete", "task/cancel", "workflow/restart"] {
-        assert!(report.ended_waits.contains_key(verb), "{verb}: {report:?}");
+        let has_ended_a_wait = reports.iter().any(|report| report.ended_waits.contains_key(verb));
+        assert!(has_ended_a_wait, "{verb}: {reports:?}");
     }
-    assert!(report.verbs["task/redrive"] >= 10, "{report:?}");
+    assert!(count("task/redrive") >= 25, "{reports:?}");
     // Few workflows last long enough to be pruned, so this varies a lot between seeds.
     assert!((2..=8).any(|seed| run(seed).pruned_steps >= 5));
 }
