@@ -112,10 +112,6 @@ impl TaskChange<'_> {
         let task = self.task;
 
         if self.event.verb == "task/assign" {
-            // A requeued task is offered to a waiting worker in the same transaction.
-            if task.offer.is_some() {
-                return Some(self.routine_entry("put it back in the queue"));
-            }
             let assignee = task.name.as_deref().unwrap_or_default();
             return Some(self.routine_entry(&format!("assigned it to {assignee}")));
         }
