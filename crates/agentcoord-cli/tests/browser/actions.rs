@@ -128,7 +128,7 @@ fn request_about_a_line_is_sent_once_and_dropped_with_the_task_that_wrote_it() {
 
     project.sh(
         "repo",
-        &format!("{team}; unset AGENTCOORD_AGENT; agentcoord tasks cancel T2 --revert; land team/plan"),
+        &format!("{team}; unset AGENTCOORD_AGENT; agentcoord tasks cancel T2 --revert; agentcoord land team/plan"),
     );
     assert_eq!(project.files(), "PLAN.md f paint");
 }

@@ -37,7 +37,7 @@ fn request_is_refused_during_a_landing() {
     let gate = Gate::new(&project);
     let server = Server::start(&project.person("repo"), &[]);
 
-    let landing = project.start("repo", "unset AGENTCOORD_AGENT; land team/plan");
+    let landing = project.start("repo", "unset AGENTCOORD_AGENT; agentcoord land team/plan");
     gate.wait_for_arrival();
     for path in ["/runs/team/plan", "/tasks/T1"] {
         expect_reply(

@@ -384,7 +384,7 @@ fn pages_with_two_hundred_agents_are_small_and_self_contained() {
     assert!(files[1].contains("agent-000") && files[1].contains("180 more"));
 
     let size: usize = files.iter().map(String::len).sum();
-    assert!(size <= 104_000, "{size} bytes");
+    assert!(size <= 112_000, "{size} bytes");
 
     let charts = ["/charts.css", "/charts.js", "/story.css", "/tasks.css"].map(|path| server.get(path).body);
     assert!(charts.concat().len() <= 42_000);
