@@ -3,6 +3,7 @@
 use agentcoord::core::approval::ApprovalStatus;
 use agentcoord::core::task::NewTask;
 use agentcoord::flow::TaskScope;
+use agentcoord_team::DiffLine;
 use agentcoord_views::approvals::lookup::find_approval;
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
@@ -18,7 +19,6 @@ use agentcoord_views::tasks::resume::resume_tasks;
 use maud::Markup;
 use serde::Deserialize;
 
-use crate::blame::DiffLine;
 use crate::failures::{Remedy, resolve_failures};
 use crate::html::feedback::{DROP, LAND, TELL};
 use crate::html::flow::{LIMITER, PAUSE, RESUME};

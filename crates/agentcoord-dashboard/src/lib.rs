@@ -8,7 +8,6 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod actions;
-mod blame;
 mod commits;
 mod content;
 mod diff;

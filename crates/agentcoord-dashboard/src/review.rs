@@ -1,6 +1,7 @@
 //! Runs what a person decides about a team's work: to ask for a change, to drop a result, or to land the run.
 
 use agentcoord_git::Git;
+use agentcoord_team::DiffLine;
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
 use agentcoord_views::exit::Exit;
@@ -11,7 +12,6 @@ use agentcoord_views::panes::Loaded;
 use futures_util::future::LocalBoxFuture;
 use maud::Markup;
 
-use crate::blame::DiffLine;
 use crate::html::feedback::render_outcome;
 use crate::html::output::to_full_page;
 

@@ -44,8 +44,8 @@ pub use agent::{Agent, Caveat, Cost, Grant, PRODUCTS, Places, Product};
 pub use error::{Remedies, Result, TeamError};
 pub use event::{Event, RetiredAgent, Stop, TaskName};
 pub use feedback::{
-    Addressee, Dropped, Effect, MAX_MESSAGE_BYTES, Told, drop_result, find_run_name, make_cancellable, save_outcomes,
-    tell,
+    Addressee, DiffLine, Dropped, Effect, MAX_MESSAGE_BYTES, Told, drop_result, find_run_name, make_cancellable,
+    save_outcomes, tell,
 };
 pub use git::changes::{Changes, FileChange};
 pub use handover::review::{close_review, find_reviewed_branch, is_notice_tag};

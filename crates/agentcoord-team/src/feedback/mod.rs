@@ -5,11 +5,13 @@
 //! the record for anything new, in [`delivery`]. The rules that they all apply are in `record/feedback.rs`.
 
 mod delivery;
+mod line;
 mod outcomes;
 mod revert;
 mod subject;
 mod tell;
 
+pub use self::line::DiffLine;
 pub use self::outcomes::save_outcomes;
 pub use self::revert::{Dropped, drop_result, make_cancellable};
 pub use self::subject::find_run_name;

@@ -1,13 +1,14 @@
 //! Finds the task that a line of a run's diff comes from.
 
 use agentcoord_git::{CommitId, Git};
-use agentcoord_team::{RunState, RunTask};
-use agentcoord_views::error::CliError;
 use serde::Deserialize;
 
+use crate::error::Result;
+use crate::state::{RunState, RunTask};
+
 /// A line of the diff that a page has shown.
-#[derive(Deserialize)]
-pub(crate) struct DiffLine {
+#[derive(Debug, Deserialize)]
+pub struct DiffLine {
     /// The two commits that the diff compares.
     from: String,
     to: String,
@@ -19,7 +20,7 @@ pub(crate) struct DiffLine {
 
 impl DiffLine {
     /// Returns `None` for a line that no task has added or removed.
-    pub(crate) fn find_task<'a>(&self, git: &Git, run: &'a RunState) -> Result<Option<&'a RunTask>, CliError> {
+    pub fn find_task<'a>(&self, git: &Git, run: &'a RunState) -> Result<Option<&'a RunTask>> {
         let Some(commit) = self.blame(git) else { return Ok(None) };
 
         for task in &run.tasks {
