@@ -1,7 +1,7 @@
 //! Reads the commits that a landing or a run has added.
 
 use agentcoord_git::{CommitId, Git};
-use agentcoord_land::{Submission, to_landing_result};
+use agentcoord_land::{LandingFailure, State, Submission, to_landing_result};
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
 use agentcoord_views::exit::Exit;
@@ -41,9 +41,7 @@ pub(crate) fn load_commits(context: &Context, range: &str, run: Option<&str>) ->
     let queue = open_queue(context)?;
     let submissions = queue.submissions()?;
     let check = match run.and_then(|branch| find_failed_landing(&submissions, branch)) {
-        Some(failed) => {
-            to_landing_result(&failed.state).map(|why| render_failed_landing(&why, find_log(&queue, failed)))
-        }
+        Some(failed) => to_landing_result(&failed).map(|why| render_failed_landing(&why, find_log(&queue, &failed))),
         None => find_passed_check(&git, &submissions, &commits)?
             .as_ref()
             .map(render_check),
@@ -56,8 +54,13 @@ pub(crate) fn load_commits(context: &Context, range: &str, run: Option<&str>) ->
     })
 }
 
-/// Finds a run's failed landing, unless more work has landed on its branch since then.
-fn find_failed_landing<'a>(submissions: &'a [Submission], branch: &str) -> Option<&'a Submission> {
+/// Finds the check that has kept a run from landing, unless more work has landed on its branch since then.
+fn find_failed_landing(submissions: &[Submission], branch: &str) -> Option<State> {
     let is_news = |one: &&Submission| one.branch == branch || (one.target.branch == branch && one.state.is_landed());
-    submissions.iter().rfind(is_news).filter(|one| one.state.is_failed())
+    let latest = submissions.iter().rfind(is_news)?;
+
+    // A run's submission is withdrawn as soon as it fails, so its state doesn't say why.
+    let has_ended_badly = matches!(latest.state, State::Failed(_) | State::Withdrawn(_));
+    let failure = latest.failures.last().filter(|_| has_ended_badly)?;
+    Some(State::Failed(LandingFailure::CheckFailed(failure.clone())))
 }

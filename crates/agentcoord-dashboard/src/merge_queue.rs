@@ -84,7 +84,7 @@ impl Attempt {
         Self {
             at: duration::millis(submission.queued_at.duration_since(UNIX_EPOCH).unwrap_or_default() + took),
             base: submission.landed_on.as_ref().map(ToString::to_string),
-            log: find_log(queue, &submission),
+            log: find_log(queue, &submission.state),
             landing: Landing::from(&submission),
             who: submission.agent.map(|name| Principal::Agent(&name).to_string()),
             task_title: None,
@@ -300,8 +300,8 @@ fn read_submissions(context: &Context) -> Result<Vec<Attempt>, CliError> {
 }
 
 /// Finds the output of a submission's failed check, as a path within the queue's directory.
-pub(crate) fn find_log(queue: &Queue, submission: &Submission) -> Option<String> {
-    let agentcoord_land::State::Failed(LandingFailure::CheckFailed(failure)) = &submission.state else {
+pub(crate) fn find_log(queue: &Queue, state: &agentcoord_land::State) -> Option<String> {
+    let agentcoord_land::State::Failed(LandingFailure::CheckFailed(failure)) = state else {
         return None;
     };
     Some(failure.log.strip_prefix(queue.dir()).ok()?.to_str()?.to_owned())

@@ -148,10 +148,7 @@ fn failed_landing_replaces_the_green_check_and_leads_to_its_output() {
     assert_eq!(browser.script(casing), "none");
 
     project.sh("repo", "change rival x");
-    project
-        .person("repo")
-        .run(&["land", "team/plan", "--wait", "10m"])
-        .assert_exit(8, "");
+    project.person("repo").run(&["land", "team/plan"]).assert_exit(8, "");
     browser.find("//*[@id='check'][strong='The last landing failed.'][contains(., 'two banners')]");
     assert_nothing_is_wider_than_the_screen(&browser);
 

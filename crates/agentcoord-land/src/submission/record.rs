@@ -171,7 +171,7 @@ pub struct Submission {
     /// The build slots that the agent's command is waiting inside. The head of the queue may borrow them.
     pub(crate) slot_tokens: Vec<Token>,
     /// The checks that failed with this submission at the top of the batch.
-    pub(crate) failures: Vec<FailedCheck>,
+    pub failures: Vec<FailedCheck>,
     /// Only written for the previous release, which can't read the queue without it.
     #[serde(default)]
     pub(crate) was_target_broken: bool,
