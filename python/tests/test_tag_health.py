@@ -212,6 +212,11 @@ def test_a_crash_is_only_charged_to_the_tag_that_was_running(service, web):
     assert re.search("crashed 2 times.*mixed was lost", concerns["endless"])
     assert re.search("3 failed; .*overloaded", concerns["late"])
 
+    service.start_dashboard()
+    unwell, recent_runs = service.page("/").split("Recent runs")
+    assert "crashed 2 times" in unwell and "overloaded" in unwell
+    assert recent_runs.split("Agents")[0].count("2 crashed") == 1
+
 
 def test_requested_cancellations_are_no_setback(service, web):
     tag = "plan:pro"
