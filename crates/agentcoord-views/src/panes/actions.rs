@@ -357,7 +357,8 @@ mod tests {
             (reply, "3f", "--help", &["board", "reply", "--", "3f", "--help"]),
             (reply, "3f", "-", &["board", "reply", "--", "3f", "- "]),
         ] {
-            let words = shlex::split(&action.command(id, None, text).to_string()).unwrap();
+            let words =
+                shlex::split(&action.command(id, None, text).to_string()).expect("the command should be quoted");
             assert_eq!(words[1..], *expected);
         }
     }
