@@ -7,6 +7,7 @@ import re
 import reprlib
 from contextlib import suppress
 from decimal import Decimal
+from enum import Enum
 from itertools import chain
 from typing import Any, NamedTuple
 
@@ -110,7 +111,7 @@ def encode(name: str, value: object, *, has_shape: bool = True) -> str | None:
         return None
 
     encoded = convert(name, value)
-    if encoded.is_typed and has_shape:
+    if has_shape and (encoded.is_typed or encoded.has_lookalikes):
         return append_shape(name, value, encoded.text, encoded.decode(), is_step=False)
     return encoded.text
 
@@ -119,6 +120,8 @@ class Encoded(NamedTuple):
     text: str
     is_typed: bool
     has_exact_numbers: bool
+    has_lookalikes: bool = False
+    """Whether `json` has written an enum, a `Decimal` or a named tuple like a plain value. A union needs its class."""
 
     def decode(self) -> Any:
         return decode(self.text, keeps_digits=self.has_exact_numbers)
@@ -246,26 +249,28 @@ def split_label(decoded: Any) -> tuple[str | None, Any]:
 
 
 def _encode_plain(value: object, *, is_typed: bool) -> Encoded:
-    has_exact_numbers = _has_exact_numbers(value)
+    types = _list_types(value)
+    has_lookalikes = any(issubclass(cls, Enum | Decimal) or hasattr(cls, "_fields") for cls in types)
+    # `json` is much faster, but would lose some of these numbers' digits.
+    has_exact_numbers = ExactFloat in types or Decimal in types
     text = _encode_exactly(value) if has_exact_numbers else _encode(value)
     # UTF-8 can't represent a lone surrogate, but JSON can escape it.
-    return Encoded(text.encode(errors="backslashreplace").decode(), is_typed, has_exact_numbers)
+    return Encoded(text.encode(errors="backslashreplace").decode(), is_typed, has_exact_numbers, has_lookalikes)
 
 
-def _has_exact_numbers(value: object) -> bool:
-    """Returns whether `json`, which is much faster than `_encode_exactly`, would lose some digits."""
+def _list_types(value: object) -> set[type]:
+    """Returns the types in a value, apart from JSON's scalars."""
+    found: set[type] = set()
     seen: set[int] = set()
     level: list[Any] = [value]
 
     while types := set(map(type, level)) - SCALARS:
-        if ExactFloat in types or Decimal in types:
-            return True
-
+        found |= types
         types = {cls for cls in types if issubclass(cls, dict | list | tuple)}
         groups = {id(item): item for item in level if type(item) in types and id(item) not in seen}
         seen.update(groups)
         level = list(chain.from_iterable(item.values() if isinstance(item, dict) else item for item in groups.values()))
-    return False
+    return found
 
 
 def _encode_exactly(value: object) -> str:

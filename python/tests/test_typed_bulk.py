@@ -5,11 +5,13 @@ import pstats
 from dataclasses import dataclass, make_dataclass
 from datetime import datetime, timezone
 from decimal import Decimal
-from typing import Any
+from enum import Enum
+from typing import Any, NamedTuple
 from zoneinfo import ZoneInfo
 
 import pytest
-from agentcoord import Fatal, InvalidInput
+from agentcoord import Fatal, InvalidInput, define
+from agentcoord.testing import WorkflowTest
 from generated_values import Color, list_parts
 from pydantic import BaseModel, Field
 
@@ -124,3 +126,30 @@ def test_a_field_that_is_not_stored_may_lead_back_to_its_object(coord):
     root = Node()
     root.children = [Node(parent=root) for _ in range(50)]
     assert [len(copy.children) for copy in store(coord, Node, root)] == [50] * 3
+
+
+class Size(str, Enum):
+    LARGE = "large"
+
+
+class Debit(NamedTuple):
+    cents: int
+
+
+class Credit(NamedTuple):
+    cents: int
+
+
+@pytest.mark.parametrize("value", [Size.LARGE, Decimal("0.1"), Credit(5), [Size.LARGE, "large", Decimal("0.1"), 0.1]])
+def test_a_union_keeps_a_member_that_json_writes_as_a_plain_value(value):
+    member = str | Size | float | Decimal | Debit | Credit
+
+    def echo(task, given, other):
+        assert repr(other) == repr(given)
+        return given
+
+    echo.__annotations__ = dict.fromkeys(["given", "other", "return"], member | list[member])
+    definition = define()(echo)
+    with WorkflowTest(definition) as test:
+        test.start(definition.new(value, value))
+        assert repr(definition.result(test.coord.wait_task(test.task_id))) == repr(value)
