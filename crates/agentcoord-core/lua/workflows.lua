@@ -142,15 +142,24 @@ function workflow.save_step(actor, request)
         workflow.record_reading(record.id, request.messages_read)
     end
 
-    local is_up_to_date = record.status == 'in_progress' and record.crashes == 0
-    if request.blob and not request.is_late and not is_up_to_date then
-        record = take('task', key)
+    if request.blob and not request.is_late then
+        if record.status ~= 'in_progress' then
+            record = take('task', key)
+            record.status = 'in_progress'
+            put('task', key, record)
+        end
+
+        -- The task is always written, because the event has to name it. Nothing is derived from its crashes, so the
+        -- record can change in place, and stay unpacked for the next step.
+        local slot = find_cached('task', key)
+        unpacked.forget(slot)
         -- A task that gets further each time isn't what's killing its workers.
-        record.crashes = 0
-        record.status = 'in_progress'
-        put('task', key, record)
-        -- Its next step reads it again.
-        find_cached('task', key).is_kept = true
+        slot.record.crashes = 0
+        slot.is_kept = true
+        if not slot.is_dirty then
+            slot.is_dirty = true
+            dirty[#dirty + 1] = slot
+        end
     end
     return {['until'] = ends}
 end

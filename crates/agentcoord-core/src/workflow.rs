@@ -55,7 +55,7 @@ pub fn check_name(name: &str) -> Result<()> {
 /// - `saving_a_step_resets_the_crash_count`.
 /// - `a_step_keeps_its_fingerprint`.
 /// - `saving_a_step_keeps_the_progress_note`.
-/// - `only_a_runs_first_step_writes_its_task`.
+/// - `every_steps_event_has_its_task`.
 /// - `a_claim_an_assignment_or_a_retry_may_leave_a_history`.
 /// - `steps_and_waits_record_how_long_they_took`.
 /// - `a_cancelled_run_saves_a_late_step_for_its_cleanup`.

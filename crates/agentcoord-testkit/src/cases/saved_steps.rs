@@ -56,8 +56,8 @@ pub async fn saving_a_step_keeps_the_progress_note(scene: Scene) {
     assert_eq!((task.note.as_deref(), task.percent), (Some("Session 3 of 9"), Some(30)));
 }
 
-/// Checks that a task is only written again if a step changes something in it.
-pub async fn only_a_runs_first_step_writes_its_task(scene: Scene) {
+/// Checks that the log can say whose step each one was.
+pub async fn every_steps_event_has_its_task(scene: Scene) {
     let ada = scene.agent("ada").await;
     let run = ada.start_workflow().await;
     let before = scene.csn().await;
@@ -67,7 +67,7 @@ pub async fn only_a_runs_first_step_writes_its_task(scene: Scene) {
 
     let events = scene.events(before).await;
     let images = events.iter().flat_map(|event| &event.images);
-    assert_eq!(images.filter(|image| image.table == Table::Task).count(), 1);
+    assert_eq!(images.filter(|image| image.table == Table::Task).count(), 3);
     assert_eq!(scene.status(run.key()).await, TaskStatus::InProgress);
 }
 

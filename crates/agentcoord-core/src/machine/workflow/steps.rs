@@ -47,8 +47,8 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> 
         record_reading(txn, &task.id, request.messages_read)?;
     }
 
-    let is_up_to_date = task.status == TaskStatus::InProgress && task.crashes == 0;
-    if request.blob.is_some() && !request.is_late && !is_up_to_date {
+    // The task is written even if it doesn't change, because the event has to name it.
+    if request.blob.is_some() && !request.is_late {
         // A task that gets further each time isn't what's killing its workers.
         task.crashes = 0;
         task.status = TaskStatus::InProgress;
