@@ -72,7 +72,7 @@ class TaskBuilder(Generic[A, R]):
     def enqueue(self, /, *args: A.args, **kwargs: A.kwargs) -> TaskHandle[R]:
         """Like `Definition.enqueue`."""
         with report_sending("create task") as trace_context:
-            tasks = self._encode(args, kwargs, trace_context)
+            tasks = self._encode(self.new(*args, **kwargs), trace_context)
             ids, stored = send(find_lent_session(), lambda session: session.create_tasks(tasks))
         require_same_classes(tasks, ids, stored)
         return self._make_task_handle(ids[0])
@@ -80,13 +80,12 @@ class TaskBuilder(Generic[A, R]):
     async def aenqueue(self, /, *args: A.args, **kwargs: A.kwargs) -> TaskHandle[R]:
         """Like `Definition.aenqueue`."""
         with report_sending("create task") as trace_context:
-            tasks = self._encode(args, kwargs, trace_context)
+            tasks = self._encode(self.new(*args, **kwargs), trace_context)
             ids, stored = await send_async(find_lent_session(), lambda session: session.create_tasks(tasks))
         require_same_classes(tasks, ids, stored)
         return self._make_task_handle(ids[0])
 
-    def _encode(self, args: Any, kwargs: Any, trace_context: str | None) -> list[dict[str, object]]:
-        new = self.new(*args, **kwargs)
+    def _encode(self, new: NewTask, trace_context: str | None) -> list[dict[str, object]]:
         self._parameters.require_declared(new.payload, new._arguments or {})
         if new.key is None and (task := find_running_task()):
             record_enqueued(task, self._fields["_definition"])
