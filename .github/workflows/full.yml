@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [land-and-team, macos-check, windows-check, api, site, msrv, rusqlite, old-git, models, random, servers, privileged, installers, promtool, portable, wine, wheel, deployment, python-versions, frameworks, support-page, web, rolling-upgrade, local-model, agents, demo, packages]
+        stage: [land-and-team, macos-check, windows-check, api, site, rusqlite, old-git, models, random, servers, privileged, installers, promtool, portable, wine, wheel, deployment, python-versions, frameworks, support-page, web, rolling-upgrade, local-model, agents, demo, packages]
     runs-on: ubuntu-latest
     # Several stages unpack Debian packages, mount file systems or create namespaces.
     container:
@@ -31,7 +31,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       # The sandbox of the `agents` stage only sees the system directories.
       - run: cp "$(command -v node)" /usr/bin/node
       - run: git config --global --add safe.directory '*'

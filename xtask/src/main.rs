@@ -17,7 +17,6 @@ mod limits;
 mod lint;
 mod lua;
 mod macos;
-mod msrv;
 mod old_git;
 mod prerequisites;
 mod promtool;

@@ -1,6 +1,5 @@
 //! Credits a task of `tasks work` with what its commands and hooks do, although all of the tasks share one session.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use agentcoord::backend::Connection;
@@ -42,7 +41,7 @@ impl Invocation {
         }
     }
 
-    async fn keep_reporting(&self) -> Infallible {
+    async fn keep_reporting(&self) -> ! {
         loop {
             tokio::time::sleep(REPORT_INTERVAL).await;
             self.report_task_progress().await;

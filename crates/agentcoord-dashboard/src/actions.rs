@@ -16,7 +16,7 @@ use agentcoord_views::panes::request::{Request, read_json};
 use agentcoord_views::tasks::add;
 use agentcoord_views::tasks::pause::{matches_nothing, pause_tasks};
 use agentcoord_views::tasks::resume::resume_tasks;
-use maud::Markup;
+use maud::Html;
 use serde::Deserialize;
 
 use crate::failures::{Remedy, resolve_failures};
@@ -65,8 +65,8 @@ pub(crate) struct ActionForm {
 
 /// How an action went, as HTML to show on the page.
 pub(crate) enum ActionOutcome {
-    Done(Markup),
-    Failed(Markup),
+    Done(Html),
+    Failed(Html),
 }
 
 /// Runs an action on the row or the list that `view` shows.
@@ -89,7 +89,7 @@ async fn try_run_action(
     land: LandRun,
     view: &View,
     form: &ActionForm,
-) -> Result<Markup, CliError> {
+) -> Result<Html, CliError> {
     if access == Access::ReadOnly {
         let message = "this dashboard is read-only; restart the server with --allow-changes";
         return Err(CliError::new(Exit::Refused, "READ_ONLY", message));
@@ -100,7 +100,7 @@ async fn try_run_action(
     Ok(render_with_notes(confirmation, &context.take_notes()))
 }
 
-async fn choose_action(context: &Context, land: LandRun, view: &View, form: &ActionForm) -> Result<Markup, CliError> {
+async fn choose_action(context: &Context, land: LandRun, view: &View, form: &ActionForm) -> Result<Html, CliError> {
     match view {
         View::Details {
             row_kind: RowKind::Task,
@@ -125,7 +125,7 @@ async fn choose_action(context: &Context, land: LandRun, view: &View, form: &Act
     }
 }
 
-async fn add_task(context: &Context, form: &ActionForm) -> Result<Markup, CliError> {
+async fn add_task(context: &Context, form: &ActionForm) -> Result<Html, CliError> {
     let title = form.text.trim();
     let mut task = NewTask::titled(title);
     task.description = non_empty(&form.description);
@@ -138,7 +138,7 @@ async fn add_task(context: &Context, form: &ActionForm) -> Result<Markup, CliErr
     Ok(render_success("Added", title))
 }
 
-async fn pause_or_resume(context: &Context, form: &ActionForm) -> Result<Markup, CliError> {
+async fn pause_or_resume(context: &Context, form: &ActionForm) -> Result<Html, CliError> {
     let name = form.name.trim();
     let scope = match form.scope.as_str() {
         "all" => TaskScope::All,
@@ -172,7 +172,7 @@ fn non_empty(text: &str) -> Option<String> {
     Some(text.trim().to_owned()).filter(|text| !text.is_empty())
 }
 
-async fn act_on_failures(context: &Context, form: &ActionForm) -> Result<Markup, CliError> {
+async fn act_on_failures(context: &Context, form: &ActionForm) -> Result<Html, CliError> {
     let latest = form.digest.as_ref().and_then(|time| time.parse().ok());
     let latest = latest.ok_or_else(|| CliError::invalid("the form must include the time of the latest failure"))?;
     let (kind, remedy) = match form.action.as_str() {
@@ -193,7 +193,7 @@ async fn act_on_failures(context: &Context, form: &ActionForm) -> Result<Markup,
     Ok(render_success(success_label(kind), &summary))
 }
 
-async fn act_on_row(context: &Context, row_kind: RowKind, id: &str, form: &ActionForm) -> Result<Markup, CliError> {
+async fn act_on_row(context: &Context, row_kind: RowKind, id: &str, form: &ActionForm) -> Result<Html, CliError> {
     // Ignore the row's state. It may have changed since the page was shown, and the operation explains that best.
     let action = available_actions(row_kind, None)
         .into_iter()

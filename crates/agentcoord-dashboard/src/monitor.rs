@@ -2,7 +2,6 @@
 //!
 //! It has its own event stream, because the pages' feed is throttled and may fall far behind.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use agentcoord::Result;
@@ -67,7 +66,7 @@ pub(crate) async fn catch_up(observed: &watch::Receiver<Observed>, event: Csn, t
 }
 
 /// Keeps `observed` up to date.
-pub(crate) async fn follow_queue(connection: &Connection, observed: &watch::Sender<Observed>) -> Infallible {
+pub(crate) async fn follow_queue(connection: &Connection, observed: &watch::Sender<Observed>) -> ! {
     let mut events = connection.events(Some(observed.borrow().position));
 
     loop {
@@ -113,7 +112,7 @@ async fn read_next_events(
 
 /// Publishes whether the backend can be read. Probes only see the result, so they get an immediate response, and can't
 /// put any load on the backend.
-pub(crate) async fn check_health(connection: &Connection, is_healthy: &watch::Sender<bool>) -> Infallible {
+pub(crate) async fn check_health(connection: &Connection, is_healthy: &watch::Sender<bool>) -> ! {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
 

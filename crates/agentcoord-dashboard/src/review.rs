@@ -10,7 +10,7 @@ use agentcoord_views::operations::runs::read_run;
 use agentcoord_views::operations::tasks::lookup::find_task;
 use agentcoord_views::panes::Loaded;
 use futures_util::future::LocalBoxFuture;
-use maud::Markup;
+use maud::Html;
 
 use crate::html::feedback::render_outcome;
 use crate::html::output::to_full_page;
@@ -23,7 +23,7 @@ pub(crate) async fn send_message(
     id: &str,
     text: &str,
     allows_secrets: bool,
-) -> Result<Markup, CliError> {
+) -> Result<Html, CliError> {
     let target = find_target(context, id).await?;
     let told = tell(context, &target, text, allows_secrets).await?;
     Ok(render_outcome(&[describe_told(&told)]))
@@ -42,7 +42,7 @@ pub(crate) async fn find_addressee(
     Ok(task.map_or_else(|| branch.to_owned(), |task| task.name.id.clone()))
 }
 
-pub(crate) async fn drop_task(context: &Context, id: &str) -> Result<Markup, CliError> {
+pub(crate) async fn drop_task(context: &Context, id: &str) -> Result<Html, CliError> {
     let task = find_task(context, id).await?.task;
     // Nothing cancels this early. It's only interrupted if the server stops.
     let dropped = drop_result(context, &task, std::future::pending()).await?;
@@ -56,7 +56,7 @@ pub(crate) async fn land_run(
     land: LandRun,
     branch: &str,
     shown_tip: Option<&str>,
-) -> Result<Markup, CliError> {
+) -> Result<Html, CliError> {
     let tip = read_run(context, branch).await?.tip;
     let is_as_shown = tip.is_some_and(|tip| Some(tip.as_str()) == shown_tip);
     if !is_as_shown {

@@ -13,7 +13,7 @@ use agentcoord_views::exit::Exit;
 use agentcoord_views::operations::landings::Repository;
 use agentcoord_views::panes::actions::Access;
 use agentcoord_views::story::{read_run_of, summarize_action};
-use maud::Markup;
+use maud::Html;
 
 use crate::commits::load_commits;
 use crate::histories::Histories;
@@ -33,8 +33,8 @@ pub(crate) struct RunLoader<'a> {
 
 /// What a team adds to a task's page. Both parts are empty for any other task.
 pub(crate) struct TeamParts {
-    pub(crate) run_link: Markup,
-    pub(crate) transcript: Markup,
+    pub(crate) run_link: Html,
+    pub(crate) transcript: Html,
 }
 
 /// Leaves out the tasks that were finished before the current runs, if there are any such runs.

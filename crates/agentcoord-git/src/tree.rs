@@ -223,8 +223,8 @@ impl Git {
         let fields = diff.args(commits).list_paths()?;
 
         // Each rename has three fields: a status such as `R100`, the old name and the new name.
-        let renames = fields.chunks_exact(3);
-        Ok(renames.map(|rename| [rename[1].clone(), rename[2].clone()]).collect())
+        let renames = fields.as_chunks().0.iter();
+        Ok(renames.map(|[_, old, new]| [old.clone(), new.clone()]).collect())
     }
 
     /// Lists the files that any of these commits changes. Merges are left out.

@@ -1,6 +1,5 @@
 //! Accepts connections, and closes idle ones so that they can't use up the process's file descriptors.
 
-use std::convert::Infallible;
 use std::error::Error;
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -29,10 +28,10 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// Responds to HTTP requests with `handler`, until the future is dropped.
-pub async fn serve<H, F, B>(listener: TcpListener, handler: H) -> Infallible
+pub async fn serve<H, F, B>(listener: TcpListener, handler: H) -> !
 where
     H: Fn(Request<RequestBody>) -> F + Clone + Send + 'static,
-    F: Future<Output = Result<Response<B>, Infallible>> + Send + 'static,
+    F: Future<Output = Result<Response<B>, !>> + Send + 'static,
     B: Body<Data: Send, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static,
 {
     let mut connections = Connections::default();
@@ -49,7 +48,7 @@ where
 async fn serve_connection<H, F, B>(stream: TcpStream, activity: Activity, handler: H)
 where
     H: Fn(Request<RequestBody>) -> F,
-    F: Future<Output = Result<Response<B>, Infallible>>,
+    F: Future<Output = Result<Response<B>, !>>,
     B: Body<Error: Into<Box<dyn Error + Send + Sync>>> + 'static,
 {
     let service = service_fn(move |request: Request<Incoming>| {

@@ -5,7 +5,6 @@
 //! session stops making progress, which puts it in the inbox, and expires a day later. A team's tasks are the exception:
 //! other machines are waiting for those, and a trailer keeps them from landing twice.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use agentcoord::backend::Connection;
@@ -297,7 +296,7 @@ impl Custody<'_> {
     }
 }
 
-async fn keep_alive(connection: Connection, claim: Claim) -> Infallible {
+async fn keep_alive(connection: Connection, claim: Claim) -> ! {
     let holder = Actor::Session(claim.holder.clone());
 
     loop {

@@ -11,8 +11,6 @@ mod message;
 mod outage;
 mod watcher;
 
-use std::convert::Infallible;
-
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
 use agentcoord_views::feed::MIN_REFRESH_INTERVAL;
@@ -33,7 +31,7 @@ pub async fn send_notifications(
     mut channel: Channel,
     approvable_types: &[String],
     disclosure: Disclosure,
-) -> Result<Infallible, CliError> {
+) -> Result<!, CliError> {
     let mut watchers = Vec::new();
     for context in contexts {
         context.attach_user_interface();

@@ -16,8 +16,8 @@ use crate::interpreter::{instantiate, read_context_variable, without_collector};
 #[derive(Debug)]
 pub(crate) struct CallError {
     /// Any error of the library. Most are wrapped in [`WorkflowError::Backend`].
-    error: WorkflowError,
-    holder: Option<Lock>,
+    error: Box<WorkflowError>,
+    holder: Option<Box<Lock>>,
     /// Whether the caller's own session holds that lock.
     is_own: bool,
     /// The lost lock or claim that kept a write from being sent.
@@ -33,7 +33,7 @@ impl From<Error> for CallError {
 impl From<WorkflowError> for CallError {
     fn from(error: WorkflowError) -> Self {
         Self {
-            error,
+            error: Box::new(error),
             holder: None,
             is_own: false,
             lost_hold: None,
@@ -55,7 +55,7 @@ impl CallError {
         };
         let is_own = holder.as_ref().is_some_and(|lock| lock.session == *client.session_id());
         Self {
-            holder,
+            holder: holder.map(Box::new),
             is_own,
             ..error.into()
         }
@@ -71,7 +71,7 @@ impl CallError {
 
     /// Returns whether this error means that `client`'s session has ended. If so, the client takes note of that.
     pub(crate) fn is_end_of(&self, client: &CoordinationClient) -> bool {
-        self.lost_hold.is_none() && matches!(&self.error, WorkflowError::Backend(error) if client.notice_end(error))
+        self.lost_hold.is_none() && matches!(&*self.error, WorkflowError::Backend(error) if client.notice_end(error))
     }
 
     pub(crate) fn raise(self, py: Python<'_>) -> PyErr {
@@ -89,7 +89,7 @@ impl CallError {
             return exception(py, "SessionEnded", &text, &[]);
         }
 
-        let error = match error {
+        let error = match *error {
             WorkflowError::Backend(error) => error,
             WorkflowError::RunEnded => return exception(py, "Suspended", &error.to_string(), &[]),
             // Python runs a step's function and raises a denial itself, so this is a misuse.
@@ -100,7 +100,7 @@ impl CallError {
         match &error {
             Error::Held {
                 noun: Noun::Lock, id, ..
-            } => held(py, id, holder.as_ref(), is_own),
+            } => held(py, id, holder.as_deref(), is_own),
             Error::Deadlock { .. } => exception(py, "Deadlock", &text, &[]),
             Error::Stale {
                 noun: Noun::Session,

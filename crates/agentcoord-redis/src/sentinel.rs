@@ -6,7 +6,6 @@
 //! An announcement only says that it's time to ask again. That also works for a client that connects halfway through.
 
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,7 +62,7 @@ pub(crate) struct Sentinels {
     answers: watch::Receiver<Answers>,
     /// A mistake in the URL, which is more useful to report than a sentinel that's down.
     mistake: Arc<Mutex<Option<Fault>>>,
-    followers: JoinSet<Infallible>,
+    followers: JoinSet<!>,
 }
 
 impl Sentinels {
@@ -129,7 +128,7 @@ async fn follow(
     name: &str,
     deadlines: Deadlines,
     report: &impl Fn(Option<Primary>),
-) -> Result<Infallible, Fault> {
+) -> Result<!, Fault> {
     let announced = Arc::new(Notify::new());
     let connect = |url: RedisUrl| {
         let announced = Arc::clone(&announced);

@@ -1,6 +1,5 @@
 //! Runs unattended commands, and makes sure that nothing they start outlives them or this process.
 
-use std::convert::Infallible;
 use std::io::Result;
 use std::process::ExitStatus;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -44,7 +43,7 @@ impl Supervisor {
     }
 
     /// Reaps what the commands leave behind, if this is a container's first process. It must be the only supervisor.
-    pub async fn reap_orphans(&self) -> Infallible {
+    pub async fn reap_orphans(&self) -> ! {
         Groups::reap_orphans(&self.0).await;
         std::future::pending().await
     }

@@ -1,6 +1,5 @@
 //! Turns signals into the stages of a worker's shutdown, and keeps count of the commands that it has to wait for.
 
-use std::convert::Infallible;
 use std::io;
 use std::process::ExitStatus;
 use std::sync::OnceLock;
@@ -90,7 +89,7 @@ impl Shutdown {
 
     /// Advances by one stage for each signal. After the first two, it calls `announce` with the number of running
     /// commands, and with how long they have if that's limited.
-    pub async fn listen(&self, mut signals: Caught, announce: impl Fn(u32, Option<Duration>)) -> Infallible {
+    pub async fn listen(&self, mut signals: Caught, announce: impl Fn(u32, Option<Duration>)) -> ! {
         self.begin(Cause::Signal(signals.next().await));
         announce(*self.commands.borrow(), None);
 

@@ -8,7 +8,7 @@ use crate::python::{
     run_rolling_upgrade, versions,
 };
 use crate::{
-    api, browser, code_size, dist, docs, github, installers, lint, lua, macos, msrv, old_git, prerequisites, promtool,
+    api, browser, code_size, dist, docs, github, installers, lint, lua, macos, old_git, prerequisites, promtool,
     rusqlite, servers, shared_build, site, test, tidy, windows,
 };
 
@@ -89,7 +89,6 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Full, "windows-check", windows::check).after(windows::add_target),
     Stage::new(Tier::Full, "api", api::check),
     Stage::new(Tier::Full, "site", site::test).after(site::prepare),
-    Stage::new(Tier::Full, "msrv", msrv::check).after(msrv::prepare),
     Stage::new(Tier::Full, "rusqlite", rusqlite::test),
     Stage::new(Tier::Full, "old-git", old_git::test).after(old_git::prepare),
     Stage::new(Tier::Full, "models", test::models),

@@ -65,7 +65,7 @@ impl Release {
             let content = fs::read(dist.join(&name)).with_context(|| format!("dist/{name}"))?;
             let archive = vec![
                 ("@archive@", name),
-                ("@sha256@", format!("{:x}", Sha256::digest(content))),
+                ("@sha256@", base16ct::lower::encode_string(&Sha256::digest(content))),
             ];
             Ok([archive, platform.values()].concat())
         };

@@ -72,7 +72,6 @@ const EDGES: &[(&str, &[&str])] = &[
             "agentcoord-check",
             "agentcoord-commit",
             "agentcoord-git",
-            "agentcoord-history",
             "agentcoord-land",
             "agentcoord-shell",
             "agentcoord-snapshots",

@@ -177,7 +177,7 @@ pub(crate) async fn measure_day(place: &Place) -> Outcome<Rounds> {
 }
 
 fn measure_disk_use(path: &Path) -> Outcome<f64> {
-    use std::os::unix::fs::MetadataExt;
+    use walkdir::os::unix::MetadataExt;
 
     let mut blocks = 0;
     for entry in walkdir::WalkDir::new(path) {

@@ -1,7 +1,6 @@
 //! The CLI's side of running a check: explains how to set one up, waits for a build slot and the lock, and shows the
 //! output.
 
-use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use agentcoord::core::redact;
@@ -100,7 +99,7 @@ pub(crate) async fn run_check(
     checked
 }
 
-async fn announce_wait_for_slot(context: &Context) -> Infallible {
+async fn announce_wait_for_slot(context: &Context) -> ! {
     tokio::time::sleep(Duration::from_secs(1)).await;
     context.note("waiting for a build slot; `agentcoord status` shows what's running");
     std::future::pending().await

@@ -1,6 +1,5 @@
 //! Starts the processes that land submissions, and replaces those that are killed.
 
-use std::convert::Infallible;
 use std::io::Read;
 use std::process::{Command, Stdio};
 
@@ -80,7 +79,7 @@ enum Worker {
 
 /// Looks after landings that nobody will run `land` for again. A worker that's killed is replaced once. After that the
 /// submission is withdrawn, which frees its task.
-pub(crate) async fn supervise_workers(context: &Context, queue: &Queue, mut ids: UnboundedReceiver<Id>) -> Infallible {
+pub(crate) async fn supervise_workers(context: &Context, queue: &Queue, mut ids: UnboundedReceiver<Id>) -> ! {
     let mut exits = JoinSet::new();
     let wait_for_exit = |id: Id, worker: Worker| {
         let queue = queue.clone();
@@ -104,7 +103,7 @@ pub(crate) async fn supervise_workers(context: &Context, queue: &Queue, mut ids:
                     context.note(&format!("could not resume a landing: {}", error.message));
                 }
             },
-            else => return std::future::pending().await,
+            else => std::future::pending().await,
         }
     }
 }

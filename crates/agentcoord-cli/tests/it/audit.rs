@@ -250,7 +250,7 @@ fn export_can_be_verified_by_others() {
         let line: Value = serde_json::from_str(line).unwrap();
         assert_eq!(line["seq"], seq);
         let text = format!("{hash} {seq} {}\n{}", line["time"], line["entry"].as_str().unwrap());
-        hash = format!("{:x}", Sha256::digest(text));
+        hash = agentcoord::core::op::hex(&Sha256::digest(text));
         assert_eq!(line["hash"], hash);
         assert!(serde_json::from_str::<Value>(line["entry"].as_str().unwrap()).unwrap()["context"].is_string());
     }

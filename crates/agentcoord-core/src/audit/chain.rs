@@ -18,18 +18,8 @@ const HASH_BYTES: usize = 32;
 /// The length of a hash in hex digits.
 pub const HASH_DIGITS: usize = 2 * HASH_BYTES;
 
-const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
-
 pub(super) fn is_hex_digit(byte: u8) -> bool {
-    parse_hex_digit(byte).is_some()
-}
-
-fn parse_hex_digit(digit: u8) -> Option<u8> {
-    match digit {
-        b'0'..=b'9' => Some(digit - b'0'),
-        b'a'..=b'f' => Some(digit - b'a' + 10),
-        _ => None,
-    }
+    matches!(byte, b'0'..=b'9' | b'a'..=b'f')
 }
 
 /// A hash that covers an entry and all earlier ones.
@@ -52,19 +42,14 @@ impl Hash {
 
     fn hex_digits(&self) -> [u8; HASH_DIGITS] {
         let mut digits = [0; HASH_DIGITS];
-        for (pair, byte) in digits.chunks_exact_mut(2).zip(self.0) {
-            pair[0] = HEX_DIGITS[usize::from(byte >> 4)];
-            pair[1] = HEX_DIGITS[usize::from(byte & 15)];
-        }
+        base16ct::lower::encode(&self.0, &mut digits).expect("two digits fit each byte");
         digits
     }
 }
 
 impl fmt::Display for Hash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.hex_digits()
-            .iter()
-            .try_for_each(|digit| write!(f, "{}", char::from(*digit)))
+        write!(f, "{:x}", base16ct::HexDisplay(&self.0))
     }
 }
 
@@ -84,11 +69,7 @@ impl FromStr for Hash {
         }
 
         let mut hash = [0; HASH_BYTES];
-        for (byte, pair) in hash.iter_mut().zip(text.as_bytes().chunks_exact(2)) {
-            let high = parse_hex_digit(pair[0]).ok_or_else(invalid)?;
-            let low = parse_hex_digit(pair[1]).ok_or_else(invalid)?;
-            *byte = (high << 4) | low;
-        }
+        base16ct::lower::decode(text, &mut hash).map_err(|_| invalid())?;
         Ok(Self(hash))
     }
 }

@@ -5,7 +5,7 @@ use agentcoord_views::board::list::list_threads;
 use agentcoord_views::board::search::search_threads;
 use agentcoord_views::error::CliError;
 use agentcoord_views::panes::Pane;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::ContentLoader;
 use crate::html::filters::{render_filter_form, render_list_or_error, render_state_choices};
@@ -17,7 +17,7 @@ const BOARD: View = View::Pane(Pane::Board);
 const PAGE_SIZE: usize = 50;
 
 impl ContentLoader<'_> {
-    pub(super) async fn load_board(&self, params: &ViewParams) -> Result<Markup, CliError> {
+    pub(super) async fn load_board(&self, params: &ViewParams) -> Result<Html, CliError> {
         if !params.search.is_empty() {
             return self.search_board(params, PAGE_SIZE).await;
         }
@@ -43,9 +43,9 @@ impl ContentLoader<'_> {
     }
 
     /// Renders nothing if it's certain that no thread matches.
-    pub(super) async fn search_board(&self, params: &ViewParams, limit: usize) -> Result<Markup, CliError> {
+    pub(super) async fn search_board(&self, params: &ViewParams, limit: usize) -> Result<Html, CliError> {
         let Some(text) = nonempty(params.search.trim()) else {
-            return Ok(Markup::default());
+            return Ok(Html::default());
         };
         let cursor = nonempty(&params.cursor);
         let found = search_threads(self.context, Search { text, limit, cursor }).await?;
@@ -60,7 +60,7 @@ impl ContentLoader<'_> {
     }
 }
 
-fn render_next_link(cursor: Option<String>, params: &ViewParams) -> Markup {
+fn render_next_link(cursor: Option<String>, params: &ViewParams) -> Html {
     html! {
         @if let Some(cursor) = cursor {
             div.pager { a rel="next" href=(BOARD.url_with(&ViewParams { cursor, ..params.clone() })) { "More threads" } }

@@ -6,7 +6,7 @@ use agentcoord_views::panes::actions::Access;
 use agentcoord_views::tasks::limiters::read_limiters;
 use agentcoord_views::tasks::schedules::read_schedules;
 use futures_util::future::try_join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::ContentLoader;
 use super::tasks::CATCH_UP_TIMEOUT;
@@ -17,7 +17,7 @@ use crate::monitor::catch_up;
 const MAX_GROUPS: usize = 20;
 
 impl ContentLoader<'_> {
-    pub(super) async fn load_flow(&self) -> Result<Markup, CliError> {
+    pub(super) async fn load_flow(&self) -> Result<Html, CliError> {
         let context = self.context;
         let store = context.store().await?;
         catch_up(self.observed, store.state().await?.csn, CATCH_UP_TIMEOUT).await;

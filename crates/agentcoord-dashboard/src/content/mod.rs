@@ -23,7 +23,7 @@ use agentcoord_views::panes::actions::{Access, available_actions};
 use agentcoord_views::panes::{MAX_SEARCHED_ROWS, Pane, read_details};
 use agentcoord_views::tasks::view::step::WholeStep;
 use jiff::tz::TimeZone;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tokio::sync::watch;
 
 use crate::commits::load_commits;
@@ -76,7 +76,7 @@ impl ContentLoader<'_> {
             _ => self.load_view(view, params).await?,
         };
         let elsewhere = self.search_elsewhere(view, params).await?;
-        let is_empty = own.body.0.is_empty() && elsewhere.0.is_empty();
+        let is_empty = html! { (own.body) (elsewhere) }.into_string().is_empty();
 
         Ok(Content {
             heading: Some(format!("Results for “{}”", params.search)),
@@ -121,7 +121,8 @@ impl ContentLoader<'_> {
             View::Details { row_kind, id } => {
                 let mut content = self.load_details(*row_kind, id).await?;
                 if *row_kind == RowKind::Agent {
-                    content.body.0 += &self.load_agent_story(id).await?.0;
+                    let story = self.load_agent_story(id).await?;
+                    content.body = html! { (content.body) (story) };
                 }
                 Ok(content)
             }
@@ -137,7 +138,7 @@ impl ContentLoader<'_> {
     }
 
     /// Lists the first matches in each list that the view doesn't show itself.
-    async fn search_elsewhere(&self, view: &View, params: &ViewParams) -> Result<Markup, CliError> {
+    async fn search_elsewhere(&self, view: &View, params: &ViewParams) -> Result<Html, CliError> {
         // The view's own filters don't apply to other lists.
         let params = &ViewParams::for_search(&params.search);
         let mut sections = Vec::new();
@@ -218,7 +219,7 @@ impl ContentLoader<'_> {
         })
     }
 
-    async fn load_agent_story(&self, id: &str) -> Result<Markup, CliError> {
+    async fn load_agent_story(&self, id: &str) -> Result<Html, CliError> {
         let context = self.context;
         let agent = context.store().await?.agents().find(id).await?;
         let name = agent.name;
@@ -234,7 +235,7 @@ impl ContentLoader<'_> {
         need.branch.as_deref()
     }
 
-    async fn load_agents(&self, view: &View, params: &ViewParams) -> Result<Markup, CliError> {
+    async fn load_agents(&self, view: &View, params: &ViewParams) -> Result<Html, CliError> {
         let page = output::to_full_page(&read_agents(self.context, params.state == "all").await?);
 
         Ok(html! {
@@ -251,7 +252,7 @@ impl ContentLoader<'_> {
         })
     }
 
-    async fn load_locks(&self, params: &ViewParams) -> Result<Markup, CliError> {
+    async fn load_locks(&self, params: &ViewParams) -> Result<Html, CliError> {
         let list = LockList::read(self.context, None, MAX_SEARCHED_ROWS).await?;
 
         Ok(html! {
@@ -260,7 +261,7 @@ impl ContentLoader<'_> {
         })
     }
 
-    async fn load_timeline(&self, params: &ViewParams) -> Result<Markup, CliError> {
+    async fn load_timeline(&self, params: &ViewParams) -> Result<Html, CliError> {
         let store = self.context.store().await?;
         let timeline = self.histories.timeline(&store, params.range).await?;
 
@@ -270,12 +271,12 @@ impl ContentLoader<'_> {
         ))
     }
 
-    async fn load_graph(&self, params: &ViewParams) -> Result<Markup, CliError> {
+    async fn load_graph(&self, params: &ViewParams) -> Result<Html, CliError> {
         let store = self.context.store().await?;
         Ok(render_graph(self.histories.graph(&store).await?, params))
     }
 
-    async fn load_merge_queue(&self, params: &ViewParams) -> Result<Markup, CliError> {
+    async fn load_merge_queue(&self, params: &ViewParams) -> Result<Html, CliError> {
         let context = self.context;
         let store = context.store().await?;
         let timeline = self.histories.timeline(&store, params.range).await?;
@@ -304,7 +305,7 @@ impl ContentLoader<'_> {
             (RowKind::Lock, Access::ReadWrite) => {
                 render_revoke_forms(&read_locks(self.context, &[id.to_owned()]).await?.list_covering())
             }
-            _ => Markup::default(),
+            _ => Html::default(),
         };
 
         let digest = details.digest();
@@ -331,7 +332,7 @@ impl ContentLoader<'_> {
 }
 
 /// Links to the view that has the rest of the rows, if any were left out.
-fn render_more_link(view: &View, params: &ViewParams, hidden_rows: usize) -> Markup {
+fn render_more_link(view: &View, params: &ViewParams, hidden_rows: usize) -> Html {
     html! {
         @if hidden_rows > 0 {
             p.more { a href=(view.url_with(&params.collapsed())) { (hidden_rows) " more" } }

@@ -19,7 +19,7 @@ use agentcoord_views::output::text::count;
 use agentcoord_views::panes::Pane;
 use agentcoord_views::tasks::view::TaskView;
 use agentcoord_views::tasks::view::row::load_payloads;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ContentLoader, render_more_link};
 use crate::html::flow::render_pause_list;
@@ -82,7 +82,7 @@ impl ContentLoader<'_> {
     }
 
     /// Returns `None` if there are no agents.
-    async fn load_overview_agents(&self, params: &ViewParams) -> Result<Option<Markup>, CliError> {
+    async fn load_overview_agents(&self, params: &ViewParams) -> Result<Option<Html>, CliError> {
         let page = output::to_full_page(Pane::Agents.read(self.context).await?.as_ref());
         let view = View::Pane(Pane::Agents);
 
@@ -96,7 +96,7 @@ impl ContentLoader<'_> {
     }
 
     /// Returns `None` if there are no tasks.
-    async fn load_overview_tasks(&self, runs: &[RunState]) -> Result<Option<Markup>, CliError> {
+    async fn load_overview_tasks(&self, runs: &[RunState]) -> Result<Option<Html>, CliError> {
         let context = self.context;
         let store = context.store().await?;
         let counts = self.count_states().await?;
@@ -142,10 +142,10 @@ impl ContentLoader<'_> {
     }
 
     /// Lists the first few waiting tasks. In the full list, their own subtasks can crowd them out.
-    async fn load_waiting_tasks(&self, counts: &StateCounts) -> Result<Markup, CliError> {
+    async fn load_waiting_tasks(&self, counts: &StateCounts) -> Result<Html, CliError> {
         let wanted = counts.get(TaskState::Waiting).min(MAX_OVERVIEW_WAITS);
         if wanted == 0 {
-            return Ok(Markup::default());
+            return Ok(Html::default());
         }
 
         let filter = TaskFilter {
@@ -209,13 +209,13 @@ impl ContentLoader<'_> {
         })
     }
 
-    async fn load_expanded_row(&self, inbox: &Inbox, params: &ViewParams) -> Markup {
+    async fn load_expanded_row(&self, inbox: &Inbox, params: &ViewParams) -> Html {
         let incident = inbox.rows.iter().find(|row| row.id == params.expanded_id);
         let request = inbox.requests().find(|need| need.id == params.expanded_id);
         let (command, id) = match (incident.and_then(|row| row.target()), request) {
             (Some((command, id, _)), _) => (command, id),
             (None, Some(need)) => (to_row_kind(need.kind), need.id.as_str()),
-            (None, None) => return Markup::default(),
+            (None, None) => return Html::default(),
         };
 
         match self.load_details(command, id).await {
@@ -237,7 +237,7 @@ fn summarize(inbox: &Inbox) -> String {
     format!("{things} {} you", if inbox.len() > 1 { "need" } else { "needs" })
 }
 
-fn render_no_agents() -> Markup {
+fn render_no_agents() -> Html {
     html! {
         p.faint {
             "No agents are running. " code.inline { "agentcoord team PLAN.md" } " starts some, and "

@@ -13,7 +13,7 @@ use agentcoord_views::operations::tasks::search::{Criteria, Found, Search, is_am
 use agentcoord_views::panes::actions::Access;
 use agentcoord_views::tasks::listing::to_views;
 use agentcoord_views::tasks::view::row::load_payloads;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::ContentLoader;
 use crate::html::filters::{render_filter_form, render_list_or_error};
@@ -29,7 +29,7 @@ const SECTION_SIZE: usize = 15;
 pub(super) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl ContentLoader<'_> {
-    pub(super) async fn load_task_list(&self, params: &ViewParams) -> Result<Markup, CliError> {
+    pub(super) async fn load_task_list(&self, params: &ViewParams) -> Result<Html, CliError> {
         let counts = self.count_states().await?;
         let list = render_list_or_error(self.load_filtered(params).await)?;
 
@@ -41,7 +41,7 @@ impl ContentLoader<'_> {
         })
     }
 
-    async fn load_filtered(&self, params: &ViewParams) -> Result<Markup, CliError> {
+    async fn load_filtered(&self, params: &ViewParams) -> Result<Html, CliError> {
         let list = self
             .load_matches(&parse_criteria(params)?, params, SECTION_SIZE)
             .await?;
@@ -61,7 +61,7 @@ impl ContentLoader<'_> {
     }
 
     /// Lists the first tasks that have a search's words, for any other page.
-    pub(super) async fn search_tasks(&self, params: &ViewParams, limit: usize) -> Result<Markup, CliError> {
+    pub(super) async fn search_tasks(&self, params: &ViewParams, limit: usize) -> Result<Html, CliError> {
         let list = self.load_matches(&parse_criteria(params)?, params, limit).await?;
 
         Ok(html! { @if let Some(list) = list { h2 { a href=(TASKS.url_with(params)) { "Tasks" } } (list) } })
@@ -97,7 +97,7 @@ impl ContentLoader<'_> {
         criteria: &Criteria,
         params: &ViewParams,
         section_size: usize,
-    ) -> Result<Option<Markup>, CliError> {
+    ) -> Result<Option<Html>, CliError> {
         let context = self.context;
         let store = context.store().await?;
         let search = Search {

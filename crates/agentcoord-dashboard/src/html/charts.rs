@@ -2,7 +2,7 @@
 
 use agentcoord_util::escape::escape_line;
 use agentcoord_util::text::truncate;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::style::label_class;
 use crate::range::TimeRange;
@@ -22,12 +22,7 @@ pub(super) fn kind_class(kind: Kind) -> String {
     format!("is-{}", label_class(kind.name()))
 }
 
-pub(super) fn render_range_picker(
-    view: &View,
-    params: &ViewParams,
-    ranges: &[TimeRange],
-    current: TimeRange,
-) -> Markup {
+pub(super) fn render_range_picker(view: &View, params: &ViewParams, ranges: &[TimeRange], current: TimeRange) -> Html {
     html! {
         div.ranges role="group" aria-label="Range" {
             @for &range in ranges {
@@ -39,6 +34,6 @@ pub(super) fn render_range_picker(
 }
 
 /// Says that there's nothing to show, and what would change that.
-pub(super) fn render_empty_state(headline: &str, hint: &Markup) -> Markup {
+pub(super) fn render_empty_state(headline: &str, hint: &Html) -> Html {
     html! { div.empty { strong { (headline) } p { (hint) } } }
 }

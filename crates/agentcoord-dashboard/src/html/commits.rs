@@ -8,7 +8,7 @@ use agentcoord_util::digest::short_digest;
 use agentcoord_util::escape::{escape_block, escape_line, excerpt};
 use agentcoord_util::text::summarize_paths;
 use agentcoord_views::output::text::count;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::prose::render_prose;
 use crate::diff::{Diff, FileDiff, Line};
@@ -17,7 +17,7 @@ use crate::timeline::caption_landing_result;
 use crate::view::View;
 
 /// `command` shows the whole diff.
-pub(crate) fn render_commits(commits: &[LogEntry], check: &Markup, diff: &Diff, command: &str) -> Markup {
+pub(crate) fn render_commits(commits: &[LogEntry], check: &Html, diff: &Diff, command: &str) -> Html {
     html! {
         (check)
         details #commits .folded open[commits.len() == 1] {
@@ -51,7 +51,7 @@ pub(crate) fn render_commits(commits: &[LogEntry], check: &Markup, diff: &Diff, 
     }
 }
 
-pub(crate) fn render_failed_landing(result: &LandingResult, log: Option<String>) -> Markup {
+pub(crate) fn render_failed_landing(result: &LandingResult, log: Option<String>) -> Html {
     html! {
         div #check .failed {
             strong { "The last landing failed." } " " (render_prose(&caption_landing_result(result)))
@@ -60,7 +60,7 @@ pub(crate) fn render_failed_landing(result: &LandingResult, log: Option<String>)
     }
 }
 
-pub(crate) fn render_check(PassedCheck { commit, run, since }: &PassedCheck) -> Markup {
+pub(crate) fn render_check(PassedCheck { commit, run, since }: &PassedCheck) -> Html {
     html! {
         div #check .outdated[matches!(since, ChangedSince::Files(_))] {
             @match since {
@@ -80,7 +80,7 @@ pub(crate) fn render_check(PassedCheck { commit, run, since }: &PassedCheck) -> 
     }
 }
 
-fn render_file(file: &FileDiff, command: &str) -> Markup {
+fn render_file(file: &FileDiff, command: &str) -> Html {
     html! {
         details.changed-file id=(name_anchor(file)) open[!file.is_cut] {
             summary {
@@ -98,7 +98,7 @@ fn render_file(file: &FileDiff, command: &str) -> Markup {
 }
 
 /// Renders lines that are either all changed or all unchanged. If as many were added as removed, they're compared in pairs.
-fn render_block(lines: &[Line]) -> Markup {
+fn render_block(lines: &[Line]) -> Html {
     let removed = lines
         .iter()
         .filter(|line| line.is_change() && line.new.is_none())
@@ -134,7 +134,7 @@ fn split_at_change<'a>(line: &'a str, other: &str) -> [&'a str; 3] {
     [start, changed, end]
 }
 
-fn render_counts(file: &FileDiff) -> Markup {
+fn render_counts(file: &FileDiff) -> Html {
     html! {
         span.counts {
             @if file.added > 0 { ins { "+" (file.added) } }

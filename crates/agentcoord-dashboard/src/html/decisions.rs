@@ -3,7 +3,7 @@
 use agentcoord_util::escape::{escape_block, escape_line};
 use agentcoord_views::audit::list::View as Decisions;
 use agentcoord_views::output::grid::RowKind;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::style::render_agent;
 use crate::view::{View, ViewParams, details_url};
@@ -12,7 +12,7 @@ use crate::view::{View, ViewParams, details_url};
 pub(crate) const DEAD_LETTER: &str = "dead_letter";
 const FILTERS: [&str; 3] = ["approved", "rejected", DEAD_LETTER];
 
-pub(crate) fn render_filters(params: &ViewParams) -> Markup {
+pub(crate) fn render_filters(params: &ViewParams) -> Html {
     let other = Some(params.noun.as_str()).filter(|kind| !kind.is_empty() && !FILTERS.contains(kind));
     html! {
         div.ranges.filters role="group" aria-label="Type of decision" {
@@ -29,7 +29,7 @@ pub(crate) fn render_filters(params: &ViewParams) -> Markup {
     }
 }
 
-pub(crate) fn render_decisions(found: &Decisions, params: &ViewParams) -> Markup {
+pub(crate) fn render_decisions(found: &Decisions, params: &ViewParams) -> Html {
     html! {
         @if found.items.is_empty() { p.faint { "no decisions found" } }
         ol.decisions {

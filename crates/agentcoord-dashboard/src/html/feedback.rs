@@ -5,7 +5,7 @@ use agentcoord_team::{Fate, RunState, RunTask};
 use agentcoord_util::escape::escape_line;
 use agentcoord_views::output::grid::RowKind;
 use agentcoord_views::panes::command_line::CommandLine;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::prose::render_prose;
 use crate::view::{View, details_url};
@@ -61,15 +61,15 @@ impl MessageForm {
     }
 
     /// Renders the form, folded away behind its label.
-    pub(super) fn render_folded(&self) -> Markup {
+    pub(super) fn render_folded(&self) -> Html {
         html! { details { summary { (self.label) "…" } (self.render_with(&render_back_button())) } }
     }
 
-    pub(super) fn render(&self) -> Markup {
-        self.render_with(&Markup::default())
+    pub(super) fn render(&self) -> Html {
+        self.render_with(&Html::default())
     }
 
-    fn render_with(&self, more_buttons: &Markup) -> Markup {
+    fn render_with(&self, more_buttons: &Html) -> Html {
         html! {
             form.message action=(self.url) data-action=(TELL) {
                 textarea name="text" required placeholder=(self.effect) aria-label="Your message" {}
@@ -81,7 +81,7 @@ impl MessageForm {
 }
 
 /// Renders nothing unless the task has work that can still be dropped.
-pub(super) fn render_drop_form(run: &RunState, task: &RunTask) -> Markup {
+pub(super) fn render_drop_form(run: &RunState, task: &RunTask) -> Html {
     let id = &task.name.id;
     let command = CommandLine::with_values("tasks cancel", &[id], vec!["--revert".to_owned()]);
     let branch = escape_line(&run.target);
@@ -102,7 +102,7 @@ pub(super) fn render_drop_form(run: &RunState, task: &RunTask) -> Markup {
     }
 }
 
-pub(super) fn render_land_form(run: &RunState, base: &str) -> Markup {
+pub(super) fn render_land_form(run: &RunState, base: &str) -> Html {
     let branch = &run.target;
     let names = format!("{} on top of {}", escape_line(branch), escape_line(base));
 
@@ -121,14 +121,14 @@ pub(super) fn render_land_form(run: &RunState, base: &str) -> Markup {
 }
 
 /// An outcome with several lines has advice, so it stays until it's dismissed.
-pub(crate) fn render_outcome(lines: &[String]) -> Markup {
+pub(crate) fn render_outcome(lines: &[String]) -> Html {
     html! { div.lasting[lines.len() > 1] { @for line in lines { p { (render_prose(line)) } } } }
 }
 
-fn render_back_button() -> Markup {
+fn render_back_button() -> Html {
     html! { " " button type="reset" { "go back" } }
 }
 
-fn render_command(command: &CommandLine) -> Markup {
+fn render_command(command: &CommandLine) -> Html {
     html! { code { (escape_line(&command.to_string())) } }
 }

@@ -5,12 +5,12 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use agentcoord_util::escape::escape_line;
 use agentcoord_views::error::CliError;
 use agentcoord_views::exit::Exit;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::view::{View, ViewParams};
 
 /// Renders a field for each of these parameters. `page.js` puts them into the URL.
-pub(crate) fn render_filter_form(view: &View, params: &ViewParams, names: &[&str]) -> Markup {
+pub(crate) fn render_filter_form(view: &View, params: &ViewParams, names: &[&str]) -> Html {
     let fields = Vec::from_iter(params.to_pairs().into_iter().filter(|(name, _)| names.contains(name)));
     let cleared = ViewParams {
         state: params.state.clone(),
@@ -37,7 +37,7 @@ pub(crate) fn render_filter_form(view: &View, params: &ViewParams, names: &[&str
 }
 
 /// Renders a tab for the rows that are listed by default, and one for each of these states.
-pub(crate) fn render_state_choices(view: &View, params: &ViewParams, default: &str, states: &[&str]) -> Markup {
+pub(crate) fn render_state_choices(view: &View, params: &ViewParams, default: &str, states: &[&str]) -> Html {
     html! {
         div.ranges.filters role="group" aria-label="State" {
             @for &state in [""].iter().chain(states) {
@@ -51,7 +51,7 @@ pub(crate) fn render_state_choices(view: &View, params: &ViewParams, default: &s
 }
 
 /// Shows an invalid filter's error in place of the list, so that the form stays on the page to be corrected.
-pub(crate) fn render_list_or_error(list: Result<Markup, CliError>) -> Result<Markup, CliError> {
+pub(crate) fn render_list_or_error(list: Result<Html, CliError>) -> Result<Html, CliError> {
     match list {
         Err(error) if error.exit == Exit::Invalid => Ok(html! { p.bad role="alert" { (escape_line(&error.message)) } }),
         list => list,

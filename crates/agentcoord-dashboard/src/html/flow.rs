@@ -12,7 +12,7 @@ use agentcoord_views::output::{Page, Stamp, ago};
 use agentcoord_views::panes::actions::Access;
 use agentcoord_views::tasks::limiters::View as Limiters;
 use agentcoord_views::tasks::schedules::{ScheduleView, View as Schedules};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::output::render_part;
 use super::service::{choose_states, render_count_cells};
@@ -47,7 +47,7 @@ pub(crate) struct GroupRow {
 }
 
 /// Renders the form that pauses any tasks, folded away behind its label.
-pub(crate) fn render_pause_form(names: &[String]) -> Markup {
+pub(crate) fn render_pause_form(names: &[String]) -> Html {
     html! {
         div.actions.add-task {
             details {
@@ -73,7 +73,7 @@ pub(crate) fn render_pause_form(names: &[String]) -> Markup {
 }
 
 /// Renders a button that pauses or resumes one scope at once.
-fn render_switch(action: &str, scope: &TaskScope) -> Markup {
+fn render_switch(action: &str, scope: &TaskScope) -> Html {
     let (kind, name) = match scope {
         TaskScope::Tag(tag) => ("tag", tag.as_str()),
         TaskScope::Group(name) => ("group", name.as_str()),
@@ -82,7 +82,7 @@ fn render_switch(action: &str, scope: &TaskScope) -> Markup {
     render_switch_form(action, kind, name, &resume_command(scope).replacen(RESUME, action, 1))
 }
 
-fn render_switch_form(action: &str, kind: &str, name: &str, command: &str) -> Markup {
+fn render_switch_form(action: &str, kind: &str, name: &str, command: &str) -> Html {
     html! {
         // The ID tells `page.js` when another button takes this one's place.
         form.switch id={ (action) "-" (kind) "-" (name) } action=(View::Flow.url()) data-action=(action)
@@ -102,14 +102,14 @@ fn filter_for(scope: &TaskScope) -> ViewParams {
 }
 
 /// Renders up to `max_rows` pauses, each with a button that ends it.
-pub(crate) fn render_pause_list(pauses: &[PauseView], max_rows: usize, access: Access) -> Markup {
+pub(crate) fn render_pause_list(pauses: &[PauseView], max_rows: usize, access: Access) -> Html {
     html! {
         ul.list.pauses { @for pause in pauses.iter().take(max_rows) { (render_pause(pause, None, access)) } }
         (render_hidden_pauses(pauses, max_rows))
     }
 }
 
-pub(crate) fn render_pauses(pauses: &[PauseView], limiters: &Limiters, queue: &QueueStats, access: Access) -> Markup {
+pub(crate) fn render_pauses(pauses: &[PauseView], limiters: &Limiters, queue: &QueueStats, access: Access) -> Html {
     let has_paused_limiter = limiters.items.iter().any(|limiter| limiter.paused_until.is_some());
 
     html! {
@@ -130,13 +130,13 @@ pub(crate) fn render_pauses(pauses: &[PauseView], limiters: &Limiters, queue: &Q
     }
 }
 
-fn render_hidden_pauses(pauses: &[PauseView], max_rows: usize) -> Markup {
+fn render_hidden_pauses(pauses: &[PauseView], max_rows: usize) -> Html {
     let hidden = pauses.len().saturating_sub(max_rows);
     html! { @if hidden > 0 { p.more { (count(hidden as u64, "other pause")) " not shown" } } }
 }
 
 /// `held` is the number of tasks that it keeps from running, if they've been counted.
-fn render_pause(pause: &PauseView, held: Option<usize>, access: Access) -> Markup {
+fn render_pause(pause: &PauseView, held: Option<usize>, access: Access) -> Html {
     let url = filter_for(&pause.scope).tasks_url(&HELD_STATES.map(TaskState::word).join(","));
 
     html! {
@@ -156,7 +156,7 @@ fn render_pause(pause: &PauseView, held: Option<usize>, access: Access) -> Marku
     }
 }
 
-fn render_limiter_pause(name: &str, until: Stamp, access: Access) -> Markup {
+fn render_limiter_pause(name: &str, until: Stamp, access: Access) -> Html {
     let command = format!("agentcoord tasks resume --limiter {}", shell_quote(name));
 
     html! {
@@ -172,7 +172,7 @@ fn render_limiter_pause(name: &str, until: Stamp, access: Access) -> Markup {
     }
 }
 
-pub(crate) fn render_groups(groups: &[GroupRow], total: usize, pauses: &[PauseView], access: Access) -> Markup {
+pub(crate) fn render_groups(groups: &[GroupRow], total: usize, pauses: &[PauseView], access: Access) -> Html {
     let states = choose_states(groups.iter().map(|group| &group.states));
 
     html! {
@@ -199,7 +199,7 @@ pub(crate) fn render_groups(groups: &[GroupRow], total: usize, pauses: &[PauseVi
     }
 }
 
-fn render_group(group: &GroupRow, states: &[TaskState], pauses: &[PauseView], access: Access) -> Markup {
+fn render_group(group: &GroupRow, states: &[TaskState], pauses: &[PauseView], access: Access) -> Html {
     let scope = TaskScope::group(&group.name);
     let filter = filter_for(&scope);
     let is_paused = pauses.iter().any(|pause| pause.scope == scope);
@@ -216,7 +216,7 @@ fn render_group(group: &GroupRow, states: &[TaskState], pauses: &[PauseView], ac
     }
 }
 
-pub(crate) fn render_schedules(schedules: &Schedules) -> Markup {
+pub(crate) fn render_schedules(schedules: &Schedules) -> Html {
     let items = &schedules.items;
 
     html! {
@@ -240,7 +240,7 @@ pub(crate) fn render_schedules(schedules: &Schedules) -> Markup {
     }
 }
 
-fn render_schedule(schedule: &ScheduleView) -> Markup {
+fn render_schedule(schedule: &ScheduleView) -> Html {
     let last_run = schedule.last_run.map_or_else(|| "never".to_owned(), ago);
 
     html! {
@@ -261,7 +261,7 @@ fn render_schedule(schedule: &ScheduleView) -> Markup {
 }
 
 /// `page` is the output of `tasks limiters`.
-pub(crate) fn render_limiters(page: &Page) -> Markup {
+pub(crate) fn render_limiters(page: &Page) -> Html {
     html! {
         h2 { "Rate limiters" }
         div.limiters { @for part in page.parts() { (render_part(part)) } }

@@ -6,7 +6,7 @@ use agentcoord_views::locks::view::LockView;
 use agentcoord_views::output::grid::RowKind;
 use agentcoord_views::panes::Pane;
 use agentcoord_views::panes::actions::{Action, ActionKind, Input, available_actions};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::prose::render_prose;
 use crate::view::{View, details_url};
@@ -27,7 +27,7 @@ pub(crate) struct ActionForms<'a> {
 
 impl ActionForms<'_> {
     /// Renders a form for each action. Those that need input are folded away behind their label.
-    pub(crate) fn render(&self, actions: &[Action]) -> Markup {
+    pub(crate) fn render(&self, actions: &[Action]) -> Html {
         // A form that's already open invites a click, so only a harmless one may start that way.
         let starts_open = matches!(actions, [only] if !is_destructive(only));
 
@@ -52,7 +52,7 @@ impl ActionForms<'_> {
     }
 
     /// Renders the form for one action, including the command that it runs.
-    fn render_form(&self, action: &Action) -> Markup {
+    fn render_form(&self, action: &Action) -> Html {
         let command = action.command(self.id, self.digest, "…");
         // A reason that was typed for one holder mustn't carry over to the next.
         let lock = self.digest.filter(|_| action.kind == ActionKind::Revoke);
@@ -86,7 +86,7 @@ impl ActionForms<'_> {
         }
     }
 
-    fn render_input(&self, input: Input) -> Markup {
+    fn render_input(&self, input: Input) -> Html {
         match input {
             Input::Reason => render_text_area("Reason (the agent will see it)"),
             Input::Message => render_text_area("Your message"),
@@ -105,7 +105,7 @@ impl ActionForms<'_> {
 }
 
 /// Renders a form for each of these locks that has a holder.
-pub(crate) fn render_revoke_forms(locks: &[&LockView]) -> Markup {
+pub(crate) fn render_revoke_forms(locks: &[&LockView]) -> Html {
     let render = |lock: &LockView| {
         let title = format!("{} from {}", lock.path, lock.holder_name()?);
         let number = lock.number?.to_string();
@@ -122,7 +122,7 @@ pub(crate) fn render_revoke_forms(locks: &[&LockView]) -> Markup {
 }
 
 /// Renders the form that adds a task, folded away behind its label.
-pub(crate) fn render_add_task_form() -> Markup {
+pub(crate) fn render_add_task_form() -> Html {
     html! {
         div.actions.add-task {
             details {
@@ -141,19 +141,19 @@ pub(crate) fn render_add_task_form() -> Markup {
 }
 
 /// Confirms what was done to the row with this title.
-pub(crate) fn render_success(label: &str, title: &str) -> Markup {
+pub(crate) fn render_success(label: &str, title: &str) -> Html {
     html! { p { strong { (label) ":" } " " (escape_line(title)) } }
 }
 
 /// Notes have advice, so they stay until they're dismissed.
-pub(crate) fn render_with_notes(confirmation: Markup, notes: &[String]) -> Markup {
+pub(crate) fn render_with_notes(confirmation: Html, notes: &[String]) -> Html {
     if notes.is_empty() {
         return confirmation;
     }
     html! { div.lasting { (confirmation) @for note in notes { p.warn { "Note: " (render_prose(note)) } } } }
 }
 
-pub(crate) fn render_failure(error: &CliError) -> Markup {
+pub(crate) fn render_failure(error: &CliError) -> Html {
     html! {
         p.bad { strong { "Failed:" } " " (render_prose(&error.message)) }
         @if !error.notes.is_empty() { pre { (escape_block(&error.notes.join("\n"))) } }
@@ -162,7 +162,7 @@ pub(crate) fn render_failure(error: &CliError) -> Markup {
     }
 }
 
-fn render_text_area(label: &str) -> Markup {
+fn render_text_area(label: &str) -> Html {
     html! { textarea name="text" required placeholder=(label) aria-label=(label) {} }
 }
 

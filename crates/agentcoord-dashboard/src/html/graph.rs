@@ -4,7 +4,7 @@ use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_plan::{GraphProgress, Node, NodeState, TaskGraph};
 use agentcoord_views::output::grid::RowKind;
 use agentcoord_views::output::text::count;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::charts::{clip, render_empty_state};
 use super::style::render_agent_link;
@@ -13,7 +13,7 @@ use crate::view::{View, ViewParams, details_url};
 const MAX_CARDS: usize = 100;
 
 /// Narrows the graph down to what fits on a page, and renders that.
-pub(crate) fn render_graph(mut graph: TaskGraph, params: &ViewParams) -> Markup {
+pub(crate) fn render_graph(mut graph: TaskGraph, params: &ViewParams) -> Html {
     if !params.search.is_empty() {
         return render_search_results(&graph, params);
     }
@@ -86,7 +86,7 @@ fn arrange_columns(graph: &TaskGraph) -> Vec<Vec<usize>> {
     columns
 }
 
-fn render_search_results(graph: &TaskGraph, params: &ViewParams) -> Markup {
+fn render_search_results(graph: &TaskGraph, params: &ViewParams) -> Html {
     let is_match = |node: &&Node| {
         let texts = [&node.key, node.title(), node.word(), node.agent().unwrap_or_default()];
         params.matches(&[&texts[..], &list_key_and_group(node)].concat())
@@ -101,7 +101,7 @@ fn render_search_results(graph: &TaskGraph, params: &ViewParams) -> Markup {
 }
 
 /// `paused` says how many of the blocked tasks are paused.
-pub(crate) fn render_progress(progress: &GraphProgress, paused: usize) -> Markup {
+pub(crate) fn render_progress(progress: &GraphProgress, paused: usize) -> Html {
     let mut parts = progress.parts();
     if let Some(index) = parts.iter().position(|(.., state)| *state == NodeState::Blocked) {
         let paused = paused.min(parts[index].1);
@@ -130,7 +130,7 @@ pub(crate) fn render_progress(progress: &GraphProgress, paused: usize) -> Markup
     }
 }
 
-fn render_notes(graph: &TaskGraph) -> Markup {
+fn render_notes(graph: &TaskGraph) -> Html {
     let omitted = [
         (graph.omitted.finished, "finished task"),
         (graph.omitted.over_limit, "more task"),
@@ -157,7 +157,7 @@ fn render_notes(graph: &TaskGraph) -> Markup {
     }
 }
 
-fn render_card(graph: &TaskGraph, node: &Node) -> Markup {
+fn render_card(graph: &TaskGraph, node: &Node) -> Html {
     let dependencies = node.dependencies.iter().map(|&from| &graph.nodes[from]);
     let keys: Vec<&str> = dependencies.clone().map(|from| from.key.as_str()).collect();
     let blockers: Vec<&Node> = dependencies.filter(|from| from.state != NodeState::Done).collect();
@@ -194,7 +194,7 @@ fn list_key_and_group(node: &Node) -> Vec<&str> {
 }
 
 /// Names one of the tasks that are in the way, preferring one that will never finish, and counts the others.
-fn render_blockers(blockers: &[&Node], hidden: usize) -> Markup {
+fn render_blockers(blockers: &[&Node], hidden: usize) -> Html {
     let total = blockers.len() + hidden;
     let named = blockers.iter().min_by_key(|blocker| !blocker.state.is_dead_end());
 

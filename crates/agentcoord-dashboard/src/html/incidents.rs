@@ -8,7 +8,7 @@ use agentcoord_views::output::inbox::{IncidentRow, Topic};
 use agentcoord_views::output::text::count;
 use agentcoord_views::panes::Pane;
 use agentcoord_views::panes::actions::Access;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::prose::render_code_spans;
 use crate::view::{View, ViewParams, details_url};
@@ -24,9 +24,9 @@ pub(crate) fn render_incidents(
     rows: &[&IncidentRow],
     view: &View,
     params: &ViewParams,
-    details: &Markup,
+    details: &Html,
     access: Access,
-) -> Markup {
+) -> Html {
     html! {
         ul.list.needs.incidents {
             @for row in rows {
@@ -46,7 +46,7 @@ pub(crate) fn render_incidents(
     }
 }
 
-fn render_remedy(row: &IncidentRow, details: &Markup, access: Access) -> Markup {
+fn render_remedy(row: &IncidentRow, details: &Html, access: Access) -> Html {
     html! {
         @match &row.topic {
             Topic::One(_) => (details),
@@ -66,7 +66,7 @@ fn render_remedy(row: &IncidentRow, details: &Markup, access: Access) -> Markup 
     }
 }
 
-fn render_examples(group: &FailureGroup) -> Markup {
+fn render_examples(group: &FailureGroup) -> Html {
     html! {
         @if let Some(location) = &group.site.location { p { "Raised at " code.inline { (escape_line(location)) } } }
         p {
@@ -79,7 +79,7 @@ fn render_examples(group: &FailureGroup) -> Markup {
 }
 
 /// The forms send the time of the latest failure, so that they don't act on any that happen afterwards.
-fn render_group_forms(group: &FailureGroup) -> Markup {
+fn render_group_forms(group: &FailureGroup) -> Html {
     let tasks = count(group.tasks.len() as u64, "task");
     let latest = group.tasks[0].1;
     html! {

@@ -2,7 +2,7 @@
 
 use agentcoord_util::escape::escape_line;
 use agentcoord_views::output::grid::RowKind;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::prose::{render_prose, render_row_text};
 use crate::view::{View, ViewParams, details_url};
@@ -15,11 +15,11 @@ const DISCONNECTED_MESSAGE: &str =
 pub(crate) struct Content {
     /// Replaces the view's title.
     pub(crate) heading: Option<String>,
-    pub(crate) body: Markup,
+    pub(crate) body: Html,
 }
 
 impl Content {
-    pub(crate) fn without_heading(body: Markup) -> Self {
+    pub(crate) fn without_heading(body: Html) -> Self {
         Self { heading: None, body }
     }
 }
@@ -39,7 +39,7 @@ pub(crate) struct Frame<'a> {
 }
 
 impl Frame<'_> {
-    pub(crate) fn render(&self, content: &Content) -> Markup {
+    pub(crate) fn render(&self, content: &Content) -> Html {
         let heading = content.heading.as_deref().unwrap_or(self.view.title());
         let menu_entry = self.view.menu_entry();
 
@@ -63,7 +63,7 @@ impl Frame<'_> {
         }
     }
 
-    fn render_heading(&self, heading: &str) -> Markup {
+    fn render_heading(&self, heading: &str) -> Html {
         match self.view {
             View::Details { row_kind, .. } => render_row_text(*row_kind, heading),
             View::Commits(_) => render_prose(heading),
@@ -71,7 +71,7 @@ impl Frame<'_> {
         }
     }
 
-    fn render_header(&self, current_entry: &View) -> Markup {
+    fn render_header(&self, current_entry: &View) -> Html {
         html! {
             header {
                 strong { (escape_line(self.repository)) }
@@ -103,15 +103,15 @@ impl Frame<'_> {
 }
 
 /// Renders the page for a browser that hasn't signed in.
-pub(crate) fn render_sign_in_page() -> Markup {
+pub(crate) fn render_sign_in_page() -> Html {
     let text = "To sign in, open the link that agentcoord serve printed in its terminal. Each link works once.";
     let body = html! { main { h1 { "AgentCoord" } p { (text) } } };
 
-    render_document(&body.into_string(), "")
+    render_document(&body, "")
 }
 
 /// Wraps HTML that's already rendered in a complete document. `etag` identifies this version of it.
-pub(crate) fn render_document(body_html: &str, etag: &str) -> Markup {
+pub(crate) fn render_document(body: &Html, etag: &str) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -131,7 +131,7 @@ pub(crate) fn render_document(body_html: &str, etag: &str) -> Markup {
             }
             // `page.js` sends the ETag back, and gets a response once there's a newer version.
             body data-shown=(etag) {
-                (PreEscaped(body_html))
+                (body)
                 div #unsent {}
                 p #lost role="status" hidden { (DISCONNECTED_MESSAGE) }
                 div #said role="status" {}

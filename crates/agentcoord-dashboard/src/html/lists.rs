@@ -2,7 +2,7 @@
 
 use agentcoord_views::output::Grid;
 use agentcoord_views::output::grid::Row;
-use maud::Markup;
+use maud::Html;
 
 use super::table::render_table;
 
@@ -10,7 +10,7 @@ use super::table::render_table;
 pub(crate) const AGENT_STATES: [&str; 6] = ["silent", "stuck", "waiting", "active", "busy", "idle"];
 
 /// Renders the `max_rows` most urgent agents.
-pub(crate) fn render_agents(grid: &Grid, mut rows: Vec<&Row>, max_rows: usize) -> Markup {
+pub(crate) fn render_agents(grid: &Grid, mut rows: Vec<&Row>, max_rows: usize) -> Html {
     rows.sort_by_key(|row| match row.group.state {
         "blocked" => rank(&AGENT_STATES, "waiting"),
         state => rank(&AGENT_STATES, state),

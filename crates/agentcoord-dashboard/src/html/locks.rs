@@ -6,7 +6,7 @@ use agentcoord_util::escape::escape_line;
 use agentcoord_views::locks::view::{LockTask, LockView};
 use agentcoord_views::output::grid::RowKind;
 use agentcoord_views::output::text;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::prose::render_prose;
 use super::style::render_agent_link;
@@ -16,7 +16,7 @@ use crate::view::{ViewParams, details_url};
 const MAX_VISIBLE_FILES: usize = 12;
 
 /// Renders one entry for each holder and intent, starting with those that other agents are waiting for.
-pub(crate) fn render_locks(locks: &[LockView], params: &ViewParams) -> Markup {
+pub(crate) fn render_locks(locks: &[LockView], params: &ViewParams) -> Html {
     let mut groups: Vec<Vec<&LockView>> = Vec::new();
     for lock in locks
         .iter()
@@ -60,7 +60,7 @@ fn belong_together(a: &LockView, b: &LockView) -> bool {
     a.holder_name() == b.holder_name() && a.worktree == b.worktree && a.intent == b.intent
 }
 
-fn render_group(locks: &[&LockView], all: &[LockView]) -> Markup {
+fn render_group(locks: &[&LockView], all: &[LockView]) -> Html {
     let first = &locks[0];
     let directory = common_directory(locks);
     let (visible, folded) = locks.split_at(locks.len().min(MAX_VISIBLE_FILES));
@@ -86,7 +86,7 @@ fn render_group(locks: &[&LockView], all: &[LockView]) -> Markup {
 }
 
 /// Links to each lock, showing its path relative to `directory`.
-fn render_files(locks: &[&LockView], directory: &str, all: &[LockView]) -> Markup {
+fn render_files(locks: &[&LockView], directory: &str, all: &[LockView]) -> Html {
     html! {
         @for lock in locks {
             span.file {

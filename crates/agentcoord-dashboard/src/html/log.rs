@@ -5,7 +5,7 @@ use std::slice;
 use agentcoord_util::escape::shorten_principal;
 use agentcoord_views::events::Line;
 use agentcoord_views::output::grid::RowKind;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::prose::render_code_spans;
 use super::style::render_agent_link;
@@ -23,7 +23,7 @@ const FILTERS: [(&str, &str); 7] = [
 ];
 
 /// Renders the lines that match the filter and the search.
-pub(crate) fn render_log(lines: &[Line], params: &ViewParams) -> Markup {
+pub(crate) fn render_log(lines: &[Line], params: &ViewParams) -> Html {
     let is_wanted = |line: &&Line| {
         (params.noun.is_empty() || params.noun == line.noun) && params.matches(slice::from_ref(&line.text))
     };
@@ -43,16 +43,16 @@ pub(crate) fn render_log(lines: &[Line], params: &ViewParams) -> Markup {
 }
 
 /// Says that a search may have missed older events.
-pub(crate) fn render_limit() -> Markup {
+pub(crate) fn render_limit() -> Html {
     html! { p.faint { "Only recent events were searched. " code.inline { "agentcoord log" } " goes back further." } }
 }
 
-pub(crate) fn render_lines(lines: &[&Line]) -> Markup {
+pub(crate) fn render_lines(lines: &[&Line]) -> Html {
     html! { ol.log { @for line in lines { li { (render_line(line)) } } } }
 }
 
 /// Renders a line as `agentcoord log` prints it: the event's number, its time and a sentence, separated by two spaces.
-fn render_line(line: &Line) -> Markup {
+fn render_line(line: &Line) -> Html {
     let columns: Vec<&str> = line.text.trim_end().splitn(3, "  ").collect();
     let [_number, time, sentence] = columns[..] else {
         // A notice about missing events has no columns.

@@ -6,7 +6,7 @@ use agentcoord_util::escape::escape_line;
 use agentcoord_views::clock::Stamp;
 use agentcoord_views::merge_queue::listing::format_estimate;
 use agentcoord_views::output::grid::RowKind;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::charts::{clip, kind_class, render_empty_state, render_range_picker};
 use super::prose::{render_code_spans, render_prose};
@@ -19,7 +19,7 @@ use crate::view::{View, ViewParams, details_url};
 const MAX_SUMMARY_ROWS: usize = 6;
 const RANGES: [TimeRange; 3] = [TimeRange::Hour, TimeRange::EightHours, TimeRange::Day];
 
-pub(crate) fn render_merge_queue(queue: &MergeQueue, params: &ViewParams) -> Markup {
+pub(crate) fn render_merge_queue(queue: &MergeQueue, params: &ViewParams) -> Html {
     let range = match params.range {
         TimeRange::Auto => TimeRange::Hour,
         range => range,
@@ -62,7 +62,7 @@ pub(crate) fn render_merge_queue(queue: &MergeQueue, params: &ViewParams) -> Mar
 }
 
 /// Renders what the overview shows of the queue.
-pub(crate) fn render_queue_summary(queue: &MergeQueue) -> Markup {
+pub(crate) fn render_queue_summary(queue: &MergeQueue) -> Html {
     let url = View::MergeQueue.url();
     let failed = &queue.failed.attempts;
 
@@ -83,14 +83,14 @@ pub(crate) fn render_queue_summary(queue: &MergeQueue) -> Markup {
     }
 }
 
-fn render_listing(listing: &Listing) -> Markup {
+fn render_listing(listing: &Listing) -> Html {
     html! {
         ul.list.attempts { @for attempt in &listing.attempts { (render_attempt(attempt, None)) } }
         @if listing.hidden > 0 { p.more { (listing.hidden) " earlier, not shown" } }
     }
 }
 
-fn render_attempt(attempt: &Attempt, place: Option<usize>) -> Markup {
+fn render_attempt(attempt: &Attempt, place: Option<usize>) -> Html {
     let (kind, state) = match &attempt.state {
         State::Waiting => (Kind::Queued, "Waiting".to_owned()),
         State::WaitingForSlot => (Kind::Wait, "Waiting for a build slot".to_owned()),

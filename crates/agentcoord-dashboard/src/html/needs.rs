@@ -3,7 +3,7 @@
 use agentcoord_util::escape::escape_line;
 use agentcoord_views::output::ago;
 use agentcoord_views::output::needs::{NeedView, Review, to_row_kind};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::prose::{render_prose_block, render_row_text};
 use super::style::{label_class, render_agent};
@@ -11,7 +11,7 @@ use crate::view::{View, ViewParams};
 
 /// Renders needs, with `details` below the expanded one. Clicking a row expands or collapses it, except
 /// that a review leads to its run.
-pub(crate) fn render_needs(needs: &[&NeedView], view: &View, params: &ViewParams, details: &Markup) -> Markup {
+pub(crate) fn render_needs(needs: &[&NeedView], view: &View, params: &ViewParams, details: &Html) -> Html {
     html! {
         ul.list.needs {
             @for need in needs {
@@ -35,7 +35,7 @@ pub(crate) fn render_needs(needs: &[&NeedView], view: &View, params: &ViewParams
     }
 }
 
-fn render_summary(need: &NeedView) -> Markup {
+fn render_summary(need: &NeedView) -> Html {
     let subject: &str = match (&need.review, &need.question) {
         (Some(Review { news: Some(news), .. }), _) => news,
         (Some(Review { branch, .. }), _) => &format!("{branch} is ready for your review"),

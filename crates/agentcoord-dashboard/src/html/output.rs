@@ -5,7 +5,7 @@ use agentcoord_util::text::shorten_title;
 use agentcoord_views::output::grid::RowKind;
 use agentcoord_views::output::page::Part;
 use agentcoord_views::output::{Answer, Grid, Label, Page, Tone};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::prose::{render_prose, render_prose_block, render_row_text};
 use super::style::{label_class, render_agent_link, tone_class};
@@ -18,7 +18,7 @@ const PAGE_COLUMNS: usize = 1000;
 /// The details of a row, split into its title and everything else.
 pub(crate) struct DetailsPage<'a> {
     pub(crate) title: &'a str,
-    pub(crate) body: Markup,
+    pub(crate) body: Html,
 }
 
 /// Lays out a command's output with all its rows. Suggested commands are left out, since links and buttons replace them.
@@ -63,10 +63,10 @@ pub(crate) fn render_details<'a>(page: &'a Page, row_kind: Option<RowKind>, id: 
     }
 }
 
-pub(crate) fn render_part(part: &Part) -> Markup {
+pub(crate) fn render_part(part: &Part) -> Html {
     match part {
         Part::Line(tone, line) => html! { p class=(tone_class(*tone)) { (render_prose(&shorten_principals(line))) } },
-        Part::Gap => Markup::default(),
+        Part::Gap => Html::default(),
         Part::Fields(fields) => render_fields(None, fields.iter()),
         Part::Block(_, text) => html! { pre tabindex="0" { (escape_block(text)) } },
         Part::Prose(_, text) => html! { pre.prose { (render_prose_block(text)) } },
@@ -80,7 +80,7 @@ pub(crate) fn render_part(part: &Part) -> Markup {
 }
 
 /// Renders the parts of a row's details.
-fn render_row_parts(row_kind: Option<RowKind>, parts: &[Part]) -> Markup {
+fn render_row_parts(row_kind: Option<RowKind>, parts: &[Part]) -> Html {
     html! {
         @for part in parts {
             @match part {
@@ -94,7 +94,7 @@ fn render_row_parts(row_kind: Option<RowKind>, parts: &[Part]) -> Markup {
     }
 }
 
-fn render_value(row_kind: Option<RowKind>, text: &str) -> Markup {
+fn render_value(row_kind: Option<RowKind>, text: &str) -> Html {
     let text = shorten_principals(text);
     match row_kind {
         Some(kind) => render_row_text(kind, &text),
@@ -102,7 +102,7 @@ fn render_value(row_kind: Option<RowKind>, text: &str) -> Markup {
     }
 }
 
-fn render_fields<'a>(row_kind: Option<RowKind>, fields: impl Iterator<Item = &'a (Label, String)>) -> Markup {
+fn render_fields<'a>(row_kind: Option<RowKind>, fields: impl Iterator<Item = &'a (Label, String)>) -> Html {
     html! {
         dl {
             @for (label, value) in fields.filter(|(label, _)| !matches!(label, Label::Implied(_))) {
@@ -120,12 +120,12 @@ fn render_fields<'a>(row_kind: Option<RowKind>, fields: impl Iterator<Item = &'a
     }
 }
 
-fn render_link(row_kind: RowKind, id: Option<&str>, text: &str) -> Markup {
+fn render_link(row_kind: RowKind, id: Option<&str>, text: &str) -> Html {
     html! { a.link href=(details_url(row_kind, id.unwrap_or_default())) { (render_row_text(row_kind, text)) } }
 }
 
 /// Colors the lines of a diff. Adjacent lines with the same tone share an element.
-pub(super) fn render_diff(diff: &str) -> Markup {
+pub(super) fn render_diff(diff: &str) -> Html {
     let diff = escape_block(diff);
     let lines: Vec<&str> = diff.split_inclusive('\n').collect();
 

@@ -2,15 +2,15 @@
 
 use agentcoord_util::escape::{escape_block, escape_line};
 use agentcoord_views::output::grid::RowKind;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Renders one line of prose.
-pub(super) fn render_prose(text: &str) -> Markup {
+pub(super) fn render_prose(text: &str) -> Html {
     render_code_spans(&escape_line(text))
 }
 
 /// Renders several lines of prose.
-pub(super) fn render_prose_block(text: &str) -> Markup {
+pub(super) fn render_prose_block(text: &str) -> Html {
     let text = escape_block(text);
 
     html! {
@@ -27,7 +27,7 @@ pub(super) fn render_prose_block(text: &str) -> Markup {
 ///
 /// Approvals and locks are shown exactly as they are. A backtick changes what a shell command does and which file a path
 /// refers to, so hiding one would mislead the person who's deciding.
-pub(super) fn render_row_text(row_kind: RowKind, text: &str) -> Markup {
+pub(super) fn render_row_text(row_kind: RowKind, text: &str) -> Html {
     match row_kind {
         RowKind::Task | RowKind::Thread | RowKind::Agent => render_prose(text),
         _ => html! { (escape_line(text)) },
@@ -35,7 +35,7 @@ pub(super) fn render_row_text(row_kind: RowKind, text: &str) -> Markup {
 }
 
 /// Shows the text between each pair of backticks as code. A line whose backticks don't pair up is left as it is.
-pub(super) fn render_code_spans(line: &str) -> Markup {
+pub(super) fn render_code_spans(line: &str) -> Html {
     let has_only_pairs = line.matches('`').count().is_multiple_of(2) && !line.contains("``");
     if !has_only_pairs {
         return html! { (line) };
@@ -64,16 +64,19 @@ mod tests {
             ("``a``", "``a``"),
             ("", ""),
         ] {
-            assert_eq!(render_prose(text).0, expected);
+            assert_eq!(render_prose(text).into_string(), expected);
         }
     }
 
     #[test]
     fn code_does_not_span_lines_or_change_a_fenced_block() {
         assert_eq!(
-            render_prose_block("a `\n` `b`\n`c`").0,
+            render_prose_block("a `\n` `b`\n`c`").into_string(),
             "a `\n` `b`\n<code class=\"inline\">c</code>"
         );
-        assert_eq!(render_prose_block("```\necho `id`\n```").0, "```\necho `id`\n```");
+        assert_eq!(
+            render_prose_block("```\necho `id`\n```").into_string(),
+            "```\necho `id`\n```"
+        );
     }
 }

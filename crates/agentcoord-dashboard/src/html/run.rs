@@ -11,7 +11,7 @@ use agentcoord_views::output::text::count;
 use agentcoord_views::output::{Stamp, ago};
 use agentcoord_views::panes::actions::Access;
 use agentcoord_views::run_report::{Concern, RunReport, describe_fate};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::feedback::{MessageForm, render_drop_form, render_land_form};
 use super::prose::{render_prose, render_prose_block};
@@ -23,13 +23,13 @@ pub(crate) struct RunPage<'a> {
     /// The latest action on each task that an agent is working on, by ID.
     pub(crate) actions: HashMap<&'a str, String>,
     /// The changes of the whole branch.
-    pub(crate) diff: Markup,
+    pub(crate) diff: Html,
     pub(crate) access: Access,
 }
 
 impl RunPage<'_> {
     /// Renders the page. Every section has an ID, so that a form keeps its text while the run changes around it.
-    pub(crate) fn render(&self) -> Markup {
+    pub(crate) fn render(&self) -> Html {
         let run = self.run;
         let report = RunReport(run);
         let concerns = report.list_concerns();
@@ -69,7 +69,7 @@ impl RunPage<'_> {
     }
 
     /// Says where the work is, and offers what can be done with it as a whole.
-    fn render_verdict(&self) -> Markup {
+    fn render_verdict(&self) -> Html {
         let run = self.run;
         let base = run.base.as_deref().unwrap_or_default();
         let can_land = run.land_command.is_some() && !run.needs_pull_request;
@@ -94,7 +94,7 @@ impl RunPage<'_> {
     }
 
     /// Lists the steps that the page has no button for.
-    fn render_next_steps(&self) -> Markup {
+    fn render_next_steps(&self) -> Html {
         let run = self.run;
         let mut steps = RunReport(run).list_next_steps();
         if self.access == Access::ReadWrite && !run.needs_pull_request {
@@ -110,7 +110,7 @@ impl RunPage<'_> {
         }
     }
 
-    fn render_task(&self, task: &RunTask, is_nested: bool) -> Markup {
+    fn render_task(&self, task: &RunTask, is_nested: bool) -> Html {
         let (class, state) = label_task(self.run, task);
 
         html! {
@@ -143,7 +143,7 @@ impl RunPage<'_> {
     }
 
     /// Shows which agent is working on a task and what it did last, or nothing if no agent is.
-    fn render_activity(&self, task: &RunTask) -> Markup {
+    fn render_activity(&self, task: &RunTask) -> Html {
         let active = task
             .queued
             .as_ref()
@@ -161,7 +161,7 @@ impl RunPage<'_> {
     }
 }
 
-pub(crate) fn render_runs(runs: &[RunState]) -> Markup {
+pub(crate) fn render_runs(runs: &[RunState]) -> Html {
     html! {
         @if !runs.is_empty() {
             h2 { "Runs" }
@@ -180,7 +180,7 @@ pub(crate) fn render_runs(runs: &[RunState]) -> Markup {
 }
 
 /// Renders nothing unless the run has work left that no team is doing.
-pub(super) fn render_how_to_continue(run: &RunState) -> Markup {
+pub(super) fn render_how_to_continue(run: &RunState) -> Html {
     html! {
         @if let Some(NextStep::Continue(command)) = &run.next {
             p.warn { "The team isn't running. To continue: " code.inline { (escape_line(command)) } }
@@ -188,12 +188,12 @@ pub(super) fn render_how_to_continue(run: &RunState) -> Markup {
     }
 }
 
-pub(super) fn render_changes_link(changes: &Changes) -> Markup {
+pub(super) fn render_changes_link(changes: &Changes) -> Html {
     let (added, removed) = changes.count_lines();
     html! { a.link href=(diff_url(changes)) { code { (changes.to.short()) " +" (added) " -" (removed) } } }
 }
 
-fn render_badge(run: &RunState) -> Markup {
+fn render_badge(run: &RunState) -> Html {
     let base = escape_line(run.base.as_deref().unwrap_or(&run.target));
     let (class, text) = match run.delivery {
         _ if run.standing.is_running => ("running", "Running".to_owned()),
@@ -229,7 +229,7 @@ fn label_task(run: &RunState, task: &RunTask) -> (&'static str, String) {
     (class, words.to_owned())
 }
 
-fn render_concern(concern: &Concern<'_>) -> Markup {
+fn render_concern(concern: &Concern<'_>) -> Html {
     html! {
         li class=(tone_class(concern.tone)) {
             @if let Some(task) = concern.task { (render_task_link(task)) }
@@ -241,7 +241,7 @@ fn render_concern(concern: &Concern<'_>) -> Markup {
     }
 }
 
-fn render_task_link(task: &TaskName) -> Markup {
+fn render_task_link(task: &TaskName) -> Html {
     html! { a.title href=(details_url(RowKind::Task, &task.id)) { (render_prose(shorten_title(&task.title))) } }
 }
 

@@ -13,7 +13,7 @@ use agentcoord_views::output::Stamp;
 use agentcoord_views::output::reply::group_digits;
 use agentcoord_views::output::text::count;
 use agentcoord_views::panes::Pane;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::tasks::{format_count, state_class};
 use crate::view::{View, ViewParams};
@@ -33,7 +33,7 @@ pub(crate) fn render_vitals(
     loads: &[TagLoad],
     workers: usize,
     trend: Option<String>,
-) -> Markup {
+) -> Html {
     let done: u64 = minutes.iter().map(|minute| minute.completed).sum();
     let failed: u64 = minutes.iter().map(|minute| minute.failed).sum();
     let recent: u64 = minutes
@@ -91,7 +91,7 @@ pub(super) fn choose_states<'a>(rows: impl Iterator<Item = &'a StateCounts> + Cl
 }
 
 /// Renders a cell for each state, which links to the tasks that pass the filter and are in that state.
-pub(super) fn render_count_cells(counts: &StateCounts, states: &[TaskState], filter: &ViewParams) -> Markup {
+pub(super) fn render_count_cells(counts: &StateCounts, states: &[TaskState], filter: &ViewParams) -> Html {
     html! {
         @for &state in states {
             @let number = counts.get(state);
@@ -102,7 +102,7 @@ pub(super) fn render_count_cells(counts: &StateCounts, states: &[TaskState], fil
     }
 }
 
-pub(crate) fn render_tags(mut loads: Vec<TagLoad>, workers: &[LiveWorker]) -> Markup {
+pub(crate) fn render_tags(mut loads: Vec<TagLoad>, workers: &[LiveWorker]) -> Html {
     // A tag whose workers are keeping up may have no open task.
     for tag in workers.iter().flat_map(|worker| &worker.tags) {
         if !tag.is_empty() && !loads.iter().any(|load| load.tag == *tag) && !is_plan_tag(tag) {
@@ -112,7 +112,7 @@ pub(crate) fn render_tags(mut loads: Vec<TagLoad>, workers: &[LiveWorker]) -> Ma
         }
     }
     if loads.is_empty() || (workers.is_empty() && loads.iter().all(|load| load.tag.is_empty())) {
-        return Markup::default();
+        return Html::default();
     }
 
     let (shown, hidden) = loads.split_at(loads.len().min(MAX_TAGS));
@@ -133,7 +133,7 @@ pub(crate) fn render_tags(mut loads: Vec<TagLoad>, workers: &[LiveWorker]) -> Ma
     }
 }
 
-fn render_tag(load: &TagLoad, states: &[TaskState], workers: &[LiveWorker]) -> Markup {
+fn render_tag(load: &TagLoad, states: &[TaskState], workers: &[LiveWorker]) -> Html {
     let workers = workers
         .iter()
         .filter(|worker| worker.takes(slice::from_ref(&load.tag), &[]))
@@ -152,7 +152,7 @@ fn render_tag(load: &TagLoad, states: &[TaskState], workers: &[LiveWorker]) -> M
     }
 }
 
-pub(crate) fn render_throughput(minutes: &[Minute]) -> Markup {
+pub(crate) fn render_throughput(minutes: &[Minute]) -> Html {
     let peak = minutes
         .iter()
         .map(|minute| minute.completed + minute.failed)

@@ -7,7 +7,7 @@ use agentcoord_views::output::Stamp;
 use agentcoord_views::output::grid::RowKind;
 use agentcoord_views::output::text::count;
 use agentcoord_views::tasks::view::highlights::{Highlights, StepRow};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::charts::clip;
 use super::prose::render_prose;
@@ -24,7 +24,7 @@ struct Scale {
 
 impl Scale {
     /// Renders a bar and its length. Without an end, it lasts as long as the task.
-    fn render_bar(&self, start: WallMs, end: Option<WallMs>) -> Markup {
+    fn render_bar(&self, start: WallMs, end: Option<WallMs>) -> Html {
         let span = self.last.saturating_sub(self.first).max(1);
         let percent = |millis: u64| format!("{:.1}", millis as f64 * 100.0 / span as f64);
         let start = start.min(self.last);
@@ -38,14 +38,14 @@ impl Scale {
 }
 
 /// `running_since` is when the running step began, if its worker has said so.
-pub(crate) fn render_steps(task: &Task, view: &Highlights, running_since: Option<WallMs>) -> Markup {
+pub(crate) fn render_steps(task: &Task, view: &Highlights, running_since: Option<WallMs>) -> Html {
     let unsaved = match task.session {
         Some(_) => view.running_step.as_ref().map(|name| (name, "is-task", "running")),
         None => view.error_step.as_ref().map(|name| (name, "is-failed", "failed")),
     };
     let unsaved = unsaved.filter(|(name, ..)| view.steps.iter().all(|step| step.name != **name));
     if view.steps.is_empty() && unsaved.is_none() {
-        return Markup::default();
+        return Html::default();
     }
 
     let last = task.completed_at.unwrap_or(Stamp::now().0);
@@ -82,7 +82,7 @@ pub(crate) fn render_steps(task: &Task, view: &Highlights, running_since: Option
     }
 }
 
-fn render_step(task: &Task, step: &StepRow, scale: &Scale) -> Markup {
+fn render_step(task: &Task, step: &StepRow, scale: &Scale) -> Html {
     let url = match &step.approval {
         Some(id) => Some(details_url(RowKind::Approval, id)),
         None => step.has_result.then(|| step_url(&task.key, &step.name)),

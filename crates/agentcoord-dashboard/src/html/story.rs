@@ -9,7 +9,7 @@ use agentcoord_views::context::Context;
 use agentcoord_views::output::grid::RowKind;
 use agentcoord_views::output::{Stamp, ago};
 use agentcoord_views::story::LogFile;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 use super::prose::{render_code_spans, render_prose_block};
@@ -28,7 +28,7 @@ pub(crate) fn render_task_story(
     story: &Story,
     detail: &TaskDetail,
     shown_error: Option<&str>,
-) -> Markup {
+) -> Html {
     let oldest_with_output = find_oldest_with_output(story);
 
     html! {
@@ -40,7 +40,7 @@ pub(crate) fn render_task_story(
                 @let quote = entry.quote.as_deref().filter(|quote| Some(*quote) != shown_error.map(str::trim));
                 @match &entry.log {
                     Some(name) if is_recent => (render_entry(entry, quote, &render_check_output(context, name))),
-                    _ => (render_entry(entry, quote, &Markup::default())),
+                    _ => (render_entry(entry, quote, &Html::default())),
                 }
             }
         }
@@ -68,16 +68,16 @@ fn find_unlisted_commit(story: &Story, detail: &TaskDetail) -> Option<String> {
 }
 
 /// Renders an agent's history with the latest first, since it has no end.
-pub(crate) fn render_agent_story(story: &Story) -> Markup {
+pub(crate) fn render_agent_story(story: &Story) -> Html {
     html! {
         h2 { "History" }
         ol.story {
-            @for entry in story.entries.iter().rev() { (render_entry(entry, entry.quote.as_deref(), &Markup::default())) }
+            @for entry in story.entries.iter().rev() { (render_entry(entry, entry.quote.as_deref(), &Html::default())) }
         }
     }
 }
 
-fn render_entry(entry: &Entry, quote: Option<&str>, output: &Markup) -> Markup {
+fn render_entry(entry: &Entry, quote: Option<&str>, output: &Html) -> Html {
     let class = match entry.kind {
         Kind::Routine => "is-routine",
         Kind::Wait => "is-question",
@@ -108,18 +108,18 @@ fn render_entry(entry: &Entry, quote: Option<&str>, output: &Markup) -> Markup {
     }
 }
 
-fn render_changes_link(commits: &str) -> Markup {
+fn render_changes_link(commits: &str) -> Html {
     html! { a.link href=(View::Commits(commits.to_owned()).url()) { "View the changes" } }
 }
 
-pub(crate) fn render_check_output(context: &Context, log_name: &str) -> Markup {
+pub(crate) fn render_check_output(context: &Context, log_name: &str) -> Html {
     match LogFile::find_check_log(context, log_name) {
         Some(log) => render_log(&log),
         None => html! { p.faint { "The output has been pruned, or is on another machine." } },
     }
 }
 
-fn render_log(log: &LogFile) -> Markup {
+fn render_log(log: &LogFile) -> Html {
     let (text, is_cut) = match log.read_end(MAX_LOG_BYTES) {
         Ok(end) => end,
         Err(error) => return html! { p.faint { "The output can't be read: " (error) } },

@@ -5,7 +5,7 @@ use agentcoord_util::escape::escape_line;
 use agentcoord_views::output::text::count;
 use agentcoord_views::story::format_value;
 use indexmap::IndexMap;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// These are kept small, because the whole page is sent again with every update.
 const MAX_STEPS: usize = 5;
@@ -18,7 +18,7 @@ struct StepOutput {
 }
 
 /// `chunks` are a new reader's, so there are no resets among them.
-pub(crate) fn render_stream(chunks: &[Chunk]) -> Markup {
+pub(crate) fn render_stream(chunks: &[Chunk]) -> Html {
     let mut steps: IndexMap<&str, StepOutput> = IndexMap::new();
     let mut is_start_missing = false;
     for chunk in chunks {

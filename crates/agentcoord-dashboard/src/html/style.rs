@@ -3,7 +3,7 @@
 use agentcoord_util::escape::{escape_line, shorten_principal};
 use agentcoord_views::output::Tone;
 use agentcoord_views::output::grid::RowKind;
-use maud::{Markup, html};
+use maud::{Html, html};
 use sha2::{Digest, Sha256};
 
 use crate::view::details_url;
@@ -14,7 +14,7 @@ const BADGE_COLORS: u8 = 8;
 const BADGE_PATTERNS: u8 = 4;
 
 /// Renders an agent's name with its own badge, which is the same on every page.
-pub(super) fn render_agent(name: &str) -> Markup {
+pub(super) fn render_agent(name: &str) -> Html {
     // Records say `agent:NAME`. People keep their `human:` prefix.
     let name = shorten_principal(name);
 
@@ -22,7 +22,7 @@ pub(super) fn render_agent(name: &str) -> Markup {
 }
 
 /// Like [`render_agent`], as a link to the agent's page. People have no page.
-pub(super) fn render_agent_link(name: &str) -> Markup {
+pub(super) fn render_agent_link(name: &str) -> Html {
     let short = shorten_principal(name);
 
     html! {

@@ -3,7 +3,7 @@
 use agentcoord_util::escape::escape_line;
 use agentcoord_views::output::grid::Row;
 use agentcoord_views::output::{Grid, Label, Tone};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::prose::render_prose;
 use super::style::{label_class, render_agent, render_agent_link, tone_class};
@@ -15,10 +15,10 @@ struct Column {
     label: Label,
 }
 
-pub(crate) fn render_table(grid: &Grid, rows: &[&Row]) -> Markup {
+pub(crate) fn render_table(grid: &Grid, rows: &[&Row]) -> Html {
     let columns = choose_columns(grid, rows);
     if columns.is_empty() {
-        return Markup::default();
+        return Html::default();
     }
 
     html! {
@@ -64,7 +64,7 @@ fn has_differing_cells(column: &Column, rows: &[&Row]) -> bool {
     cells.any(|cell| Some(cell) != first)
 }
 
-fn render_row(row: &Row, columns: &[Column]) -> Markup {
+fn render_row(row: &Row, columns: &[Column]) -> Html {
     // Most rows are plain, and a table may have hundreds.
     let class = (row.tone != Tone::Plain).then(|| tone_class(row.tone));
     let url = row
@@ -89,7 +89,7 @@ fn render_row(row: &Row, columns: &[Column]) -> Markup {
     }
 }
 
-fn render_cell(row: &Row, column: &Column) -> Markup {
+fn render_cell(row: &Row, column: &Column) -> Html {
     let text = &row.cells[column.index];
 
     match column.label {

@@ -5,13 +5,13 @@ use agentcoord_util::escape::{escape_block, escape_line};
 use agentcoord_views::output::ago;
 use agentcoord_views::output::grid::RowKind;
 use agentcoord_views::output::tags::{TagView, name_tag};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::view::{ViewParams, details_url};
 
 const MIN_SHOWN_RUN_MS: u64 = 1_000;
 
-pub(crate) fn render_unwell_tags(tags: &[&TagView]) -> Markup {
+pub(crate) fn render_unwell_tags(tags: &[&TagView]) -> Html {
     html! {
         @if !tags.is_empty() {
             ul.list.unwell {
@@ -28,7 +28,7 @@ pub(crate) fn render_unwell_tags(tags: &[&TagView]) -> Markup {
     }
 }
 
-pub(crate) fn render_recent_runs(tags: &[TagView]) -> Markup {
+pub(crate) fn render_recent_runs(tags: &[TagView]) -> Html {
     let has_run = |tag: &&TagView| tag.running_for_ms >= Some(MIN_SHOWN_RUN_MS) || !tag.describe_runs().is_empty();
     let tags = Vec::from_iter(tags.iter().filter(has_run));
 
@@ -49,7 +49,7 @@ pub(crate) fn render_recent_runs(tags: &[TagView]) -> Markup {
     }
 }
 
-fn render_row(tag: &TagView) -> Markup {
+fn render_row(tag: &TagView) -> Html {
     html! {
         tr {
             td { (escape_line(name_tag(&tag.tag))) }
@@ -65,7 +65,7 @@ fn render_row(tag: &TagView) -> Markup {
     }
 }
 
-fn render_reason(tag: &TagView) -> Markup {
+fn render_reason(tag: &TagView) -> Html {
     html! {
         @if let Some(task) = &tag.latest_task { span { a.link href=(details_url(RowKind::Task, task)) { (task) } } " " }
         (escape_block(tag.latest_reason.as_deref().unwrap_or_default()))

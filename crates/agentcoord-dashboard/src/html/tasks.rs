@@ -10,7 +10,7 @@ use agentcoord_views::output::reply::group_digits;
 use agentcoord_views::tasks::view::TaskView;
 use agentcoord_views::tasks::view::highlights::Highlights;
 use agentcoord_views::tasks::view::row::TaskRow;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::charts::clip;
 use super::prose::{render_prose, render_prose_block};
@@ -48,7 +48,7 @@ pub(super) fn state_class(state: TaskState) -> String {
     format!("task-{}", state.word())
 }
 
-pub(crate) fn render_state_tabs(counts: &StateCounts, params: &ViewParams) -> Markup {
+pub(crate) fn render_state_tabs(counts: &StateCounts, params: &ViewParams) -> Html {
     let is_current = |word: &str| (params.state == word).then_some("true");
     let is_shown = |state: &TaskState| counts.get(*state) > 0 || params.state == state.word();
     let is_other = !params.state.is_empty() && TaskState::ALL.iter().all(|state| state.word() != params.state);
@@ -78,7 +78,7 @@ pub(crate) fn render_state_tabs(counts: &StateCounts, params: &ViewParams) -> Ma
 }
 
 /// Renders the line below a task's title, which has its state and ID, and leads to the rest of its group.
-pub(crate) fn render_identity(task: &Task, view: &Highlights) -> Markup {
+pub(crate) fn render_identity(task: &Task, view: &Highlights) -> Html {
     html! {
         div.related {
             span class={ "pill " (state_class(view.state)) } { (view.word) }
@@ -90,7 +90,7 @@ pub(crate) fn render_identity(task: &Task, view: &Highlights) -> Markup {
     }
 }
 
-pub(crate) fn render_payload_and_error(view: &Highlights) -> Markup {
+pub(crate) fn render_payload_and_error(view: &Highlights) -> Html {
     let has_failed = matches!(view.state, TaskState::Failed | TaskState::Dead);
     let heading = match view.state {
         TaskState::Cancelled => "Reason",
@@ -113,7 +113,7 @@ pub(crate) fn render_payload_and_error(view: &Highlights) -> Markup {
 }
 
 /// Links to the list of each state that has tasks.
-pub(crate) fn render_state_links(counts: &StateCounts) -> Markup {
+pub(crate) fn render_state_links(counts: &StateCounts) -> Html {
     html! {
         div.state-tabs {
             @for state in TaskState::ALL.into_iter().filter(|state| counts.get(*state) > 0) {
@@ -125,7 +125,7 @@ pub(crate) fn render_state_links(counts: &StateCounts) -> Markup {
     }
 }
 
-pub(crate) fn render_task_table(sections: &[TaskSection], params: &ViewParams) -> Markup {
+pub(crate) fn render_task_table(sections: &[TaskSection], params: &ViewParams) -> Html {
     let rows = Vec::from_iter(
         sections
             .iter()
@@ -182,7 +182,7 @@ pub(crate) fn render_task_table(sections: &[TaskSection], params: &ViewParams) -
     }
 }
 
-fn render_section_heading(section: &TaskSection, params: &ViewParams) -> Markup {
+fn render_section_heading(section: &TaskSection, params: &ViewParams) -> Html {
     html! {
         span { (section.name) } @if section.name == FINISHED { small { "latest first" } }
         @if section.cursor.is_some() && params.state.is_empty() {
@@ -191,7 +191,7 @@ fn render_section_heading(section: &TaskSection, params: &ViewParams) -> Markup 
     }
 }
 
-fn render_pager(sections: &[TaskSection], params: &ViewParams) -> Markup {
+fn render_pager(sections: &[TaskSection], params: &ViewParams) -> Html {
     let next_url = |section: &TaskSection| {
         let state = if params.state.is_empty() {
             section.name
@@ -226,7 +226,7 @@ fn render_pager(sections: &[TaskSection], params: &ViewParams) -> Markup {
     }
 }
 
-fn render_row(row: &TaskRow<'_>, columns: &Columns, params: &ViewParams) -> Markup {
+fn render_row(row: &TaskRow<'_>, columns: &Columns, params: &ViewParams) -> Html {
     let group_url = |group: &str| {
         ViewParams {
             group: group.to_owned(),

@@ -9,7 +9,7 @@ use agentcoord::backend::EngineKind;
 use agentcoord::core::time::WallMs;
 use agentcoord_history::BackendSwitch;
 use agentcoord_views::output::text::count;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::charts::{clip, kind_class, render_empty_state, render_range_picker};
 use super::style::render_agent_link;
@@ -20,7 +20,7 @@ use crate::view::{View, ViewParams};
 /// With more lanes than this, they're drawn thinner.
 const MAX_ROOMY_LANES: usize = 12;
 
-pub(crate) fn render_timeline(chart: &Chart<'_>, params: &ViewParams) -> Markup {
+pub(crate) fn render_timeline(chart: &Chart<'_>, params: &ViewParams) -> Html {
     html! {
         div.toolbar {
             span.faint { (chart.window.describe()) }
@@ -42,7 +42,7 @@ pub(crate) fn render_timeline(chart: &Chart<'_>, params: &ViewParams) -> Markup 
     }
 }
 
-fn render_totals(chart: &Chart<'_>) -> Markup {
+fn render_totals(chart: &Chart<'_>) -> Html {
     let totals = [
         (Kind::Task, chart.completed_tasks, "Task done", "Tasks done"),
         (Kind::Failed, chart.failed_tasks, "Task failed", "Tasks failed"),
@@ -70,7 +70,7 @@ fn render_totals(chart: &Chart<'_>) -> Markup {
     }
 }
 
-fn render_notes(chart: &Chart<'_>) -> Markup {
+fn render_notes(chart: &Chart<'_>) -> Html {
     html! {
         @if let Some(at) = chart.pruned_until {
             p.note {
@@ -87,7 +87,7 @@ fn render_notes(chart: &Chart<'_>) -> Markup {
     }
 }
 
-fn render_chart(chart: &Chart<'_>) -> Markup {
+fn render_chart(chart: &Chart<'_>) -> Html {
     let window = &chart.window;
     let ticks = window.ticks();
 
@@ -122,7 +122,7 @@ fn render_chart(chart: &Chart<'_>) -> Markup {
     }
 }
 
-fn render_switches(switches: &[&BackendSwitch], window: &Window) -> Markup {
+fn render_switches(switches: &[&BackendSwitch], window: &Window) -> Html {
     html! {
         div #lane-backend .lane role="group" aria-label="Backend" {
             div.who.faint { "Backend" }
@@ -147,7 +147,7 @@ fn describe_switch(switch: &BackendSwitch) -> &'static str {
     }
 }
 
-fn render_lane(lane: &ChartLane<'_>, window: &Window) -> Markup {
+fn render_lane(lane: &ChartLane<'_>, window: &Window) -> Html {
     // IDs let `page.js` recognize a lane or a mark after an update, so that it keeps the focus.
     let id = format!(
         "lane-{:x}",
@@ -173,7 +173,7 @@ fn count_same_track(lane: &ChartLane<'_>, index: usize) -> usize {
     lane.rows[..index].iter().filter(|row| row.track == track).count()
 }
 
-fn render_row(row: &Row<'_>, id: &str, window: &Window) -> Markup {
+fn render_row(row: &Row<'_>, id: &str, window: &Window) -> Html {
     html! {
         div id=(id) class={ "row " (row.track.name()) } {
             @for (index, mark) in row.marks.iter().enumerate() {
@@ -189,7 +189,7 @@ fn render_row(row: &Row<'_>, id: &str, window: &Window) -> Markup {
     }
 }
 
-fn render_mark(mark: &Mark<'_>, id: &str, is_tab_stop: bool, window: &Window) -> Markup {
+fn render_mark(mark: &Mark<'_>, id: &str, is_tab_stop: bool, window: &Window) -> Html {
     let caption = Caption::from_mark(mark);
     let mut lines: Vec<String> = caption.lines.iter().map(|line| clip(line)).collect();
     lines.push(describe_times(mark, window));

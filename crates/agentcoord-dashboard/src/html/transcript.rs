@@ -6,7 +6,7 @@ use agentcoord_util::escape::{escape_block, escape_line};
 use agentcoord_views::panes::actions::Access;
 use agentcoord_views::run_report::RunReport;
 use agentcoord_views::story::label_action;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::feedback::{MessageForm, render_drop_form};
 use super::output::render_diff;
@@ -19,7 +19,7 @@ pub(crate) const MAX_ACTIONS: usize = 300;
 /// Old actions are removed in batches of this size, because each removal shifts the action that the person is reading.
 const ACTIONS_PER_CUT: u64 = 100;
 
-pub(crate) fn render_run_link(run: &RunState, task: &RunTask) -> Markup {
+pub(crate) fn render_run_link(run: &RunState, task: &RunTask) -> Html {
     let branch = &run.target;
 
     html! {
@@ -40,9 +40,9 @@ pub(crate) fn render_transcript(
     reader: Option<&ActionReader>,
     in_run: Option<(&RunState, &RunTask)>,
     access: Access,
-) -> Markup {
+) -> Html {
     if reader.is_none() && in_run.is_none() {
-        return Markup::default();
+        return Html::default();
     }
     let is_live = reader.is_some() && !task.status.is_final();
 
@@ -75,7 +75,7 @@ pub(crate) fn render_transcript(
     }
 }
 
-fn render_actions(task: &Task, reader: &ActionReader) -> Markup {
+fn render_actions(task: &Task, reader: &ActionReader) -> Html {
     // Actions are numbered from 1. If the reader's oldest is action 130, for example, the page starts at action 201.
     let oldest = reader.actions().front().map_or(1, |action| action.number);
     let skipped = (oldest - 1).next_multiple_of(ACTIONS_PER_CUT);
@@ -106,7 +106,7 @@ fn list_results<'a>(cause: &Action, actions: &[&'a Action]) -> Vec<&'a Action> {
         .collect()
 }
 
-fn render_action(action: &Action, results: &[&Action]) -> Markup {
+fn render_action(action: &Action, results: &[&Action]) -> Html {
     let text = &action.text;
     let has_failed = results.iter().any(|result| result.kind == ActionKind::Error);
     let call = html! {

@@ -134,7 +134,8 @@ async fn get_page(
     if current.etag == browser_etag {
         return Ok(StatusCode::NOT_MODIFIED.into_response());
     }
-    Ok(render_document(&current.html, &current.etag).into_response())
+    let body = maud::Html::from_already_escaped(current.html.clone());
+    Ok(render_document(&body, &current.etag).into_response())
 }
 
 /// Runs an action on the row that a page shows, and returns the outcome as an HTML fragment.

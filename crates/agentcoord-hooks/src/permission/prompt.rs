@@ -1,7 +1,6 @@
 //! Waits for people to answer a permission prompt, and withdraws the approval once the prompt has gone away.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use agentcoord::backend::Connection;
@@ -129,7 +128,7 @@ fn is_closed_by(prompt: &OpenPrompt, event: &Event) -> bool {
 }
 
 /// Keeps failover working during a long wait.
-async fn run_housekeeping(connection: &Connection) -> Infallible {
+async fn run_housekeeping(connection: &Connection) -> ! {
     loop {
         tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
         connection.housekeeping().await;

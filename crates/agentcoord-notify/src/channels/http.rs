@@ -1,11 +1,16 @@
 //! Makes HTTP requests to a notification service, and retries them until the server responds.
 
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
 use agentcoord::core::redact;
 use serde_json::Value;
+use tokio_rustls::rustls::crypto::ring;
+use ureq::config::ConfigBuilder;
 use ureq::http::Response;
+use ureq::tls::TlsConfig;
+use ureq::typestate::AgentScope;
 use ureq::{Agent, Body, RequestBuilder};
 
 use super::resolver::agent_with_system_resolver;
@@ -47,7 +52,7 @@ enum Delivery {
 impl Endpoint {
     /// Creates an endpoint for requests that finish quickly.
     pub(super) fn for_requests(url: String, authorization: Option<String>) -> Self {
-        let config = Agent::config_builder().timeout_global(Some(REQUEST_TIMEOUT)).build();
+        let config = configure().timeout_global(Some(REQUEST_TIMEOUT)).build();
 
         Self {
             agent: agent_with_system_resolver(config),
@@ -58,7 +63,7 @@ impl Endpoint {
 
     /// Creates an endpoint whose response stays open.
     pub(super) fn for_streaming(url: String, authorization: Option<String>) -> Self {
-        let config = Agent::config_builder()
+        let config = configure()
             .timeout_connect(Some(REQUEST_TIMEOUT))
             .timeout_recv_response(Some(REQUEST_TIMEOUT))
             .timeout_per_read(Some(STREAM_IDLE_TIMEOUT))
@@ -132,5 +137,37 @@ impl Endpoint {
             thread::sleep(delay);
             delay = (delay * 2).min(MAX_RETRY_DELAY);
         }
+    }
+}
+
+/// Uses the same cryptography as the Redis client.
+#[allow(
+    deprecated,
+    reason = "ring has no post-quantum algorithms, but the alternative is a large C library"
+)]
+fn configure() -> ConfigBuilder<AgentScope> {
+    let tls = TlsConfig::builder().unversioned_rustls_crypto_provider(Arc::new(ring::default_provider()));
+    Agent::config_builder().tls_config(tls.build())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+    use std::net::TcpListener;
+
+    use super::*;
+
+    #[test]
+    fn https_request_starts_a_handshake() {
+        const HANDSHAKE_RECORD: u8 = 22;
+        let server = TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let url = format!("https://{}", server.local_addr().expect("an address"));
+        let endpoint = Endpoint::for_requests(url, None);
+        thread::spawn(move || endpoint.agent.get(&endpoint.url).call().is_ok());
+
+        let mut first_byte = [0];
+        let (mut connection, _) = server.accept().expect("a connection");
+        connection.read_exact(&mut first_byte).expect("a greeting");
+        assert_eq!(first_byte, [HANDSHAKE_RECORD]);
     }
 }

@@ -46,7 +46,7 @@ impl Run {
         }
     }
 
-    pub(crate) async fn keep_fetching_feedback(&self) -> std::convert::Infallible {
+    pub(crate) async fn keep_fetching_feedback(&self) -> ! {
         loop {
             tokio::time::sleep(FETCH_INTERVAL).await;
             self.fetch_feedback().await;

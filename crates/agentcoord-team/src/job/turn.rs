@@ -1,6 +1,5 @@
 //! Runs a seat's agent on a task once, and deals with any failure.
 
-use std::convert::Infallible;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
@@ -365,7 +364,7 @@ fn write_attachments(prompt: &Prompt, briefing: &Briefing) -> Result<()> {
 }
 
 /// Output counts as progress, so that a working agent isn't flagged as stuck.
-async fn report_progress(client: &CoordinationClient, output: &Notify) -> Infallible {
+async fn report_progress(client: &CoordinationClient, output: &Notify) -> ! {
     loop {
         output.notified().await;
         tokio::time::sleep(PROGRESS_INTERVAL).await;

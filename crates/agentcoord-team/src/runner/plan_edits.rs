@@ -1,6 +1,5 @@
 //! Follows edits to the plan. The run carries on with the version that it started with, apart from what has left it.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use agentcoord::core::task::{TaskStatus, WakeTask};
@@ -37,9 +36,9 @@ impl Run {
         PlanFile::read(root, name, name, Phases::InOrder).ok()
     }
 
-    pub(super) async fn keep_watching_plan(&self) -> Infallible {
+    pub(super) async fn keep_watching_plan(&self) -> ! {
         let (Some(name), Some(original)) = (&self.team.options.plan, self.team.work.file()) else {
-            return std::future::pending().await;
+            std::future::pending::<!>().await
         };
         let root = &self.team.settings.root;
         let read_stamp = || {

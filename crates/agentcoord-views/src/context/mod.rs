@@ -4,7 +4,6 @@ mod notes;
 pub(crate) mod options;
 mod paths;
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -199,7 +198,7 @@ impl Context {
 
     /// Does failover housekeeping until it's dropped.
     #[boxed]
-    pub async fn run_housekeeping(&self) -> Infallible {
+    pub async fn run_housekeeping(&self) -> ! {
         loop {
             tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
             if let Some(connection) = self.invocation.existing_connection() {
@@ -210,7 +209,7 @@ impl Context {
 
     /// Like [`Context::run_housekeeping`], but also prunes and seals. This is for servers, which may be all that's running.
     #[boxed]
-    pub async fn run_upkeep(&self) -> Infallible {
+    pub async fn run_upkeep(&self) -> ! {
         loop {
             tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
             if let Some(connection) = self.invocation.existing_connection() {

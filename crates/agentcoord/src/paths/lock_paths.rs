@@ -182,7 +182,7 @@ fn compile_glob(pattern: &str) -> Result<Pattern, PatternError> {
 }
 
 /// Walks the entries below `base` that a pattern with these components could match.
-fn walk_candidates(base: &Path, components: &[&str]) -> impl Iterator<Item = walkdir::Result<DirEntry>> {
+fn walk_candidates(base: &Path, components: &[&str]) -> impl Iterator<Item = Result<DirEntry, walkdir::Error>> {
     let max_depth = if components.contains(&"**") {
         usize::MAX
     } else {

@@ -3,7 +3,6 @@
 //! This process doesn't hold the slot itself. It starts a *keeper*, a separate process that waits in the build queue
 //! and then holds the slot until the command exits. That way, the command keeps it even if `locks run` is killed.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::time::{Duration, Instant};
 
@@ -216,7 +215,7 @@ fn summarize_command(words: &[String]) -> String {
 }
 
 /// Says what the command is waiting for, once the wait is noticeable. This never resolves, so it can't end the wait.
-async fn announce_wait(context: &Context, name: &str) -> Infallible {
+async fn announce_wait(context: &Context, name: &str) -> ! {
     tokio::time::sleep(NOTICEABLE_WAIT).await;
 
     let all_usage = BuildQueue::new(context.settings()).usage().await;

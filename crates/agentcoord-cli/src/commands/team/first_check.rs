@@ -1,6 +1,5 @@
 //! Shows how far the check before a run has got, so that a slow one can be told from one that hangs.
 
-use std::convert::Infallible;
 use std::path::Path;
 use std::time::Duration;
 
@@ -37,9 +36,9 @@ pub(super) async fn run_first_check(
     }
 }
 
-async fn show_latest_line(log: &Path, row: Option<&LiveRow>) -> Infallible {
+async fn show_latest_line(log: &Path, row: Option<&LiveRow>) -> ! {
     let Some(row) = row else {
-        return std::future::pending().await;
+        std::future::pending::<!>().await
     };
     let is_live = live::is_supported();
     let mut shown = None;

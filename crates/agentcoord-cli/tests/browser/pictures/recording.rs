@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use vt100::{Cell, Color};
 
 use crate::terminal::Terminal;
@@ -97,7 +97,7 @@ impl Recording {
                 style {
                     "text{font:14px ui-monospace,Menlo,Consolas,monospace;white-space:pre}"
                     ".cover{transform:translateX(100%);fill:" (BACKGROUND) "}"
-                    "@media(prefers-reduced-motion:no-preference){" (PreEscaped(keyframes)) "}"
+                    "@media(prefers-reduced-motion:no-preference){" (Html::from_already_escaped(keyframes)) "}"
                 }
                 rect width="100%" height="100%" rx="8" fill=(BACKGROUND) {}
                 @for row in 0..rows { (self.draw_row(row)) "\n" }
@@ -121,7 +121,7 @@ impl Recording {
         )
     }
 
-    fn draw_row(&self, row: u16) -> Markup {
+    fn draw_row(&self, row: u16) -> Html {
         let top = PADDING + f64::from(row) * ROW_HEIGHT;
         let cells = self.list_cells(row);
         let length = f64::from(u16::try_from(cells.len()).unwrap()) * CELL_WIDTH;

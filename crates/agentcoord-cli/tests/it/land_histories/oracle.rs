@@ -130,7 +130,7 @@ impl Snapshot {
                 kind if kind.is_symlink() => fs::read_link(entry.path()).unwrap().into_os_string().into_vec(),
                 _ => fs::read(entry.path()).unwrap(),
             };
-            let executable_bit = entry.metadata().unwrap().permissions().mode() & 0o100;
+            let executable_bit = entry.path().symlink_metadata().unwrap().permissions().mode() & 0o100;
             files.insert(
                 entry.path().strip_prefix(&checkout.dir).unwrap().into(),
                 (executable_bit, content),

@@ -159,7 +159,7 @@ fn approval_name(root: &Path) -> String {
         hash.update((part.len() as u64).to_le_bytes());
         hash.update(part);
     }
-    format!("{:x}", hash.finalize())[..32].to_owned()
+    agentcoord::core::op::hex(&hash.finalize()[..16])
 }
 
 #[track_caller]

@@ -1,7 +1,7 @@
 //! Decides by a file's name which rules apply to it.
 
 use super::language::Language;
-use super::outline::Markup;
+use super::outline::Html;
 
 /// Parts of the names of files that a program writes. The program has to run again instead.
 const GENERATED: [&str; 10] = [
@@ -44,7 +44,7 @@ const NOT_PROSE: [&str; 7] = [
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FileKind {
-    Prose(Markup),
+    Prose(Html),
     Yaml,
     Code(Language),
 }
@@ -65,12 +65,12 @@ impl FileKind {
             || components.next() == Some("requirements");
         Some(match (stem, extension) {
             ("makefile" | "gnumakefile", "") => Self::Code(Language::Make),
-            (_, "txt") if !lists_packages && !NOT_PROSE.contains(&stem) => Self::Prose(Markup::Plain),
-            (_, "") if PROSE_NAMES.contains(&stem) => Self::Prose(Markup::Plain),
-            (_, "md" | "markdown" | "mdx") => Self::Prose(Markup::Markdown),
-            (_, "rst") => Self::Prose(Markup::Rst),
-            (_, "adoc") => Self::Prose(Markup::AsciiDoc),
-            (_, "org") => Self::Prose(Markup::Org),
+            (_, "txt") if !lists_packages && !NOT_PROSE.contains(&stem) => Self::Prose(Html::Plain),
+            (_, "") if PROSE_NAMES.contains(&stem) => Self::Prose(Html::Plain),
+            (_, "md" | "markdown" | "mdx") => Self::Prose(Html::Markdown),
+            (_, "rst") => Self::Prose(Html::Rst),
+            (_, "adoc") => Self::Prose(Html::AsciiDoc),
+            (_, "org") => Self::Prose(Html::Org),
             (_, "yaml" | "yml") => Self::Yaml,
             _ => Self::Code(Language::from_extension(extension)?),
         })

@@ -257,9 +257,10 @@ fn read_path(tokens: &[&str]) -> Option<String> {
 
     // Each further segment is a pair of tokens: a separator and a name.
     let mut path = unquote(first).to_owned();
-    for pair in rest.chunks_exact(2).take_while(|pair| matches!(pair[0], "." | "::")) {
+    let (pairs, _) = rest.as_chunks();
+    for [_, name] in pairs.iter().take_while(|pair| matches!(pair, ["." | "::", _])) {
         path.push('.');
-        path.push_str(unquote(pair[1]));
+        path.push_str(unquote(name));
     }
     Some(path)
 }

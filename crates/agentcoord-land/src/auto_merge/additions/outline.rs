@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use super::entries::{is_blank, measure_indent};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Markup {
+pub(super) enum Html {
     AsciiDoc,
     Markdown,
     Org,
@@ -34,7 +34,7 @@ pub(super) struct Heading {
 }
 
 /// Returns the role of each line, and one more for the end of the file.
-pub(super) fn assign_roles(markup: Markup, lines: &[&str]) -> Vec<Role> {
+pub(super) fn assign_roles(markup: Html, lines: &[&str]) -> Vec<Role> {
     let mut roles = Vec::with_capacity(lines.len() + 1);
     let mut underline_styles = Vec::new();
 
@@ -56,19 +56,19 @@ pub(super) fn assign_roles(markup: Markup, lines: &[&str]) -> Vec<Role> {
 
 /// Returns the end of the code block, comment or front matter that starts at a line. An unclosed one includes the end
 /// of the file.
-fn find_verbatim_end(markup: Markup, lines: &[&str], at: usize) -> Option<usize> {
+fn find_verbatim_end(markup: Html, lines: &[&str], at: usize) -> Option<usize> {
     let text = lines[at].trim_start_matches('\u{feff}').trim();
     let find_end = |is_last: &dyn Fn(&str) -> bool| {
         let last = (at + 1..lines.len()).find(|below| is_last(lines[*below].trim()));
         Some(last.unwrap_or(lines.len()) + 1)
     };
 
-    let is_front_matter = at == 0 && matches!(text, "---" | "+++") && markup != Markup::Rst;
-    let is_delimiter = markup == Markup::AsciiDoc && text.len() >= 4 && parse_rule(text).is_some();
+    let is_front_matter = at == 0 && matches!(text, "---" | "+++") && markup != Html::Rst;
+    let is_delimiter = markup == Html::AsciiDoc && text.len() >= 4 && parse_rule(text).is_some();
     if is_front_matter || is_delimiter {
         return find_end(&|line| line == text);
     }
-    if markup == Markup::Org && text.to_lowercase().starts_with("#+begin_") {
+    if markup == Html::Org && text.to_lowercase().starts_with("#+begin_") {
         return find_end(&|line| line.to_lowercase().starts_with("#+end_"));
     }
     for (open, close) in [("<!--", "-->"), ("<pre", "</pre>")] {
@@ -79,8 +79,8 @@ fn find_verbatim_end(markup: Markup, lines: &[&str], at: usize) -> Option<usize>
 
     // What's left is a fenced code block, which may start a list item.
     let marks: &[char] = match markup {
-        Markup::Markdown => &['`', '~'],
-        Markup::Rst => &[],
+        Html::Markdown => &['`', '~'],
+        Html::Rst => &[],
         _ => &['`'],
     };
     let text = strip_bullet(text).unwrap_or(text);
@@ -101,14 +101,14 @@ struct Underline {
 }
 
 /// Reads the heading that starts at a line. `styles` lists the underlines seen so far, and a new one is added to it.
-fn parse_heading(markup: Markup, lines: &[&str], at: usize, styles: &mut Vec<Underline>) -> Option<Heading> {
+fn parse_heading(markup: Html, lines: &[&str], at: usize, styles: &mut Vec<Underline>) -> Option<Heading> {
     let line = lines[at].trim_start_matches('\u{feff}');
     if let Some(heading) = parse_prefixed_heading(markup, line, at) {
         return Some(heading);
     }
 
     // Otherwise it has to be a title with a line below it, and perhaps one above.
-    let has_overline = markup != Markup::Markdown && parse_rule(line).is_some();
+    let has_overline = markup != Html::Markdown && parse_rule(line).is_some();
     let title = if has_overline { at + 1 } else { at };
     let mark = parse_rule(lines.get(title + 1)?)?;
     if is_blank(lines[title]) || is_item(lines[title]) {
@@ -120,11 +120,11 @@ fn parse_heading(markup: Markup, lines: &[&str], at: usize, styles: &mut Vec<Und
     }
 
     let level = match (markup, mark) {
-        (Markup::Markdown, '=') => 1,
-        (Markup::Markdown, '-') => 2,
+        (Html::Markdown, '=') => 1,
+        (Html::Markdown, '-') => 2,
         // In plain text, a line of backticks is a code fence.
-        (Markup::Markdown | Markup::AsciiDoc | Markup::Org, _) | (Markup::Plain, '`') => return None,
-        (Markup::Rst | Markup::Plain, _) => assign_level(Underline { mark, has_overline }, styles),
+        (Html::Markdown | Html::AsciiDoc | Html::Org, _) | (Html::Plain, '`') => return None,
+        (Html::Rst | Html::Plain, _) => assign_level(Underline { mark, has_overline }, styles),
     };
     Some(Heading {
         level,
@@ -135,12 +135,12 @@ fn parse_heading(markup: Markup, lines: &[&str], at: usize, styles: &mut Vec<Und
 }
 
 /// Reads a heading such as `## Title`, `== Title` or `** Title`, depending on the markup.
-fn parse_prefixed_heading(markup: Markup, line: &str, at: usize) -> Option<Heading> {
+fn parse_prefixed_heading(markup: Html, line: &str, at: usize) -> Option<Heading> {
     let mark = match markup {
-        Markup::AsciiDoc => '=',
-        Markup::Org => '*',
-        Markup::Markdown | Markup::Plain => '#',
-        Markup::Rst => return None,
+        Html::AsciiDoc => '=',
+        Html::Org => '*',
+        Html::Markdown | Html::Plain => '#',
+        Html::Rst => return None,
     };
     let text = line.trim_start_matches(mark);
     let level = line.len() - text.len();
@@ -293,7 +293,7 @@ fn list_items(text: &str) -> Vec<(&str, Vec<&str>)> {
     let mut open: Vec<Heading> = Vec::new();
     let mut items = Vec::new();
 
-    for (line, role) in lines.iter().zip(assign_roles(Markup::Plain, &lines)) {
+    for (line, role) in lines.iter().zip(assign_roles(Html::Plain, &lines)) {
         if let Role::Heading(heading) = role {
             open.retain(|outer| outer.level < heading.level);
             open.push(heading);

@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::entries::{Addition, Entry, Side, is_blank, measure_indent, normalize};
 use super::order::{self, ListStyle, Placement, Usual};
-use super::outline::{self, Heading, Markup, Role};
+use super::outline::{self, Heading, Html, Role};
 
 const STYLE: ListStyle = ListStyle {
     is_item: outline::is_item,
@@ -22,7 +22,7 @@ const MIN_DIFFERENCE_PERCENT: usize = 15;
 /// Limits the product of the two sides' sizes. Lists that are too long to compare stay a conflict.
 const MAX_COMPARISON_STEPS: usize = 200_000_000;
 
-pub(super) fn join<'a>(markup: Markup, sides: [Side<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec<&'a str>> {
+pub(super) fn join<'a>(markup: Html, sides: [Side<'_, 'a>; 2], usual: Usual<'_>) -> Option<Vec<&'a str>> {
     let roles = sides.map(|side| outline::assign_roles(markup, side.lines));
     let texts = [0, 1].map(|index| Text {
         markup,
@@ -109,7 +109,7 @@ fn merge_common_sections<'a>(
 /// One side of a text file, with the role of each line.
 #[derive(Clone, Copy)]
 struct Text<'s, 'a> {
-    markup: Markup,
+    markup: Html,
     side: Side<'s, 'a>,
     roles: &'s [Role],
 }
@@ -146,7 +146,7 @@ impl<'s, 'a> Text<'s, 'a> {
 
         // Plain text doesn't always have a blank line above a title.
         let starts_paragraph = at == self.side.start || is_blank(self.side.lines[at - 1]);
-        starts_paragraph || self.markup == Markup::Plain
+        starts_paragraph || self.markup == Html::Plain
     }
 
     /// Lists the added headings, each with the index of its first line.
@@ -271,7 +271,7 @@ impl<'s, 'a> Text<'s, 'a> {
     /// Markdown lets an item continue on the next line without indentation.
     fn is_wrapped_line(self, at: usize) -> bool {
         let text = self.side.lines[at].trim();
-        self.markup == Markup::Markdown
+        self.markup == Html::Markdown
             && !is_blank(self.side.lines[at - 1])
             && text.starts_with(char::is_alphanumeric)
             && !text.ends_with(':')
@@ -304,7 +304,7 @@ impl<'s, 'a> Text<'s, 'a> {
 
         let is_rst_code = parent.ends_with("::") || parent.starts_with(".. code");
         // In Markdown, four spaces start a code block, except below a list item.
-        let is_markdown_code = self.markup == Markup::Markdown && indent >= 4 && !outline::is_item(parent);
+        let is_markdown_code = self.markup == Html::Markdown && indent >= 4 && !outline::is_item(parent);
         is_rst_code || is_markdown_code
     }
 

@@ -1,6 +1,5 @@
 //! Releases the locks that hooks have taken on committed files, before they hold up a command.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use agentcoord::core::lock::LockPath;
@@ -33,7 +32,7 @@ pub async fn release_committed_during<T>(context: &Context, paths: &[LockPath], 
     }
 }
 
-async fn keep_releasing(context: &Context, paths: &[LockPath]) -> Infallible {
+async fn keep_releasing(context: &Context, paths: &[LockPath]) -> ! {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
 

@@ -8,7 +8,7 @@ use ring::signature::{
     RSA_PKCS1_1024_8192_SHA512_FOR_LEGACY_USE_ONLY, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
 };
 use ssh_key::public::{EcdsaPublicKey, KeyData, RsaPublicKey};
-use ssh_key::{Algorithm, EcdsaCurve, HashAlg, Mpint, SshSig};
+use ssh_key::{Algorithm, EcdsaCurve, HashAlg, SshSig};
 
 use super::SIGNATURE_NAMESPACE;
 
@@ -153,8 +153,7 @@ fn verify_with(
 }
 
 fn verify_rsa(key: &RsaPublicKey, hash: HashAlg, signed: &[u8], signature: &[u8]) -> Result<(), Doubt> {
-    let n = key.n.as_positive_bytes().ok_or(Doubt::Forged)?;
-    let e = key.e.as_positive_bytes().ok_or(Doubt::Forged)?;
+    let (n, e) = (key.n().as_bytes(), key.e().as_bytes());
     if n.len() > MAX_RSA_MODULUS_BYTES {
         return Err(unsupported("RSA keys longer than 8192 bits"));
     }
@@ -197,11 +196,11 @@ fn to_fixed_width(mut bytes: &[u8], curve: EcdsaCurve) -> Result<Vec<u8>, Doubt>
         let (number, rest) = rest.split_at_checked(length).ok_or(Doubt::Forged)?;
         bytes = rest;
 
-        let number = Mpint::from_bytes(number).map_err(unreadable)?;
-        let digits = number
-            .as_positive_bytes()
-            .filter(|digits| digits.len() <= width)
-            .ok_or(Doubt::Forged)?;
+        // The highest bit is the sign, so a positive number may start with a zero byte.
+        let digits = number.strip_prefix(&[0]).unwrap_or(number);
+        if digits.len() > width || matches!(number, [0x80..=0xff, ..]) {
+            return Err(Doubt::Forged);
+        }
 
         // SSH leaves out leading zeros, which the fixed format needs.
         fixed.resize(fixed.len() + width - digits.len(), 0);

@@ -34,6 +34,7 @@ struct Reaction {
     report: Option<Arc<PollWatch>>,
 }
 
+#[expect(clippy::manual_noop_waker, reason = "waking it drops it")]
 impl Wake for Reaction {
     fn wake(self: Arc<Self>) {}
 }

@@ -27,7 +27,11 @@ fn any_kind_of_file_comes_back_exactly_and_only_its_owner_can_read_the_copy() {
 
     for entry in walkdir::WalkDir::new(scene.path(".git/agentcoord/snapshots")) {
         let entry = entry.unwrap();
-        assert_eq!(entry.metadata().unwrap().permissions().mode() & 0o077, 0, "{entry:?}");
+        assert_eq!(
+            entry.path().symlink_metadata().unwrap().permissions().mode() & 0o077,
+            0,
+            "{entry:?}"
+        );
     }
 }
 

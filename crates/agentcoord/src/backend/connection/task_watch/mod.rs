@@ -12,7 +12,6 @@ mod relays;
 mod search;
 mod source;
 
-use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
@@ -144,7 +143,7 @@ async fn follow_log(
     source: &dyn Source,
     mut wanted: watch::Receiver<Wanted>,
     commands: &UnboundedSender<Command>,
-) -> Result<Infallible> {
+) -> Result<!> {
     loop {
         wait_for_need(&mut wanted, true).await;
         let forwarding = forward_changes(source, wanted.clone(), commands);
@@ -167,7 +166,7 @@ async fn forward_changes(
     source: &dyn Source,
     wanted: watch::Receiver<Wanted>,
     commands: &UnboundedSender<Command>,
-) -> Result<Infallible> {
+) -> Result<!> {
     // The receiver belongs to this same task, so it's still there.
     let send = |command| drop(commands.send(command));
 
@@ -204,7 +203,7 @@ async fn serve(
     graph: &mut Graph,
     listeners: &mut Listeners,
     inbox: &mut UnboundedReceiver<Command>,
-) -> Result<Infallible> {
+) -> Result<!> {
     let store = source.open_store().await?;
     let mut batch = Vec::new();
     loop {
