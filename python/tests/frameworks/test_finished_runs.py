@@ -192,6 +192,23 @@ async def test_a_history_that_a_processor_has_shortened_stays_short(ticket):
     assert await ticket.finish(handle) == 2
 
 
+@async_test
+async def test_a_chat_with_structured_output_keeps_its_transcript(ticket):
+    """Each turn ends with a tool's result, which Pydantic AI later merges with the next prompt."""
+    chat = CHATS["pydantic-ai"]()
+    chat.agent = pydantic_ai.Agent("test", output_type=Answer)
+    prompts = count_prompts(chat)
+
+    async def handle(task):
+        history = []
+        for number in range(4):
+            _, history = await chat.ask(task, f"turn-{number}", "help", history)
+        return history
+
+    await ticket.finish(handle)
+    assert len(prompts) == 4
+
+
 async def advance_by_hand(agent, durable):
     async with agent.iter("help", capabilities=[durable]) as run:
         node = run.next_node

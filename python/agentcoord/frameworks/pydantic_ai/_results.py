@@ -17,6 +17,7 @@ from pydantic_ai import (
     TextOutput,
     ToolOutput,
 )
+from pydantic_ai.messages import repair_messages
 
 from ..._typed.changes import list_changes
 from ..._workflow.results.annotations import find_return_type
@@ -65,7 +66,9 @@ class RunState:
         )
 
     def rebuild_exactly(self, ctx: RunContext[Any], record: dict[str, Any]) -> AgentRunResult[Any]:
-        return self._build(ctx, record, ctx.messages, read_output_exactly(record["output"], _list_agent_types(ctx)))
+        # A run starts by doing this, which merges a tool's result at the end of one turn with the next turn's prompt.
+        history = repair_messages(ctx.messages, repair_last_response=False)
+        return self._build(ctx, record, history, read_output_exactly(record["output"], _list_agent_types(ctx)))
 
     def rebuild_leniently(
         self, ctx: RunContext[Any], record: dict[str, Any], warn: Callable[[str], None]
