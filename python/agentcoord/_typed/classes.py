@@ -115,6 +115,15 @@ def pair_items(value: object, plain: object) -> list[tuple[Any, Any, Any]]:
     return []
 
 
+def replace_items(value: Any, items: list[Any]) -> Any:
+    """Changes a container in place, unless it's a tuple."""
+    if isinstance(value, tuple):
+        return getattr(value, "_make", type(value))(items)
+    for key, item in zip(list(value) if isinstance(value, dict) else range(len(items)), items, strict=True):
+        value[key] = item
+    return value
+
+
 def _fill_in(annotation: Any, arguments: dict[Any, Any]) -> object:
     """Replaces the type variables in a field of a generic dataclass."""
     if isinstance(annotation, TypeVar):

@@ -8,6 +8,7 @@ from collections import deque
 from typing import Any
 
 from .classes import has_fields
+from .iterables import has_iterable, settle
 from .plain import SCALARS
 
 
@@ -29,7 +30,8 @@ def capture(value: Any, copies: dict[int, tuple[object, object]]) -> Any:
 
 
 def _capture_object(value: Any, copies: dict[int, tuple[object, object]]) -> object:
-    clone = copy.copy(value)
+    # The copy would share the original's iterators, which can only be read once.
+    clone = copy.copy(settle(value) if has_iterable(value.__class__) else value)
     # Keep the original, or its ID could be reused. It may be a temporary, such as the root of a root model's copy.
     copies[id(value)] = value, clone
 

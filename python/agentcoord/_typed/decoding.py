@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, get_origin
 from ..errors import InvalidInput
 from . import providers
 from .encoding import BYTES_KEY
+from .iterables import adapt_schema, settle
 from .plain import SCALARS
 
 if TYPE_CHECKING:
@@ -30,9 +31,10 @@ def read_as(cls: object, name: str, plain: object) -> Any:
     if providers.can_rebuild(cls, plain):
         return providers.rebuild(cls, plain, lambda output_type, output: read_as(output_type, name, output))
 
-    adapter = _get_adapter(cls)
+    adapter, needs_settling = _get_adapter(cls)
     try:
-        return adapter.validate_python(_restore_bytes(plain), strict=False, by_alias=True, by_name=True)
+        value = adapter.validate_python(_restore_bytes(plain), strict=False, by_alias=True, by_name=True)
+        return settle(value, plain) if needs_settling else value
     except Exception as error:
         allowed = _describe_type(cls)
         message = f"{name} doesn't fit {allowed} ({_describe_problems(error)})"
@@ -48,10 +50,10 @@ def has_union_rule(cls: object) -> bool:
         has_rule = callable(schema.get("discriminator")) or schema.get("mode") == "left_to_right"
         return has_rule or any(map(search, schema.values()))
 
-    return search(_get_adapter(cls).core_schema)
+    return search(_get_adapter(cls)[0].core_schema)
 
 
-def _get_adapter(cls: Any) -> TypeAdapter[Any]:
+def _get_adapter(cls: Any) -> tuple[TypeAdapter[Any], bool]:
     try:
         hash(cls)
     except TypeError:
@@ -61,7 +63,8 @@ def _get_adapter(cls: Any) -> TypeAdapter[Any]:
 
 # The description is part of the key because `A | B` equals `B | A`, but pydantic prefers the first member.
 @functools.lru_cache(maxsize=256)
-def _build_adapter(cls: Any, description: str) -> TypeAdapter[Any]:
+def _build_adapter(cls: Any, description: str) -> tuple[TypeAdapter[Any], bool]:
+    """Also returns whether the values that it reads have to go through `settle`."""
     if isinstance(cls, str | dict):
         # pydantic would take these for a forward reference and a schema.
         raise TypeError(f"cls must be a type, such as a dataclass, not {type(cls).__name__}")
@@ -69,6 +72,7 @@ def _build_adapter(cls: Any, description: str) -> TypeAdapter[Any]:
         raise TypeError(f"reading {description} needs pydantic 2.11 or later; run `pip install --upgrade pydantic`")
 
     from pydantic import TypeAdapter
+    from pydantic_core import SchemaValidator
 
     try:
         adapter: TypeAdapter[Any] = TypeAdapter(cls)
@@ -77,7 +81,12 @@ def _build_adapter(cls: Any, description: str) -> TypeAdapter[Any]:
     except Exception as error:
         reason = str(error).partition("\n")[0].partition(". ")[0]
         raise TypeError(f"cls must be a type that pydantic supports, not {description} ({reason})") from None
-    return adapter
+
+    kinds: set[str] = set()
+    schema = adapt_schema(adapter.core_schema, kinds)
+    if needs_settling := not kinds.isdisjoint({"typed-dict", "generator"}):
+        adapter.validator = SchemaValidator(schema)
+    return adapter, needs_settling
 
 
 def _has_pydantic() -> bool:

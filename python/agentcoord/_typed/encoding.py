@@ -20,6 +20,7 @@ from typing import Any
 from uuid import UUID
 
 from . import providers
+from .iterables import has_iterable, settle
 from .plain import SCALARS
 
 BYTES_KEY = "$base64"
@@ -89,7 +90,7 @@ def _convert_sequence(items: Any) -> object:
     if types <= SCALARS:
         return list(items)
 
-    if len(types) == 1 and _find_converter(cls := types.pop()) is _convert_model:
+    if len(types) == 1 and _find_converter(cls := types.pop()) is _convert_model and not has_iterable(cls):
         # If this fails, each model gets a second chance by itself.
         with suppress(TypeError):
             return _convert_sequence(_find_dumper(GenericAlias(list, cls))(list(items)))
@@ -117,6 +118,11 @@ def _convert_other(value: object) -> object:
 
 def _convert_model(model: Any) -> object:
     dump = _find_dumper(model.__class__)
+    if has_iterable(model.__class__):
+        # Storing an iterator mustn't use it up, and pydantic would warn about the list that takes its place.
+        dump = functools.partial(dump, warnings=False)
+        settle(model)
+
     try:
         # JSON mode would mask secrets, leave sets unsorted, and refuse bytes that aren't UTF-8.
         return to_plain(dump(model))

@@ -18,12 +18,12 @@ _OUTPUT_FIELDS = {"parsed", "parsed_output"}
 _REQUEST_ID = "_request_id"
 
 
-def _is_from_sdk(item: object) -> bool:
+def is_from_sdk(item: object) -> bool:
     return str(getattr(item, "__module__", "")).partition(".")[0] in _PACKAGES
 
 
 def is_model(cls: object) -> bool:
-    return isinstance(cls, type) and _is_from_sdk(cls) and hasattr(cls, "model_fields")
+    return isinstance(cls, type) and is_from_sdk(cls) and hasattr(cls, "model_fields")
 
 
 def is_page(cls: type) -> bool:
@@ -31,7 +31,7 @@ def is_page(cls: type) -> bool:
 
 
 def will_stream(function: object, kwargs: Mapping[str, object]) -> bool:
-    return kwargs.get("stream") is True and _is_from_sdk(function)
+    return kwargs.get("stream") is True and is_from_sdk(function)
 
 
 def get_fields(model: Any) -> dict[str, object]:
