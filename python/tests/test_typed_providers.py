@@ -111,6 +111,16 @@ async def test_an_asynchronous_response_is_paid_for_once(provider, caplog, metho
     assert len(provider.requests) == 2 and not caplog.messages
 
 
+def test_a_parsed_response_is_a_payload_without_a_warning(coord, provider, caplog):
+    reply = openai.OpenAI(**provider.options).chat.completions.parse(**CHAT, response_format=Trip)
+    coord.claim_task()
+    coord.create_task("book", payload=reply)
+
+    again = coord.claim_task().payload_as(openai.types.chat.ParsedChatCompletion[Trip])
+    check_reply("chat.completions.parse", again, reply)
+    assert not caplog.messages
+
+
 def test_saved_content_is_sent_back_unchanged(coord, provider):
     create = anthropic.Anthropic(**provider.options).messages.create
 

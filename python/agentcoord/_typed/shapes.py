@@ -12,7 +12,7 @@ from contextlib import suppress
 from datetime import datetime
 from enum import Enum
 from types import GenericAlias
-from typing import Any, get_args
+from typing import Any, TypeVar, get_args
 from zoneinfo import ZoneInfo
 
 from ..errors import InvalidInput
@@ -172,7 +172,8 @@ def _dump_alone(value: object) -> object:
 
 def _find_losses(value: Any, plain: object, shape: Shape) -> Iterator[Change]:
     cls: Any = type(value)
-    type_variables: object = getattr(cls, "__parameters__", ())
+    arguments = getattr(cls, "__pydantic_generic_metadata__", {}).get("args", ())
+    type_variables = getattr(cls, "__parameters__", ()) or [each for each in arguments if isinstance(each, TypeVar)]
     if has_fields(cls) and type_variables:
         # Only the reader knows the type arguments.
         stored, parts = get_stored_fields(cls, plain), shape.get("fields", {})
