@@ -51,6 +51,9 @@ _MAX_DEPTH = 256
 # A string, a bracket or another scalar.
 _TOKEN = re.compile(r'"(?:[^"\\]|\\.)*"|[][{}]|[^][{},:\s]+')
 
+# What `json` makes of an integer key.
+_INTEGER_KEY = re.compile(r'"-?[0-9]+": ')
+
 _decode = json.JSONDecoder(parse_float=_parse_float).decode
 # By default, Python writes NaN and Infinity, which aren't JSON, and escapes text to as much as three times its size.
 _encode = json.JSONEncoder(allow_nan=False, ensure_ascii=False).encode
@@ -111,7 +114,7 @@ def encode(name: str, value: object, *, has_shape: bool = True) -> str | None:
         return None
 
     encoded = convert(name, value)
-    if has_shape and (encoded.is_typed or encoded.has_lookalikes):
+    if has_shape and (encoded.is_typed or encoded.has_lookalikes or _INTEGER_KEY.search(encoded.text)):
         return append_shape(name, value, encoded.text, encoded.decode(), is_step=False)
     return encoded.text
 

@@ -5,8 +5,8 @@ import subprocess
 import sys
 from collections import deque
 from dataclasses import dataclass, make_dataclass
-from datetime import datetime
-from enum import Enum
+from datetime import datetime, time
+from enum import Enum, IntEnum
 from typing import Annotated, Any, Generic, Literal, NamedTuple, TypeVar
 from zoneinfo import ZoneInfo
 
@@ -69,6 +69,15 @@ class Form(TypedDict):
     update: Update
 
 
+class Level(IntEnum):
+    LOW = 1
+
+
+class Opening(BaseModel):
+    start: time
+    seats: dict[int | str, int]
+
+
 class Response(BaseModel):
     """This is how Gemini's SDK declares its structured output."""
 
@@ -98,6 +107,23 @@ def forget_warnings(monkeypatch):
 def test_a_value_comes_back_as_it_was(coord, caplog, cls, value):
     step = run_twice(coord, lambda task: task.step("get", returning(cls, value)))
     assert list_parts(step) == list_parts(new_task(coord, payload=value).payload_as(cls)) == list_parts(value)
+    assert not caplog.messages
+
+
+@pytest.mark.parametrize(
+    ("cls", "value"),
+    [
+        (time, time(9, tzinfo=ZoneInfo("Europe/Paris"))),
+        (dict[datetime, int], {datetime(2030, 1, 2, tzinfo=ZoneInfo("Europe/Paris")): 1}),
+        (list[dict[int | str, int]], [{1: 1, "2": 2}]),
+        (dict[int | Level, int], {Level.LOW: 1, 2: 2}),
+        (set[int | Level], {Level.LOW, 7}),
+        (Opening, Opening(start=time(9, tzinfo=ZoneInfo("Europe/Paris")), seats={1: 1, "2": 2})),
+    ],
+)
+def test_keys_and_times_keep_their_classes_and_zones(coord, caplog, cls, value):
+    step = run_twice(coord, lambda task: task.step("get", returning(cls, value)))
+    assert repr(step) == repr(new_task(coord, payload=value).payload_as(cls)) == repr(value)
     assert not caplog.messages
 
 

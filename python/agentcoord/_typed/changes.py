@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
-from datetime import datetime
+from datetime import datetime, time
 from decimal import Decimal
 from enum import Enum
 from functools import partial
@@ -108,7 +108,7 @@ def _find_changes(before: Any, after: Any, path: str, declared: Declared) -> Ite
             yield from _find_changes(item, returned, path, partial(_list_item_types, declared, position, None))
     elif isinstance(before, set | frozenset) and isinstance(after, set | frozenset):
         yield from _find_changes(_sort(before), _sort(after), path, declared)
-    elif _has_zone_rules(before) and isinstance(after, datetime) and not _has_zone_rules(after):
+    elif _has_zone_rules(before) and isinstance(after, datetime | time) and not _has_zone_rules(after):
         yield Change(path, "its time zone comes back as a fixed offset")
     elif not _is_equal(before, after):
         same_type = Change(path, f"{old.__name__} comes back with another value")
@@ -140,7 +140,7 @@ def _list_item_types(declared: Declared, position: int, key: object) -> Members:
     return list_item_types(declared(), position, key)
 
 
-def _list_key_types(declared: Declared) -> Members:
+def list_key_types(declared: Declared) -> Members:
     return tuple(member for cls in declared() for key in get_args(cls)[:1] for member in list_members(key))
 
 
@@ -176,7 +176,7 @@ def _compare_dicts(before: dict[Any, Any], after: dict[Any, Any], path: str, dec
         yield Change(path, "dict comes back with another value")
 
     for key, returned in keys:
-        for change in _find_changes(key, returned, path, partial(_list_key_types, declared)):
+        for change in _find_changes(key, returned, path, partial(list_key_types, declared)):
             is_lost = change.lost_type or (type(key) is not str and key not in after)
             lost_type = KEY_PREFIX + type(key).__name__ if is_lost else ""
             yield Change(path, KEY_PREFIX + change.description, lost_type)
@@ -202,7 +202,7 @@ def _is_equal(before: object, after: object) -> bool:
 
 
 def _has_zone_rules(value: object) -> bool:
-    return isinstance(value, datetime) and value.tzinfo is not None and value.tzinfo.utcoffset(None) is None
+    return isinstance(value, datetime | time) and value.tzinfo is not None and value.tzinfo.utcoffset(None) is None
 
 
 def is_pure_json(value: object) -> bool:

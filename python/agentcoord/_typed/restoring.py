@@ -11,7 +11,8 @@ A shape is a JSON object. All its members are optional:
 | `value` | The JSON of a model that its parent has written as `{}`, because the field's type is just `BaseModel`. |
 | `undeclared` | The fields of that type that hold a list or an enum all the same, as Gemini's `parsed` may. |
 | `items`, `order` | The distinct shapes of a container's items and, if there are several, which one each item has. |
-| `zone` | The time zone of a `datetime`. |
+| `keys` | The `items` and `order` of a dictionary's keys, or of a set's members. |
+| `zone` | The time zone of a `datetime` or a `time`. |
 | `standard` | Whether the class is one of `STANDARD_TYPES`, which can come back even where any type is allowed. |
 | `floats` | In a step's result, whether all its numbers with a fraction are floats, whose digits needn't be kept. |
 | `required` | In a step's result, the types that didn't come back in the first run. |
@@ -30,7 +31,7 @@ from zoneinfo import ZoneInfo
 from ..errors import InvalidInput
 from . import providers
 from .bulk import Shape, try_restoring
-from .changes import is_pure_json, list_changes, warn_once
+from .changes import is_pure_json, list_changes, list_key_types, warn_once
 from .classes import (
     Members,
     get_class,
@@ -43,9 +44,11 @@ from .classes import (
     list_item_types,
     list_members,
     pair_items,
+    replace_items,
     select_member,
 )
 from .decoding import has_union_rule, read_as
+from .encoding import to_plain
 
 STANDARD_TYPES = (bytes, date, datetime, Decimal, time, timedelta, UUID)
 """The types that a program doesn't have to declare."""
@@ -72,6 +75,16 @@ def list_item_shapes(shape: Shape, count: int) -> list[Shape]:
     """Returns the shape of each item in a container."""
     order = shape.get("order", [0] * count)
     return [shape["items"][index] for index in order] if "items" in shape and len(order) == count else [{}] * count
+
+
+def pair_keys(value: Any, plain: Any) -> list[tuple[Any, Any]]:
+    """Returns each key of a dictionary, or member of a set, with its JSON, or nothing if they don't line up."""
+    if isinstance(value, set | frozenset):
+        with suppress(TypeError):
+            members = sorted(value, key=lambda member: repr(to_plain(member)))
+            return list(zip(members, plain, strict=True)) if list(map(to_plain, members)) == plain else []
+    pairs = pair_items(value, plain) if isinstance(value, dict) else []
+    return list(zip(value, plain, strict=True)) if pairs else []
 
 
 def find_other_class(old: Shape, new: Shape) -> tuple[str, str] | None:
@@ -121,12 +134,14 @@ class _Reader:
         elif "class" in shape and has_fields(type(value)) and not providers.is_model(type(value)):
             _check_class(self._name, shape["class"].partition("[")[0], value, declared, plain)
 
+        if "keys" in shape:
+            value = self._restore_keys(value, declared, plain, shape["keys"])
         if has_fields(type(value)):
             reader = self if self._is_exact else _Reader(self._name, self._hints, is_exact=True)
             reader._restore_fields(value, cls, plain, shape)
         elif "items" in shape:
             return self._restore_items(value, declared, plain, shape)
-        elif "zone" in shape and isinstance(value, datetime) and value.tzinfo:
+        elif "zone" in shape and (isinstance(value, time) or (isinstance(value, datetime) and value.tzinfo)):
             return self._restore_zone(value, shape["zone"])
         return value
 
@@ -194,15 +209,26 @@ class _Reader:
             if part and has_keyed_types:
                 types = list_item_types(declared, position, key)
             items.append(self._restore(item, types, stored, part) if part else item)
+        return replace_items(value, items)
 
-        if isinstance(value, tuple):
-            return getattr(value, "_make", type(value))(items)
-        for key, item in zip(list(value) if isinstance(value, dict) else range(len(items)), items, strict=True):
-            value[key] = item
+    def _restore_keys(self, value: Any, declared: Members, plain: object, shape: Shape) -> Any:
+        pairs, types = pair_keys(value, plain), list_key_types(lambda: declared)
+        parts = zip(pairs, list_item_shapes(shape, len(pairs)), strict=True)
+        keys = [self._restore(key, types, stored, part) for (key, stored), part in parts]
+        if not keys:
+            return value
+        if not isinstance(value, dict):
+            return type(value)(keys)
+
+        items = dict(zip(keys, value.values(), strict=True))
+        value.clear()
+        value.update(items)
         return value
 
-    def _restore_zone(self, value: datetime, zone: str) -> datetime:
+    def _restore_zone(self, value: datetime | time, zone: str) -> datetime | time:
         try:
+            if isinstance(value, time):
+                return value.replace(tzinfo=ZoneInfo(zone))
             return value.astimezone(ZoneInfo(zone))
         except (LookupError, ValueError, OverflowError):
             warn_once(f"the time zone {zone!r} comes back as a fixed offset; run `pip install tzdata`")

@@ -9,7 +9,7 @@ from __future__ import annotations
 import functools
 from collections.abc import Iterator
 from contextlib import suppress
-from datetime import datetime
+from datetime import datetime, time
 from enum import Enum
 from types import GenericAlias
 from typing import Any, TypeVar, get_args
@@ -30,7 +30,7 @@ from .classes import (
 )
 from .encoding import to_plain
 from .plain import SCALARS
-from .restoring import STANDARD_TYPES, list_item_shapes, read_with_shape
+from .restoring import STANDARD_TYPES, list_item_shapes, pair_keys, read_with_shape
 
 
 def describe(value: object, plain: object) -> Shape:
@@ -53,7 +53,7 @@ class _Describer:
     def describe(self, value: Any, plain: object, is_thorough: bool, is_any_model: bool = False) -> Shape:
         """Unless `is_thorough`, this only describes the objects in a value, and doesn't read them back."""
         cls: Any = type(value)
-        if cls in SCALARS or (cls in (list, dict) and is_pure_json(value)):
+        if cls in SCALARS or (cls in (list, dict) and is_pure_json(value) and value == plain):
             return {}
         if is_thorough and not is_any_model and (shape := _try_describing_in_bulk(value, plain)):
             return shape
@@ -70,9 +70,17 @@ class _Describer:
             self.has_doubts |= isinstance(value, set | frozenset)
         if is_thorough and cls in STANDARD_TYPES:
             shape["standard"] = True
-        if is_thorough and isinstance(value, datetime) and isinstance(value.tzinfo, ZoneInfo) and value.tzinfo.key:
-            shape["zone"] = value.tzinfo.key
+        zone = value.tzinfo if isinstance(value, datetime | time) else None
+        if is_thorough and isinstance(zone, ZoneInfo) and zone.key:
+            shape["zone"] = zone.key
+        if is_thorough and (keys := join_item_shapes([self._describe_key(*pair) for pair in pair_keys(value, plain)])):
+            shape["keys"] = keys
         return shape
+
+    def _describe_key(self, key: object, stored: object) -> Shape:
+        if type(key) is type(stored) or has_fields(type(key)):
+            return {}
+        return self.describe(key, stored, is_thorough=True) or {"class": type(key).__name__}
 
     def _describe_object(self, value: Any, plain: object, is_thorough: bool) -> Shape:
         cls: Any = type(value)
