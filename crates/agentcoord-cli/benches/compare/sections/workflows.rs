@@ -75,7 +75,9 @@ pub(super) async fn measure(bench: &mut Bench) {
 async fn measure_values(bench: &mut Bench) {
     let python = bench.options.python.clone();
 
-    let step = |label| TABLE.row(label, Seconds).baseline("for DBOS");
+    let check = "AgentCoord reads each result back and compares it, so that a replay gets the same value. DBOS only \
+                 pickles it.";
+    let step = |label| TABLE.row(label, Seconds).baseline("for DBOS").reason(check);
     let rows = [
         ("small", step("A step that returns 10 kB of pydantic models").goal(0.5)),
         ("large", step("The same with 100 kB").goal(1.0)),
@@ -85,7 +87,11 @@ async fn measure_values(bench: &mut Bench) {
 
     let turn = |label| TABLE.row(label, Seconds).baseline("for its third").goal(4.0);
     let rows = [
-        ("pydantic-ai", turn("A chat's thirtieth turn, with Pydantic AI")),
+        (
+            "pydantic-ai",
+            turn("A chat's thirtieth turn, with Pydantic AI")
+                .reason("Pydantic AI sets up each earlier run before it lets us return the saved result."),
+        ),
         ("openai-agents", turn("The same with the OpenAI Agents SDK")),
     ];
     let measure = async |place: &Place| workflows::measure_turns(place, python.clone()).await;
