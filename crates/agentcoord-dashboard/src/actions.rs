@@ -8,6 +8,7 @@ use agentcoord_views::approvals::lookup::find_approval;
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
 use agentcoord_views::exit::Exit;
+use agentcoord_views::operations::tasks::lookup::find_task;
 use agentcoord_views::output::grid::RowKind;
 use agentcoord_views::output::text::count;
 use agentcoord_views::panes::Pane;
@@ -22,7 +23,7 @@ use serde::Deserialize;
 use crate::failures::{Remedy, resolve_failures};
 use crate::html::feedback::{DROP, LAND, TELL};
 use crate::html::flow::{LIMITER, PAUSE, RESUME};
-use crate::html::forms::{ADD_TASK, render_failure, render_success, render_with_notes, success_label};
+use crate::html::forms::{ADD_TASK, digest_task, render_failure, render_success, render_with_notes, success_label};
 use crate::html::incidents::{CANCEL_ALL, RETRY_ALL};
 use crate::review::{LandRun, drop_task, find_addressee, land_run, send_message};
 use crate::view::View;
@@ -36,7 +37,8 @@ pub(crate) struct ActionForm {
     /// The name of the action.
     action: String,
     /// The digest of the approval that the page showed. A vote only counts for that exact action. To land a run, it's
-    /// the commit that the page showed, and for a group of failures, the time of the latest.
+    /// the commit that the page showed, and for a group of failures, the time of the latest. A task's identifies its
+    /// holder and its wait.
     digest: Option<String>,
     /// The title of the row, to repeat in the confirmation. For a group of failures, it's their cause.
     #[serde(default)]
@@ -129,7 +131,7 @@ async fn add_task(context: &Context, form: &ActionForm) -> Result<Html, CliError
     let title = form.text.trim();
     let mut task = NewTask::titled(title);
     task.description = non_empty(&form.description);
-    task.tags.extend(non_empty(&form.tag));
+    task.tags.extend(form.tag.split(',').filter_map(non_empty));
     task.payload = non_empty(&form.payload)
         .map(|text| read_json("payload", &text))
         .transpose()?;
@@ -155,11 +157,7 @@ async fn pause_or_resume(context: &Context, form: &ActionForm) -> Result<Html, C
     if form.action == PAUSE {
         pause_tasks(context, scope.clone(), non_empty(&form.text)).await?;
         if matches_nothing(context, &scope).await {
-            context.note("the pause applies to later tasks, so resume it if the name is mistyped");
-            return Ok(render_success(
-                "Nothing to pause yet",
-                &format!("there are no unfinished {subject}"),
-            ));
+            context.note("there are none yet, so resume the pause if the name is mistyped");
         }
         Ok(render_success("Paused", &subject))
     } else {
@@ -211,6 +209,13 @@ async fn act_on_row(context: &Context, row_kind: RowKind, id: &str, form: &Actio
         return Err(CliError::invalid(
             "a vote must include the digest of the action that was shown",
         ));
+    }
+
+    if let (ActionKind::Requeue | ActionKind::Assign | ActionKind::Send, Some(shown)) = (action.kind, digest)
+        && digest_task(&find_task(context, id).await?.task) != shown
+    {
+        let message = "the task has changed hands or moved on since the page showed it, so take another look";
+        return Err(CliError::new(Exit::Refused, "REFUSED", message));
     }
 
     let request = Request {

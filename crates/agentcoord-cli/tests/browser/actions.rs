@@ -29,6 +29,11 @@ fn read_value(browser: &Chromium, selector: &str) -> Value {
     browser.script(&format!("return document.querySelector('{selector}').value"))
 }
 
+/// Reads text as it's displayed, which may differ in case.
+fn read_text(browser: &Chromium, selector: &str) -> Value {
+    browser.script(&format!("return document.querySelector('{selector}').innerText"))
+}
+
 #[test]
 fn landing_runs_the_check_that_is_set_when_the_button_is_pressed() {
     let project = Project::without_check("settings 'check = \"true\"'; change PLAN.md '- [ ] T1 Paint'");
@@ -41,6 +46,44 @@ fn landing_runs_the_check_that_is_set_when_the_button_is_pressed() {
 
     expect_outcome(&browser, "Failed");
     assert_eq!(project.files(), "PLAN.md f");
+}
+
+#[test]
+fn open_confirmation_does_not_land_a_later_commit() {
+    let project = Project::without_check("settings 'check = \"true\"'; change PLAN.md '- [ ] T1 Paint'");
+    project.sh("repo", "agentcoord team PLAN.md --yes -- sh -c 'echo red > paint'");
+    let (_server, browser) = open(&project.person("repo"), "/runs/team/plan");
+    assert_eq!(read_text(&browser, ".changed-file:last-child summary code"), "paint");
+
+    unfold(&browser, "//summary[.='Land on main…']");
+    project.sh("repo", "git switch -q team/plan; change unseen x; git switch -q main");
+    browser.script("reload()");
+    browser.find("//summary[code='unseen']");
+    press(&browser, "//button[.='Land']");
+
+    expect_outcome(&browser, "has changed since the page showed it");
+    assert_eq!(project.files(), "PLAN.md f");
+    browser.click("//button[@aria-label='Dismiss']");
+    browser.find("//*[@id='said'][not(node())]");
+}
+
+#[test]
+fn requeue_is_refused_once_the_task_has_changed_hands() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let id = terminal.run(&["-o", "id", "tasks", "add", "Paint"]).expect_success();
+    let id = id.trim();
+    terminal.agent("amber").data(&["tasks", "claim", id]);
+    let (_server, browser) = open(&terminal, &format!("/tasks/{id}"));
+
+    unfold(&browser, "//summary[.='requeue…']");
+    terminal.agent("amber").data(&["tasks", "release", id]);
+    terminal.agent("heron").data(&["tasks", "claim", id]);
+    browser.find("//dd[contains(., 'heron')]");
+    press(&browser, "//button[.='requeue']");
+
+    expect_outcome(&browser, "changed hands");
+    assert_eq!(terminal.data(&["tasks", "show", id])["task"]["claimed_by"], "heron");
 }
 
 #[test]

@@ -86,9 +86,8 @@ fn group_of_failures_comes_first_and_is_retried_as_it_was_shown() {
         browser.click("//summary[.='retry all…']");
         assert_nothing_is_wider_than_the_screen(&browser);
 
-        // The page doesn't hear of this one.
-        browser.script("currentPoll.abort(); currentPoll = new AbortController()");
         let later = fail_task(&terminal, "503 in request 19");
+        browser.find("//tr[td[1]='mail']/td[@data-label='dead'][.='3']");
         press(&browser, "//button[.='retry 2 tasks']");
         expect_outcome(&browser, "2 tasks");
         assert_eq!(

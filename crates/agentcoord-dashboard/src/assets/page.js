@@ -37,7 +37,7 @@ let searchTimer = null;
 
 // Changes a node to match the target. Unchanged parts are left alone, so they keep their text, scroll and open state.
 function morph(node, target) {
-  if (node.isEqualNode(target)) return;
+  if (node.isEqualNode(target) || wouldRetarget(node, target)) return;
 
   if (node.nodeType !== Node.ELEMENT_NODE || node.nodeName !== target.nodeName) {
     node.replaceWith(target);
@@ -47,6 +47,13 @@ function morph(node, target) {
   morphAttributes(node, target);
   removeStaleChildren(node, target);
   morphChildren(node, target);
+}
+
+// A form that's in use keeps the digest of what the user saw, so the server can tell if that has changed. Once it has been
+// submitted, it catches up.
+function wouldRetarget(form, target) {
+  if (!form.dataset?.action || form.dataset.digest === target.dataset?.digest || running.has(identify(form))) return false;
+  return form.parentElement.matches('details[open]') || drafts.get(identify(form)) === form;
 }
 
 // The user opens a <details> element and moves through a diff, and a button is disabled while its action runs.
@@ -187,6 +194,7 @@ function restoreDrafts() {
     for (const { name, value } of draft.elements) {
       if (form.elements[name]) form.elements[name].value = value;
     }
+    Object.assign(form.dataset, draft.dataset);
     form.closest('details')?.setAttribute('open', '');
     drafts.set(identity, form);
     draft.remove();
@@ -244,7 +252,12 @@ async function showInMessageBar(response) {
   }
 
   const message = messageBar.firstChild;
-  if (response?.ok && !message?.classList?.contains('lasting')) setTimeout(() => message?.remove(), SUCCESS_MESSAGE_MS);
+  if (response?.ok && !message?.classList?.contains('lasting')) {
+    setTimeout(() => message?.remove(), SUCCESS_MESSAGE_MS);
+  } else {
+    messageBar.insertAdjacentHTML('afterbegin', '<button class="dismiss" aria-label="Dismiss"></button>');
+    messageBar.firstChild.addEventListener('click', () => messageBar.replaceChildren());
+  }
 }
 
 // Signs in if the URL's fragment is a one-time code.
@@ -459,6 +472,8 @@ function handleShortcut(event) {
 
   if (field) {
     if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) field.form?.requestSubmit();
+  } else if (event.key === 'Escape' && messageBar.hasChildNodes()) {
+    messageBar.replaceChildren();
   } else if (event.key === 'Escape') {
     page?.querySelector('[aria-expanded=true]')?.click();
   } else if (event.key === '/') {
@@ -484,6 +499,8 @@ function closeForm(event) {
     event.target.remove();
   } else {
     event.target.closest('details')?.removeAttribute('open');
+    // It may have been kept from updating.
+    if ('digest' in event.target.dataset && !running.has(identify(event.target))) reload();
   }
 }
 

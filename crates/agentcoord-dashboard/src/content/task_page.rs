@@ -13,7 +13,7 @@ use agentcoord_views::tasks::show::read_in_full;
 use maud::html;
 
 use super::ContentLoader;
-use crate::html::forms::ActionForms;
+use crate::html::forms::{ActionForms, digest_task};
 use crate::html::layout::Content;
 use crate::html::output::{DetailsPage, render_details, to_full_page};
 use crate::html::steps::render_steps;
@@ -78,7 +78,7 @@ impl ContentLoader<'_> {
             row_kind: ROW_KIND,
             id,
             title,
-            digest: None,
+            digest: Some(&digest_task(task)),
             agent_names: &self.list_assignees(&actions, id).await?,
         };
 

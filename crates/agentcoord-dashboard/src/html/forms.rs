@@ -1,5 +1,7 @@
 //! Renders the forms for the actions on a row, and the messages that say how an action went.
 
+use agentcoord::core::record::TaskRecord;
+use agentcoord_util::digest::short_digest;
 use agentcoord_util::escape::{escape_block, escape_line};
 use agentcoord_views::error::CliError;
 use agentcoord_views::locks::view::LockView;
@@ -19,7 +21,7 @@ pub(crate) struct ActionForms<'a> {
     pub(crate) row_kind: RowKind,
     pub(crate) id: &'a str,
     pub(crate) title: &'a str,
-    /// Only approvals and locks have a digest.
+    /// Identifies what's shown of an approval, a lock or a task.
     pub(crate) digest: Option<&'a str>,
     /// The choices for an action that takes an agent.
     pub(crate) agent_names: &'a [String],
@@ -66,9 +68,7 @@ impl ActionForms<'_> {
                 data-digest=[self.digest]
             {
                 @if let Some(input) = action.input { (self.render_input(input)) }
-                @if action.kind == ActionKind::Requeue {
-                    p { "This takes the task from its agent. Any step that's running starts again." }
-                }
+                @if let Some(warning) = find_warning(action) { p { (warning) } }
                 button.danger[is_destructive(action)] { (self.label(action.kind)) }
                 @if is_folded(action) { " " button type="reset" { "go back" } }
                 code { (escape_line(&command.to_string())) }
@@ -130,7 +130,7 @@ pub(crate) fn render_add_task_form() -> Html {
                 form action=(View::Pane(Pane::Tasks).url()) data-action=(ADD_TASK) {
                     input name="text" required placeholder="Title" aria-label="Title" autocomplete="off";
                     textarea name="description" placeholder="Description (optional)" aria-label="Description" {}
-                    input name="tag" placeholder="Tag (optional)" aria-label="Tag" autocomplete="off" autocapitalize="off";
+                    input name="tag" placeholder="Tags, with commas (optional)" aria-label="Tags" autocomplete="off" autocapitalize="off";
                     textarea name="payload" placeholder="Payload, as JSON or text (optional)" aria-label="Payload" {}
                     button { "add task" } " " button type="reset" { "go back" }
                     code { "agentcoord tasks add …" }
@@ -168,7 +168,23 @@ fn render_text_area(label: &str) -> Html {
 
 /// Whether an action takes a second step, to enter something or to confirm it.
 fn is_folded(action: &Action) -> bool {
-    action.input.is_some() || action.kind == ActionKind::Requeue
+    action.input.is_some() || find_warning(action).is_some()
+}
+
+/// Says what's lost through an action that asks for no input.
+fn find_warning(action: &Action) -> Option<&'static str> {
+    match action.kind {
+        ActionKind::Requeue => Some("This takes the task from its agent. Any step that's running starts again."),
+        ActionKind::Restart => Some("This deletes the task's saved steps, so all of them run again."),
+        ActionKind::Resume => Some("This builds on the task's saved steps, even if their effects have been undone."),
+        _ => None,
+    }
+}
+
+/// Identifies who has a task and what it's waiting for.
+pub(crate) fn digest_task(task: &TaskRecord) -> String {
+    let step = task.facts().wait().map(|wait| wait.step);
+    short_digest([task.session.as_ref().map(ToString::to_string), step].map(Option::unwrap_or_default))
 }
 
 /// Whether an action stops someone's work. Those are the ones that ask for a reason.

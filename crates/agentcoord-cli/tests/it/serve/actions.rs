@@ -189,6 +189,6 @@ fn pausing_a_tag_without_tasks_says_so_and_the_form_suggests_the_others() {
     let pause = |name: &str| json!({"action": "pause", "scope": "tag", "name": name});
 
     assert!(server.get("/flow").body.contains(r#"<option value="email">"#));
-    expect_reply(&server, "/flow", &pause("emial"), 200, "Nothing to pause");
+    expect_reply(&server, "/flow", &pause("emial"), 200, "there are none yet");
     expect_reply(&server, "/flow", &pause("email"), 200, "Paused");
 }
