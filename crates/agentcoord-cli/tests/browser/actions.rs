@@ -74,11 +74,11 @@ fn requeue_is_refused_once_the_task_has_changed_hands() {
     let id = terminal.run(&["-o", "id", "tasks", "add", "Paint"]).expect_success();
     let id = id.trim();
     terminal.agent("amber").data(&["tasks", "claim", id]);
+    terminal.agent("heron").data(&["agents", "register"]);
     let (_server, browser) = open(&terminal, &format!("/tasks/{id}"));
 
     unfold(&browser, "//summary[.='requeue…']");
-    terminal.agent("amber").data(&["tasks", "release", id]);
-    terminal.agent("heron").data(&["tasks", "claim", id]);
+    terminal.data(&["tasks", "assign", id, "heron"]);
     browser.find("//dd[contains(., 'heron')]");
     press(&browser, "//button[.='requeue']");
 
