@@ -110,7 +110,7 @@ fn scan(wanted: ProcessesToUpdate<'_>, kind: ProcessRefreshKind) -> System {
     #[cfg(test)]
     tests::SCANS.set(tests::SCANS.get() + 1);
 
-    let mut system = System::new();
+    let mut system = System::new().expect("sysinfo supports this system");
     system.refresh_processes_specifics(wanted, true, kind.without_tasks());
     system
 }

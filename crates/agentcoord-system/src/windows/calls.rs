@@ -76,7 +76,7 @@ pub(super) fn is_deleted(file: &File) -> Result<bool> {
     check_success(unsafe {
         GetFileInformationByHandleEx(file.as_raw_handle(), FileStandardInfo, (&raw mut found).cast(), size)
     })?;
-    Ok(found.DeletePending || found.NumberOfLinks == 0)
+    Ok(found.DeletePending != 0 || found.NumberOfLinks == 0)
 }
 
 /// Returns the time since boot, including time spent asleep.

@@ -65,7 +65,7 @@ pub fn pid_namespace() -> u64 {
 /// Returns the total memory in bytes, or 0 if it's unknown.
 #[must_use]
 pub fn memory() -> u64 {
-    let mut system = System::new();
+    let mut system = System::new().expect("sysinfo supports this system");
     system.refresh_memory_specifics(MemoryRefreshKind::nothing().with_ram());
     system.total_memory()
 }

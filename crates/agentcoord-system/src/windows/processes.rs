@@ -69,7 +69,7 @@ pub fn list() -> Vec<Listed> {
 
 /// Each call lists every process on the machine, however few are wanted.
 fn read_command_lines(wanted: ProcessesToUpdate<'_>) -> Vec<(u32, Vec<String>)> {
-    let mut system = System::new();
+    let mut system = System::new().expect("sysinfo supports this system");
     system.refresh_processes_specifics(wanted, true, ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always));
 
     let words = |process: &Process| match process.cmd() {
@@ -89,7 +89,7 @@ pub fn cpu_times(pids: &[u32]) -> HashMap<u32, Duration> {
     let pids: Vec<Pid> = pids.iter().copied().map(Pid::from_u32).collect();
     let kind = ProcessRefreshKind::nothing().with_cpu();
 
-    let mut system = System::new();
+    let mut system = System::new().expect("sysinfo supports this system");
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&pids), true, kind);
 
     let time = |process: &Process| {
