@@ -19,7 +19,7 @@ trap 'rm -rf "$place"' EXIT
 # could mistake what it built for another commit as up to date.
 export CARGO_TARGET_DIR="$checkout/target/sources" CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
 export AGENTCOORD_PROFILE=dev
-rm -rf "$CARGO_TARGET_DIR"/debug/.fingerprint/agentcoord* "$CARGO_TARGET_DIR/package"
+rm -rf "$CARGO_TARGET_DIR"/debug/build/agentcoord* "$CARGO_TARGET_DIR/package"
 
 # Builds and runs the Rust quick start and the guide's workflow in a new project. The argument is TOML that completes its
 # dependencies.

@@ -4,9 +4,9 @@
 //! backends into every user's build, and no test would notice. The size of the LLVM IR does, on any machine.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::Path;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::{command, report};
@@ -19,19 +19,19 @@ const MAX_IR_LINES: usize = 80_000;
 pub(crate) fn check() -> Result<()> {
     let build = ["test", "--workspace", "--no-run", "--message-format=json"];
     let messages = command::output(&mut command::cargo(&build))?;
-    let deps = command::target_dir()?.join("debug/deps");
+    let artifacts = command::parse_artifacts(&messages);
     let ir = command::target_dir()?.join("worker.ll");
 
     let mut rustc = command::here("rustc");
-    rustc
-        .args([PROGRAM, "--edition=2024", "--emit=llvm-ir", "-o"])
-        .arg(&ir)
-        .arg("-L")
-        .arg(deps);
+    rustc.args([PROGRAM, "--edition=2024", "--emit=llvm-ir", "-o"]).arg(&ir);
+    // Each crate is built in a directory of its own.
+    for directory in artifacts.iter().flat_map(list_files).filter_map(Path::parent) {
+        rustc.arg(format!("-Ldependency={}", directory.display()));
+    }
     for name in ["agentcoord", "tokio"] {
         rustc
             .arg("--extern")
-            .arg(format!("{name}={}", find_library(&messages, name)?.display()));
+            .arg(format!("{name}={}", find_library(&artifacts, name)?.display()));
     }
     command::run(&mut rustc)?;
 
@@ -46,18 +46,15 @@ pub(crate) fn check() -> Result<()> {
     Ok(())
 }
 
-/// Finds the rlib of a crate in cargo's JSON messages.
-fn find_library(messages: &str, name: &str) -> Result<PathBuf> {
-    let artifacts = command::parse_artifacts(messages).into_iter();
-    for artifact in artifacts.filter(|artifact| artifact["target"]["name"] == name) {
-        let mut files = artifact["filenames"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_str);
-        if let Some(rlib) = files.find(|file| file.ends_with(".rlib")) {
-            return Ok(rlib.into());
-        }
-    }
-    bail!("cargo did not build a library named {name}")
+fn find_library<'a>(artifacts: &'a [Value], name: &str) -> Result<&'a Path> {
+    let targets = artifacts.iter().filter(|artifact| artifact["target"]["name"] == name);
+    targets
+        .flat_map(list_files)
+        .find(|file| file.extension() == Some("rlib".as_ref()))
+        .with_context(|| format!("cargo did not build a library named {name}"))
+}
+
+fn list_files(artifact: &Value) -> impl Iterator<Item = &Path> {
+    let names = artifact["filenames"].as_array().into_iter().flatten();
+    names.filter_map(Value::as_str).map(Path::new)
 }

@@ -69,7 +69,8 @@ class Rust:
                 if name.endswith(".rlib"):
                     libraries[artifact["target"]["name"]] = name
 
-        self.options = ["--edition=2024", f"-Ldependency={Path(libraries['tokio']).parent}"]
+        directories = {Path(name).parent for artifact in artifacts for name in artifact["filenames"]}
+        self.options = ["--edition=2024", *(f"-Ldependency={directory}" for directory in directories)]
         self.options += [f"--extern={crate}={libraries[crate]}" for crate in CRATES]
 
     def compile_example(self, manual, name, *options):

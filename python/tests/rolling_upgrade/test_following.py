@@ -23,7 +23,7 @@ def test_a_task_is_followed_while_the_previous_release_runs_it(old, coord, agent
     with Release("new", f"{SCRIPTS}/agentcoord") as new:
         # A wait's own timeout would read the task again, and hide a lost wake-up.
         new.library.begin("wait_task", task_id, timeout=10 * PATIENCE)
-        assert coord.wait_task(task_id, timeout=0.5).status == "pending"
+        assert coord.wait_task(task_id, timeout=0.5).status == "unfinished"
         old.library.call("work", limit=1)
         new.library.read()
 
