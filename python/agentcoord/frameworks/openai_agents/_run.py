@@ -153,14 +153,14 @@ class _DurableAgents:
 
     def wrap(self, agent: Agent[Any]) -> Agent[Any]:
         # Agents can hand off to each other in a cycle.
-        for original, durable in self._copies:
-            if agent is original or agent is durable:
-                return durable
+        for original, earlier in self._copies:
+            if agent is original or agent is earlier:
+                return earlier
 
         async def get_mcp_tools(run_context: RunContextWrapper[Any]) -> list[Tool]:
             return [wrap_tool(self._steps, tool) for tool in await agent.get_mcp_tools(run_context)]
 
-        durable = copy.copy(agent)
+        durable: Agent[Any] = copy.copy(agent)
         self._copies.append((agent, durable))
         durable.model = wrap_model(self._steps, agent.model)
         durable.tools = [wrap_tool(self._steps, tool) for tool in agent.tools]
