@@ -207,8 +207,8 @@ def test_a_replayed_exception_can_be_saved_again():
 def test_a_withheld_header_does_not_read_as_absent(coord, url):
     def handle(task):
         try:
-            task.step("ask", ask_openai, url)
-        except openai.RateLimitError as error:
+            task.step("ask", lambda: httpx.post(url).raise_for_status())
+        except httpx.HTTPStatusError as error:
             error.response.headers.get("Set-Cookie")
         task.approval("go-on", "Go on")
 

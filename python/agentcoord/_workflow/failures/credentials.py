@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import traceback
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
@@ -24,7 +25,7 @@ def names_credential(name: object) -> bool:
 
 
 def find_credentials(error: BaseException) -> Credentials:
-    """Returns the credentials in the environment, and in an exception, its request and its causes."""
+    """Returns the credentials in the environment, and in an exception, its request, its client and its causes."""
     found: list[tuple[str, str]] = []
     seen: set[int] = set()
     pending: list[BaseException | None] = [error]
@@ -35,11 +36,19 @@ def find_credentials(error: BaseException) -> Credentials:
             seen.add(id(current))
             found += _search(vars(current))
             found += _search_rejected_input(current)
+            found += _search_clients(current)
             pending += [current.__cause__, current.__context__, *group_members(current)]
 
     # The native module doesn't accept lone surrogates.
     texts = [text.encode(errors="replace").decode() for pair in found for text in pair]
     return Credentials.find(names=texts[::2], values=texts[1::2])
+
+
+def _search_clients(error: BaseException) -> Iterator[tuple[str, str]]:
+    """Searches the SDK's client that raised an error. OpenAI's removes its key from the request, but not the reply."""
+    for frame, _ in traceback.walk_tb(error.__traceback__):
+        if str(frame.f_globals.get("__name__")).endswith("._base_client"):
+            yield from _search(getattr(frame.f_locals.get("self"), "__dict__", {}))
 
 
 def _search_rejected_input(error: Any) -> Iterator[tuple[str, str]]:
