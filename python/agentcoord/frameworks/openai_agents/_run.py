@@ -153,14 +153,14 @@ class _DurableAgents:
 
     def wrap(self, agent: Agent[Any]) -> Agent[Any]:
         # Agents can hand off to each other in a cycle.
-        for original, earlier in self._copies:
-            if agent is original or agent is earlier:
-                return earlier
+        for original, durable in self._copies:
+            if agent is original or agent is durable:
+                return durable
 
         async def get_mcp_tools(run_context: RunContextWrapper[Any]) -> list[Tool]:
             return [wrap_tool(self._steps, tool) for tool in await agent.get_mcp_tools(run_context)]
 
-        durable: Agent[Any] = copy.copy(agent)
+        durable = copy.copy(agent)
         self._copies.append((agent, durable))
         durable.model = wrap_model(self._steps, agent.model)
         durable.tools = [wrap_tool(self._steps, tool) for tool in agent.tools]
@@ -170,7 +170,7 @@ class _DurableAgents:
 
     def find_copy(self, name: str) -> Agent[Any]:
         """Raises `LookupError` if no agent has this name."""
-        return {durable.name: durable for _, durable in reversed(self._copies)}[name]
+        return {durable.name: durable for _, durable in self._copies[::-1]}[name]
 
     def find(self, name: str) -> Agent[Any]:
         """Returns the agent with this name, or else the one that the run started with."""
