@@ -25,24 +25,26 @@ impl Session {
         }
 
         let state = TaskState::of(task);
+        let is_in_worktree = state == TaskState::Active && self.dir.exists();
         let command = match self.program {
             // These open a copy, so the run can still resume the original.
             "claude" => format!("claude --resume {id} --fork-session"),
-            "codex" => format!("codex fork {id} --cd ."),
+            // It refuses to open a copy in another directory.
+            "codex" if is_in_worktree => format!("codex fork {id} --cd ."),
             // It only looks up IDs among the sessions of the current directory.
             "gemini" => format!("gemini --session-file ~/.gemini/tmp/*/chats/session-*-{id:.8}.jsonl"),
             // The others move the original, so a run that resumed it would work in the person's checkout.
             _ if state != TaskState::Done => return None,
+            "codex" => format!("codex resume {id} --cd ."),
             "copilot" => format!("copilot --resume={id} -C ."),
             "opencode" => format!("opencode export {id} | opencode import /dev/stdin && opencode --session {id}"),
             _ => return None,
         };
 
-        Some(match state {
-            TaskState::Active if self.dir.exists() => {
-                format!("cd {} && {command}", shell_quote(&self.dir.to_string_lossy()))
-            }
-            _ => command,
+        Some(if is_in_worktree {
+            format!("cd {} && {command}", shell_quote(&self.dir.to_string_lossy()))
+        } else {
+            command
         })
     }
 }

@@ -184,7 +184,8 @@ fn session_command_neither_disturbs_the_run_nor_runs_an_agents_text() {
 
     for (program, id, status, expected) in [
         ("codex", "a-1", Claimed, Some("cd . && codex fork a-1 --cd .")),
-        ("codex", "a-1", Failed, Some("codex fork a-1 --cd .")),
+        ("codex", "a-1", Failed, None),
+        ("codex", "a-1", Completed, Some("codex resume a-1 --cd .")),
         ("copilot", "a-1", Failed, None),
         ("copilot", "a-1", Completed, Some("copilot --resume=a-1 -C .")),
         ("claude", "a; true", Completed, None),
