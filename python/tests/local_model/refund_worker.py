@@ -32,10 +32,11 @@ async def ask_pydantic_ai(task):
 
 async def ask_openai_agents(task):
     from agentcoord.frameworks.openai_agents import run_durably
-    from agents import Agent, function_tool, set_default_openai_api
+    from agents import Agent, ModelSettings, function_tool, set_default_openai_api
 
     set_default_openai_api("chat_completions")
-    agent = Agent("Support", model="local", tools=[function_tool(refund, needs_approval=True)])
+    tools, settings = [function_tool(refund, needs_approval=True)], ModelSettings(include_usage=True)
+    agent = Agent("Support", model="local", tools=tools, model_settings=settings)
     return (await run_durably(task, "support", agent, task.title, stream=True)).final_output
 
 
