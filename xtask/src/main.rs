@@ -46,8 +46,8 @@ cargo xtask test ARG...                runs any of the Rust tests, passing ARGs 
 cargo xtask check                      checks formatting, clippy and docs, and runs the end-to-end and Python tests
 cargo xtask ci                         runs `test`, then `check`; every change has to pass this
 cargo xtask ci --all                   adds most tests of `land` and `team`, the macOS and Windows code, API
-                                       compatibility, the oldest Rust, full-size tests, other Redis versions, tests that
-                                       need root, the packages, agent frameworks and real coding agents
+                                       compatibility, full-size tests, other Redis versions, tests that need root, the
+                                       packages, agent frameworks and real coding agents
 cargo xtask ci --real-agents           adds only agent frameworks and real coding agents
 cargo xtask ci STAGE...                runs only these stages
 cargo xtask slowest                    lists the slowest tests of the last `test` and `check`
