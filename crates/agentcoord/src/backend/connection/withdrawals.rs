@@ -76,7 +76,9 @@ impl RunningCancellation<'_> {
         };
 
         let outcome = cancellation.run(connection).await;
-        if is_definite(&outcome) {
+        // A client that requires Redis sends nothing while the workspace is on SQLite, and it may move back.
+        let is_unsent = matches!(&outcome, Err(Error::Refused { policy, .. }) if *policy == "engine_is_files");
+        if is_definite(&outcome) && !is_unsent {
             self.cancellation = None;
         }
         outcome
