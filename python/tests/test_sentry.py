@@ -9,14 +9,18 @@ from clients import PATIENCE
 
 PROGRAM = """
 import asyncio, json, logging, time
+from threading import Lock
 import sentry_sdk
 from sentry_sdk.integrations.logging import LoggingIntegration
 from agentcoord import Fatal, Snooze, aio, define
 
 class Printer(sentry_sdk.transport.Transport):
+    printing = Lock()
+
     def capture_envelope(self, envelope):
         if event := envelope.get_event():
-            print(json.dumps(event, default=str), flush=True)
+            with self.printing:
+                print(json.dumps(event, default=str), flush=True)
 
 # Before version 3, logged errors were events by default.
 sentry_sdk.init(
