@@ -37,8 +37,8 @@ pub(crate) struct ActionForm {
     /// The name of the action.
     action: String,
     /// The digest of the approval that the page showed. A vote only counts for that exact action. To land a run, it's
-    /// the commit that the page showed, and for a group of failures, the time of the latest. A task's identifies its
-    /// holder and its wait.
+    /// the commit that the page showed, and for a group of failures, the time of the latest. For a task, it identifies
+    /// who has it and what it's waiting for.
     digest: Option<String>,
     /// The title of the row, to repeat in the confirmation. For a group of failures, it's their cause.
     #[serde(default)]

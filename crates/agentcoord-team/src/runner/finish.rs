@@ -181,8 +181,8 @@ impl Run {
                 let path = team.settings.root.join(plan.path.to_string());
                 let path = path.strip_prefix(&team.settings.cwd).unwrap_or(&path);
                 let text = format!(
-                    "{} is missing or different on {}, so its finished items will be ticked when you run `land`; if you merge \
-                     another way, run `agentcoord tasks tick {}`",
+                    "{} is missing or different on {}, so its finished items will be ticked when you run `land`; \
+                     if you merge another way, run `agentcoord tasks tick {}`",
                     plan.path,
                     team.target,
                     shell_quote(&path.to_string_lossy())

@@ -45,7 +45,7 @@ def find_credentials(error: BaseException) -> Credentials:
 
 
 def _search_clients(error: BaseException) -> Iterator[tuple[str, str]]:
-    """Searches the SDK's client that raised an error. OpenAI's removes its key from the request, but not the reply."""
+    """Searches the client that raised an error, because OpenAI's SDK removes the key from the error's request."""
     for frame, _ in traceback.walk_tb(error.__traceback__):
         if str(frame.f_globals.get("__name__")).endswith("._base_client"):
             yield from _search(getattr(frame.f_locals.get("self"), "__dict__", {}))
