@@ -115,9 +115,8 @@ class Definition(Generic[P, R, A]):
     def enqueue(self, /, *args: A.args, **kwargs: A.kwargs) -> TaskHandle[R]:
         """Creates a task that calls the handler with these arguments. Raises `InvalidInput` if one doesn't fit.
 
-        It opens a session for the process when it's first called, with the settings that `CoordinationClient.session`
-        would use. In a handler or a `WorkflowTest`, it uses theirs. A replay would repeat it, so a handler should call
-        it in a step.
+        It opens one session for the process, which follows your settings. A handler uses its worker's, and should
+        enqueue in a step. A test needs a `WorkflowTest`, or a session that's in a `TempWorkspace` or called `test`.
         """
         return self.using().enqueue(*args, **kwargs)
 
@@ -136,7 +135,9 @@ class Definition(Generic[P, R, A]):
             raise TypeError(f"{self.name} has no option called {min(unknown)}; its options are {allowed}")
 
         fields: dict[str, Any] = {"title": self.name, **self._defaults, **options}
-        fields.update(_definition=self.name, _module=self._module)
+        # A worker compares this with its own definition, as in `shop.tasks:order,currency`.
+        origin = f"{self._module or ''}:{','.join(self._parameters.names)}"
+        fields.update(_definition=self.name, _module=origin)
         fields["tags"] = [self.name, *parse.words("tags", options.get("tags", ()))]
         if options.get("group") is None:
             fields["group_limit"] = options.get("group_limit")

@@ -25,7 +25,7 @@ from ._bridge.calls import call_site
 from ._bridge.current_task import adopted
 from ._bridge.parse import Duration, Path, Paths, Priority, Timeout, Words
 from ._calling.builder import TaskBuilder, TaskHandle
-from ._calling.sessions import lend_session, test_sessions
+from ._calling.sessions import lend_session, lend_to_tests, stop_lending, test_sessions
 from ._definition import Definition, define
 from ._locks.held import Held
 from ._native import Ending, Message
@@ -168,13 +168,17 @@ class CoordinationClient:
             approvers=absolute(parse.optional(parse.local_path, "approvers", approvers)),
             revoked_approvers=absolute(parse.optional(parse.local_path, "revoked_approvers", revoked_approvers)),
         )
-        return cls(await run(call))
+        client = cls(await run(call))
+        if name == "test":
+            lend_to_tests(client, client._session)
+        return client
 
     async def close(self) -> None:
         """Closes the session, and returns once it has closed. In a forked child process, this does nothing."""
         await self._close(has_finished_block=False)
 
     async def _close(self, *, has_finished_block: bool, error: BaseException | None = None) -> None:
+        stop_lending(self)
         # The search is too slow for a session that's opened for each web request.
         if self._has_worked:
             fail_exiting_handlers()
@@ -788,7 +792,9 @@ class TempWorkspace:
             durability="process",
             is_isolated=True,
         )
-        return CoordinationClient(await run(call))
+        client = CoordinationClient(await run(call))
+        lend_to_tests(client, client._session)
+        return client
 
     def __enter__(self) -> TempWorkspace:
         return self

@@ -100,6 +100,40 @@ def test_a_worker_with_other_parameters_leaves_the_task_for_a_retry(coord, older
     assert (task.result, task.attempt) == ("7 eur", 2)
 
 
+@pytest.mark.parametrize(
+    "newer",
+    [
+        lambda task, customer, order=0, currency="usd": "ran",
+        lambda task, currency="usd", order=0: "ran",
+        lambda task, currency="usd": "ran",
+    ],
+    ids=["inserted", "swapped", "removed"],
+)
+def test_a_payload_never_reaches_another_parameter(coord, newer):
+    task_id = coord.create_task(bill.new(7, backoff=0))
+    coord.work(define(name="bill")(newer), limit=1)
+    assert "its payload is `order`" in coord.tasks.get(task_id).error
+
+    coord.work(bill, until_empty=True)
+    assert coord.tasks.get(task_id).result == "7 usd"
+
+
+def test_the_first_parameter_can_be_renamed_while_keys_and_parents_refer_to_its_tasks(coord):
+    versions = [bill]
+
+    @define()
+    def split(task: Task):
+        return task.subtasks("bill", [versions[-1].new(8)])[0].result()
+
+    keyed, parent = coord.create_tasks([bill.using(key="7").new(7), split.new()])
+    coord.work(split, limit=1)
+    versions.append(define(name="bill")(lambda task, order_id, express=False: order_id))
+
+    assert coord.create_task(versions[-1].using(key="7").new(7)) == keyed
+    coord.work([split, versions[-1]], until_done=True)
+    assert [coord.tasks.get(task_id).result for task_id in (keyed, parent)] == [7, 8]
+
+
 def test_a_restart_and_a_queued_rerun_keep_the_newest_arguments(coord):
     @define()
     def index(task: Task, path: str, version: int):

@@ -12,6 +12,7 @@ from .. import _native
 from .._bridge.calls import run
 from .._bridge.current_task import handled_task
 from ..errors import SessionEnded
+from .runners import is_running_tests
 
 T = TypeVar("T")
 
@@ -26,6 +27,7 @@ class _Process:
 
     def __init__(self) -> None:
         self.of_workers: WeakKeyDictionary[_native.Task, _native.Session] = WeakKeyDictionary()
+        self.of_tests: WeakKeyDictionary[object, _native.Session] = WeakKeyDictionary()
         self.session: _native.Session | None = None
         self.last_error: Exception | None = None
         self._opening = threading.Lock()
@@ -60,11 +62,31 @@ def lend_session(task: _native.Task, session: _native.Session) -> None:
     _get_process().of_workers[task] = session
 
 
+def lend_to_tests(client: object, session: _native.Session) -> None:
+    """Makes the running tests, if any, enqueue in a client's session."""
+    if is_running_tests():
+        _get_process().of_tests[client] = session
+
+
+def stop_lending(client: object) -> None:
+    _get_process().of_tests.pop(client, None)
+
+
 def find_lent_session() -> _native.Session | None:
-    task = handled_task.get()
-    if task is not None and (session := _get_process().of_workers.get(task)):
+    process, task = _get_process(), handled_task.get()
+    if task is not None and (session := process.of_workers.get(task)):
         return session
-    return test_sessions[-1] if test_sessions else None
+    chosen = test_sessions or list(process.of_tests.values())
+    return chosen[-1] if chosen else None
+
+
+def _refuse_tests() -> None:
+    # This isn't `Refused`, because a view may catch that.
+    if is_running_tests():
+        raise RuntimeError(
+            "this test would enqueue a task for your real workers; run it inside `with WorkflowTest(definitions)`, "
+            'or if you mean to use the real queue, inside `with CoordinationClient.session("test")`'
+        )
 
 
 def send(lent: _native.Session | None, request: Request[T]) -> T:
@@ -72,6 +94,7 @@ def send(lent: _native.Session | None, request: Request[T]) -> T:
     if lent is not None:
         return run(request(lent))
 
+    _refuse_tests()
     process = _get_process()
     session = process.session or process.open(None, process.last_error)
     try:
@@ -90,6 +113,7 @@ async def send_async(lent: _native.Session | None, request: Request[T]) -> T:
     if lent is not None:
         return await run(request(lent))
 
+    _refuse_tests()
     process = _get_process()
     session = process.session or await to_thread(process.open, None, process.last_error)
     try:

@@ -36,6 +36,14 @@ class Order(models.Model):
     notes = models.TextField()
     summary = models.TextField(null=True)
 """
+CARELESS_TEST = """
+from django.test import TransactionTestCase
+
+class OrderTest(TransactionTestCase):
+    def test_a_view_cannot_reach_the_real_queue(self):
+        with self.assertRaisesMessage(RuntimeError, "WorkflowTest"):
+            self.client.post("/orders", {"notes": "Tea"})
+"""
 DJANGO_URLS = """
 from django.urls import path
 from shop.views import create_order
@@ -147,6 +155,8 @@ def test_django_survives_a_restart_of_postgres_and_a_deploy(coord, postgres):
         subprocess.run(["python", "manage.py", command], check=True)
 
     subprocess.run(["python", "manage.py", "test", "--keepdb"], check=True)
+    Path("shop/test_careless.py").write_text(CARELESS_TEST)
+    subprocess.run(["python", "manage.py", "test", "--keepdb", "shop.test_careless"], check=True)
     assert coord.tasks.list() == []
 
     port = free_port()
