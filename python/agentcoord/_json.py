@@ -11,7 +11,7 @@ from enum import Enum
 from itertools import chain
 from typing import Any, NamedTuple
 
-from ._typed.plain import SCALARS
+from ._typed.plain import MERGED_KEYS, SCALARS
 from .errors import InvalidInput
 
 
@@ -148,7 +148,7 @@ def convert(name: str, value: object, *, label: str | None = None, is_typed: boo
     except TypeError as error:
         raise TypeError(f"{name} isn't JSON: {error}") from None
     except (ValueError, RecursionError) as error:
-        allowed = "a value that doesn't contain NaN, an infinity or itself, and isn't nested too deeply"
+        allowed = "a value with distinct keys that doesn't contain NaN, an infinity or itself, and isn't too deep"
         message = f"{name} isn't JSON: {error}; use {allowed}"
         raise InvalidInput(message, field=name, given=reprlib.repr(value), allowed=allowed) from None
 
@@ -262,7 +262,7 @@ def _encode_plain(value: object, *, is_typed: bool) -> Encoded:
 
 
 def _list_types(value: object) -> set[type]:
-    """Returns the types in a value, apart from JSON's scalars."""
+    """Returns the types in a value, apart from JSON's scalars. Raises `ValueError` if some keys would merge."""
     found: set[type] = set()
     seen: set[int] = set()
     level: list[Any] = [value]
@@ -272,8 +272,17 @@ def _list_types(value: object) -> set[type]:
         types = {cls for cls in types if issubclass(cls, dict | list | tuple)}
         groups = {id(item): item for item in level if type(item) in types and id(item) not in seen}
         seen.update(groups)
+        dicts = [item for item in groups.values() if isinstance(item, dict)]
+        if len(set(map(type, chain.from_iterable(dicts)))) > 1:
+            _check_keys(dicts)
         level = list(chain.from_iterable(item.values() if isinstance(item, dict) else item for item in groups.values()))
     return found
+
+
+def _check_keys(dicts: list[dict[object, object]]) -> None:
+    for keys in dicts:
+        if len(set(map(type, keys))) > 1 and len(set(map(_encode_key, keys))) < len(keys):
+            raise ValueError(MERGED_KEYS)
 
 
 def _encode_exactly(value: object) -> str:

@@ -216,7 +216,6 @@ class Report(BaseModel):
     [
         (dict, {7: "a"}, "has a key of type int, which", {"7": "a"}),
         (dict[str, str], {7: "a"}, "has a key of type int, which", {"7": "a"}),
-        (dict, {7: "a", "7": "b"}, "has a key of type int, which", {"7": "b"}),
         (dict[str, Any], {"day": NOON.date(), "ids": {7}}, "has set, which", {"day": "2030-01-02", "ids": [7]}),
         (defaultdict[str, int], defaultdict(lambda: 5, a=1), "has defaultdict(<lambda>), which", {"a": 1}),
         (Report, Report(details={"n": Counter("a")}), "Counter in `details`", {"details": {"n": {"a": 1}}}),

@@ -42,6 +42,11 @@ class Chat(BaseModel):
     days: Iterable[date] = []
 
 
+class Shelf(BaseModel):
+    notes: list[Note]
+    chat: Chat
+
+
 @pytest.mark.parametrize(
     ("cls", "value"),
     [
@@ -59,6 +64,16 @@ def test_a_value_comes_back_as_it_was(coord, caplog, cls, value):
     step = run_twice(coord, lambda task: task.step("get", returning(cls, value)))
     assert repr(step) == repr(new_task(coord, payload=value).payload_as(cls)) == repr(value)
     assert not caplog.messages
+
+
+def test_a_model_keeps_the_keys_that_were_added_after_it_was_built(coord, caplog, recwarn):
+    shelf = Shelf(notes=[{"text": "hi"}], chat=Chat(messages=[]))
+    shelf.notes[0]["mood"] = "fine"
+    shelf.chat.messages.append({"role": "assistant", "reasoning_content": "r", "tool_calls": [CALL]})
+
+    step = run_twice(coord, lambda task: task.step("get", returning(Shelf, shelf)))
+    assert step == new_task(coord, payload=shelf).payload_as(Shelf) == shelf
+    assert not caplog.messages and not recwarn.list
 
 
 @pytest.mark.parametrize(("cls", "value"), [(Iterable[date], ["soon"]), (ClosedNote, {"text": "hi", "mood": "fine"})])

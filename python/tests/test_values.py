@@ -5,7 +5,10 @@ import math
 import pickle
 import subprocess
 import typing
+from dataclasses import dataclass
+from datetime import date
 from decimal import Decimal
+from functools import partial
 
 import pytest
 from agentcoord import ApprovalOutcome, InvalidInput, NewTask, TaskFailed, Vote
@@ -92,3 +95,31 @@ def test_a_result_that_is_too_long_is_an_error_for_every_reader(coord, agentcoor
         assert "too large to store" in agentcoord("tasks", "show", shown, "--json")
     waited = subprocess.run(["agentcoord", "tasks", "wait", task_id], capture_output=True, text=True)
     assert waited.returncode == 8 and "too large to store" in waited.stdout
+
+
+@dataclass
+class Tally:
+    counts: dict
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        {1: "a", "1": "b"},
+        [{"deep": {None: "a", "null": "b"}}],
+        {True: Decimal(1), "true": "b"},
+        {date(2030, 1, 2): "a", "2030-01-02": "b"},
+        Tally({1.5: "a", "1.5": "b"}),
+    ],
+)
+def test_keys_that_json_would_merge_are_refused(coord, value):
+    task = coord.claim_task_by_id(coord.create_task("claimed"))
+    for store in [partial(coord.send_to_task, task.id), lambda value: coord.create_task("new", payload=value)]:
+        with pytest.raises(InvalidInput, match="would merge"):
+            store(value)
+    task.complete([{1: "a", "2": "b"}, {"1": "c"}])
+
+    for handler in [lambda task: value, lambda task: task.step_as(dict, "count", lambda: {"all": value})]:
+        task_id = coord.create_task("count", max_attempts=1)
+        coord.work(handler, until_empty=True)
+        assert "would merge" in coord.tasks.get(task_id).error

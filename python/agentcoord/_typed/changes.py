@@ -166,16 +166,13 @@ def _judge_new_type(before: Any, after: Any, path: str) -> Change:
 
 
 def _compare_dicts(before: dict[Any, Any], after: dict[Any, Any], path: str, declared: Declared) -> Iterator[Change]:
-    if len(before) == len(after):
-        keys = list(zip(before, after, strict=True))
-        for (key, item), returned in zip(before.items(), after.values(), strict=True):
-            yield from _find_changes(item, returned, path, partial(_list_item_types, declared, 0, key))
-    else:
-        # Keys such as 1 and "1" may have merged.
-        keys = [(key, str(key)) for key in before if key not in after and str(key) in after]
+    if len(before) != len(after):
         yield Change(path, "dict comes back with another value")
+        return
 
-    for key, returned in keys:
+    for (key, item), returned in zip(before.items(), after.values(), strict=True):
+        yield from _find_changes(item, returned, path, partial(_list_item_types, declared, 0, key))
+    for key, returned in zip(before, after, strict=True):
         for change in _find_changes(key, returned, path, partial(list_key_types, declared)):
             is_lost = change.lost_type or (type(key) is not str and key not in after)
             lost_type = KEY_PREFIX + type(key).__name__ if is_lost else ""

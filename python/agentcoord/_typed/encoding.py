@@ -20,8 +20,8 @@ from typing import Any
 from uuid import UUID
 
 from . import providers
-from .iterables import has_iterable, settle
-from .plain import SCALARS
+from .iterables import adapt_schema, has_iterable, settle
+from .plain import MERGED_KEYS, SCALARS
 
 BYTES_KEY = "$base64"
 
@@ -79,10 +79,13 @@ def has_one_json_form(cls: Any) -> bool:
 
 def _convert_dict(value: dict[Any, Any]) -> object:
     # Most of a large value is scalars, and a call for each of those would cost more than everything else.
-    return {
+    plain = {
         key if type(key) is str else _convert_key(key): item if type(item) in SCALARS else to_plain(item)
         for key, item in value.items()
     }
+    if len(plain) < len(value):
+        raise ValueError(MERGED_KEYS)
+    return plain
 
 
 def _convert_sequence(items: Any) -> object:
@@ -138,5 +141,12 @@ def _convert_model(model: Any) -> object:
 @functools.lru_cache(maxsize=1024)
 def _find_dumper(cls: Any) -> Callable[..., Any]:
     from pydantic import TypeAdapter
+    from pydantic_core import SchemaSerializer
 
-    return functools.partial(TypeAdapter[Any](cls).dump_python, by_alias=False, round_trip=True)
+    adapter, kinds = TypeAdapter[Any](cls), set[str]()
+    schema = adapt_schema(adapter.core_schema, kinds)
+    if "typed-dict" in kinds:
+        # A model's own serializer drops undeclared keys. An older pydantic insists on it, and the loss is reported.
+        with suppress(TypeError):
+            adapter.serializer = SchemaSerializer(schema, _use_prebuilt=False)
+    return functools.partial(adapter.dump_python, by_alias=False, round_trip=True)

@@ -7,6 +7,8 @@ from typing import Any, Union, get_args, get_origin
 
 SCALARS = {str, int, float, bool, NoneType}
 
+MERGED_KEYS = 'two keys of a dictionary would merge, as 1 and "1" do'
+
 
 def is_plain_type(cls: object) -> bool:
     """Returns whether every value of a type is decoded JSON as it is."""
