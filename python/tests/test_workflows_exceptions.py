@@ -133,6 +133,20 @@ def test_a_replayed_exception_is_like_the_original(coord, url, case):
     assert replayed == original
 
 
+class QuotaError(Exception):
+    pass
+
+
+class OwnClient:
+    """Like OpenAI's client, it's the only place that says which text is the key."""
+
+    def __init__(self):
+        self.api_key = KEY
+
+    def ask(self):
+        raise QuotaError(f"{KEY} is over its quota")
+
+
 def test_no_api_key_reaches_storage(coord, home, url):
     functions = [
         lambda: ask_openai(f"{url}/echoes"),
@@ -140,6 +154,7 @@ def test_no_api_key_reaches_storage(coord, home, url):
         lambda: ask_anthropic(f"{url}/echoes"),
         lambda: httpx.post(url, params={"key": KEY}).raise_for_status(),
         lambda: requests.post(url, params={"api_key": KEY}).raise_for_status(),
+        OwnClient().ask,
         lambda: Order(api_key=KEY),
         lambda: json.loads(f'{{"api_key": "{KEY}",'),
         lambda: subprocess.check_call(["false", f"Authorization: Bearer {KEY}"]),

@@ -45,9 +45,11 @@ def find_credentials(error: BaseException) -> Credentials:
 
 
 def _search_clients(error: BaseException) -> Iterator[tuple[str, str]]:
-    """Searches the client that raised an error, because OpenAI's SDK removes the key from the error's request."""
+    """Searches the clients of the library that raised an error, which may have removed the key from its request."""
+    library = type(error).__module__.partition(".")[0]
     for frame, _ in traceback.walk_tb(error.__traceback__):
-        if str(frame.f_globals.get("__name__")).endswith("._base_client"):
+        # Our own frames are still running, and reading their locals would keep those alive.
+        if str(frame.f_globals.get("__name__")).partition(".")[0] == library != "agentcoord":
             yield from _search(getattr(frame.f_locals.get("self"), "__dict__", {}))
 
 
@@ -61,7 +63,7 @@ def _search_rejected_input(error: Any) -> Iterator[tuple[str, str]]:
 
 def _search(fields: dict[str, Any], depth: int = 0) -> Iterator[tuple[str, str]]:
     """Returns the names and values of the fields, headers and parameters that may be credentials."""
-    for name, value in fields.items():
+    for name, value in list(fields.items()):
         if type(value) is str and names_credential(name):
             yield name, value
         elif type(value) is dict and depth < _MAX_DEPTH:
