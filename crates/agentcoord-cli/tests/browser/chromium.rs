@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::http::{JSON, Server, send};
 
-/// A window of a new browser without any cookies.
+/// A window of a new browser that has nothing stored.
 pub(crate) struct Chromium {
     driver: Child,
     address: String,
@@ -58,7 +58,7 @@ impl Chromium {
         let session = browser.call("", &json!({"capabilities": wanted}));
         browser.session = format!("/{}", session["sessionId"].as_str().unwrap());
         browser.visit(&format!("http://{}/#{}", server.address, server.code));
-        browser.find("//*[@id='page']");
+        browser.find("//*[@id='page']/header");
         server.read_up_to("://");
         browser
     }
@@ -88,9 +88,15 @@ impl Chromium {
         );
     }
 
-    /// Opens an address.
+    /// Opens an address, and waits for a page of the dashboard to fetch its content.
     pub(crate) fn visit(&self, address: &str) {
         self.call("/url", &json!({"url": address}));
+        self.find("//body[not(*[@id='page']/main[@hidden])]");
+    }
+
+    /// Reloads the page.
+    pub(crate) fn refresh(&self) {
+        self.call("/refresh", &json!({}));
     }
 
     /// Opens another tab, and returns the one before.

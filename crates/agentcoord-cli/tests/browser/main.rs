@@ -17,6 +17,7 @@ mod project;
 mod recorder;
 mod run;
 mod service;
+mod signing_in;
 mod steering;
 mod story;
 mod task_page;

@@ -6,7 +6,6 @@
   // The space between two cards in charts.css.
   const CARD_GAP = 16;
 
-  // The sign-in page has no #page.
   const root = document.getElementById('page');
   const tooltip = Object.assign(document.createElement('div'), { id: 'tooltip', hidden: true });
   const observer = new MutationObserver(decorate);
@@ -134,8 +133,12 @@
   }
 
   function decorate() {
+    // The sign-in page has nothing to decorate.
+    const header = root.querySelector('header');
+    if (!header) return;
+
     // The time axis sticks below the header, whose height depends on the screen.
-    document.body.style.setProperty('--header-height', root.querySelector('header').offsetHeight + 'px');
+    document.body.style.setProperty('--header-height', header.offsetHeight + 'px');
 
     applyPositions();
     drawEdges();
@@ -146,16 +149,14 @@
     observer.takeRecords();
   }
 
-  if (root) {
-    document.body.append(tooltip);
-    observer.observe(root, { subtree: true, childList: true, attributeFilter: ['style', 'data-left', 'data-after'] });
+  document.body.append(tooltip);
+  observer.observe(root, { subtree: true, childList: true, attributeFilter: ['style', 'data-left', 'data-after'] });
 
-    root.addEventListener('mouseover', followPointerOrFocus);
-    root.addEventListener('mouseleave', followPointerOrFocus);
-    root.addEventListener('focusin', followPointerOrFocus);
-    root.addEventListener('keydown', handleKey);
-    root.addEventListener('scroll', updateTooltip, { passive: true });
-    addEventListener('resize', decorate);
-    decorate();
-  }
+  root.addEventListener('mouseover', followPointerOrFocus);
+  root.addEventListener('mouseleave', followPointerOrFocus);
+  root.addEventListener('focusin', followPointerOrFocus);
+  root.addEventListener('keydown', handleKey);
+  root.addEventListener('scroll', updateTooltip, { passive: true });
+  addEventListener('resize', decorate);
+  decorate();
 }

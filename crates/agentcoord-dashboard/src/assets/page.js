@@ -17,7 +17,6 @@ const MAX_QUOTED_CHARS = 200;
 const SIGNED_OUT_MESSAGE = 'Nothing was done, because you are signed out. Open the new link that agentcoord serve printed.';
 const DIFF_LINE = '#diff :is([data-old], [data-new])';
 
-// The sign-in page has no #page.
 const page = document.getElementById('page');
 const disconnectedBanner = document.getElementById('lost');
 const messageBar = document.getElementById('said');
@@ -28,6 +27,7 @@ const drafts = new Map();
 // The identities of the forms whose action is running.
 const running = new Set();
 
+// This is empty on the sign-in page.
 let currentEtag = document.body.dataset.shown;
 let currentUrl = new URL(location.href);
 let currentPoll = new AbortController();
@@ -134,13 +134,23 @@ async function poll(etag = currentEtag) {
   const startedAt = Date.now();
   const timeout = setTimeout(() => thisPoll.abort(), POLL_TIMEOUT_MS);
   const options = { headers: { 'If-None-Match': etag }, cache: 'no-store', signal: thisPoll.signal };
-  const response = await fetch(location.pathname + location.search, options).catch(() => null);
-  const html = await response?.text().catch(() => '');
+  const response = await sendRequest(urlWithoutFragment(), options);
+  const text = await response?.text().catch(() => '');
   clearTimeout(timeout);
   if (thisPoll !== currentPoll) return;
 
-  disconnectedBanner.hidden = Boolean(response?.ok || response?.status === 304);
-  if (response?.ok && html) showPage(html);
+  disconnectedBanner.hidden = Boolean(response?.ok || response?.status === 304 || (text && !currentEtag));
+  if (text && response.ok && isHtml(response)) {
+    showPage(text);
+  } else if (text && !currentEtag) {
+    page.querySelector('main').hidden = false;
+
+    // Another tab may yet sign in, but any other response is final, such as the metrics or "page not found".
+    if (response.status !== 401) {
+      page.querySelector('p').innerText = text;
+      return;
+    }
+  }
 
   const delay = startedAt + MIN_POLL_INTERVAL_MS - Date.now();
   if (delay > 0) {
@@ -212,7 +222,8 @@ function keepIfRemoved(form) {
 
 // An update leaves the text of a field alone, but the search has to match the URL.
 function fillInSearch() {
-  document.getElementById('find').value = new URLSearchParams(location.search).get('find') ?? '';
+  const field = document.getElementById('find');
+  if (field) field.value = new URLSearchParams(location.search).get('find') ?? '';
 }
 
 // Goes to another URL without loading the script and the stylesheet again.
@@ -231,10 +242,24 @@ async function navigate(url) {
   expandedRow?.scrollIntoView({ block: 'nearest' });
 }
 
-// Resolves to null if the server doesn't respond.
+// Without the origin, a path that starts with two slashes would name another server.
+function urlWithoutFragment() {
+  return location.origin + location.pathname + location.search;
+}
+
+// Adds the session secret to a request. Resolves to null if the server doesn't respond.
+function sendRequest(url, options) {
+  const headers = { ...options.headers, 'AgentCoord-Session': localStorage.getItem('session') ?? '' };
+  return fetch(url, { ...options, headers }).catch(() => null);
+}
+
 function postJson(url, body) {
   const headers = { 'Content-Type': 'application/json' };
-  return fetch(url, { method: 'POST', headers, body: JSON.stringify(body) }).catch(() => null);
+  return sendRequest(url, { method: 'POST', headers, body: JSON.stringify(body) });
+}
+
+function isHtml(response) {
+  return response?.headers.get('Content-Type')?.startsWith('text/html');
 }
 
 async function showInMessageBar(response) {
@@ -245,7 +270,7 @@ async function showInMessageBar(response) {
 
   const text = response ? await response.text() : 'No response from the server. Check whether the action went through.';
 
-  if (response?.headers.get('Content-Type')?.startsWith('text/html')) {
+  if (isHtml(response)) {
     messageBar.innerHTML = text;
   } else {
     messageBar.textContent = text;
@@ -260,14 +285,25 @@ async function showInMessageBar(response) {
   }
 }
 
-// Signs in if the URL's fragment is a one-time code.
-async function signIn() {
-  const code = location.hash.slice(1);
-  if (!/^[0-9a-f]{32}$/.test(code)) return;
+// Shows the page at the current URL, whose fragment may be a one-time code or a place on the page.
+async function openUrl() {
+  const fragment = location.hash.slice(1);
+  history.replaceState(history.state, '', urlWithoutFragment());
 
-  const response = await postJson('/session', { code });
-  await showInMessageBar(response);
-  if (response?.ok) location.replace(location.pathname);
+  // A browser that has signed in may open its link again, which mustn't be reported as a replay.
+  if (/^[0-9a-f]{32}$/.test(fragment) && (await sendRequest('/', { method: 'HEAD' }))?.status === 401) {
+    const response = await postJson('/session', { code: fragment });
+    if (response?.ok) {
+      localStorage.setItem('session', await response.text());
+      // The server may have been upgraded since this script was loaded.
+      location.reload();
+      return;
+    }
+    await showInMessageBar(response);
+  }
+
+  await reload();
+  document.getElementById(fragment)?.scrollIntoView();
 }
 
 // Keeps a second tap from pressing a button that the first one has brought to that spot.
@@ -358,7 +394,7 @@ function followLink(event) {
   // A whole table row acts as a link, unless the user has selected text.
   const rowLink = String(getSelection()) ? null : event.target.closest('tr:not(.group)')?.querySelector('a');
   const link = event.target.closest('a, button, summary, input, textarea, select') ?? rowLink;
-  if (!page || !link?.href) return;
+  if (!link?.href) return;
 
   event.preventDefault();
   if (link.matches('#diff a')) {
@@ -475,7 +511,7 @@ function handleShortcut(event) {
   } else if (event.key === 'Escape' && messageBar.hasChildNodes()) {
     messageBar.replaceChildren();
   } else if (event.key === 'Escape') {
-    page?.querySelector('[aria-expanded=true]')?.click();
+    page.querySelector('[aria-expanded=true]')?.click();
   } else if (event.key === '/') {
     event.preventDefault();
     document.getElementById('find')?.focus();
@@ -524,14 +560,6 @@ document.addEventListener('reset', closeForm);
 messageBar.addEventListener('click', () => messageBar.replaceChildren());
 
 // A sign-in URL can also be pasted into a page that's already open.
-addEventListener('hashchange', signIn);
-
-if (page) {
-  addEventListener('popstate', restoreHistoryEntry);
-  document.title = page.dataset.title;
-  history.replaceState(history.state, '', location.pathname + location.search);
-  markRequestedLines();
-  poll();
-} else {
-  signIn();
-}
+addEventListener('hashchange', openUrl);
+addEventListener('popstate', restoreHistoryEntry);
+openUrl();

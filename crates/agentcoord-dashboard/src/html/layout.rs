@@ -102,10 +102,11 @@ impl Frame<'_> {
     }
 }
 
-/// Renders the page for a browser that hasn't signed in.
+/// Renders the page for a request without credentials. `page.js` replaces it if the browser has signed in, and
+/// otherwise reveals it.
 pub(crate) fn render_sign_in_page() -> Html {
     let text = "To sign in, open the link that agentcoord serve printed in its terminal. Each link works once.";
-    let body = html! { main { h1 { "AgentCoord" } p { (text) } } };
+    let body = html! { div #page { main hidden { h1 { "AgentCoord" } p { (text) } } } };
 
     render_document(&body, "")
 }

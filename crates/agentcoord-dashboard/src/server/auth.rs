@@ -4,14 +4,18 @@
 //!
 //! 1. Its `Host` names this server.
 //! 2. It has no foreign `Origin`.
-//! 3. It has the session cookie or the bearer token.
+//! 3. It has the session secret or the bearer token.
 //! 4. If it's a `POST`, it contains JSON.
 //!
 //! Any website can make a browser send requests here. The first two checks refuse those, and no response has the CORS
 //! headers that would let another origin read it.
 //!
+//! There's no cookie, because browsers send a host's cookies to all of its ports, and so to any development server.
+//! `page.js` keeps the secret in local storage, which belongs to one port, and sends it in a header. A browser that
+//! opens a URL therefore always gets the sign-in page first, whose script then fetches the real one.
+//!
 //! Monitoring tools use addresses that this server can't know, so there are two exceptions. The health endpoint is open
-//! to anyone, and the metrics only need the bearer token. Unlike a cookie, a browser never sends that on its own.
+//! to anyone, and the metrics only need the bearer token, which a browser never sends on its own.
 
 use std::mem;
 use std::net::SocketAddr;
@@ -22,7 +26,7 @@ use agentcoord_http::{BearerToken, secrets_match};
 use agentcoord_views::error::CliError;
 use axum::extract::{Request, State};
 use axum::http::header::{
-    AUTHORIZATION, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, COOKIE, HOST, HeaderName, HeaderValue, ORIGIN,
+    AUTHORIZATION, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, HeaderName, HeaderValue, ORIGIN,
     REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{Method, StatusCode};
@@ -32,13 +36,15 @@ use axum::response::{IntoResponse, Response};
 use super::host_name::{HostName, LOOPBACK_HOSTS};
 use crate::html::layout::render_sign_in_page;
 
-/// Holds the bearer token that scripts use instead of a cookie.
+/// Holds the bearer token that scripts use instead of signing in.
 pub(crate) const TOKEN_VARIABLE: &str = "AGENTCOORD_SERVE_TOKEN";
+/// Carries a browser's session secret. It isn't `Authorization`, which a proxy may need for a password of its own.
+const SESSION_HEADER: HeaderName = HeaderName::from_static("agentcoord-session");
 
 pub(super) const METRICS_PATH: &str = "/metrics";
 pub(super) const HEALTH_PATH: &str = "/healthz";
 
-/// These need no credentials: the static files contain no data, and `/session` is how a browser gets its cookie.
+/// These need no credentials: the static files contain no data, and `/session` is how a browser signs in.
 const PUBLIC_PATHS: [&str; 7] = [
     "/page.css",
     "/page.js",
@@ -66,8 +72,8 @@ pub(crate) struct Authenticator {
     hosts: Vec<String>,
     /// The accepted values of `Origin`, for when a proxy has rewritten `Host`. Sign-in URLs use the first.
     origins: Vec<String>,
-    /// The session cookie as `name=value`. Browsers send cookies to every port of a host, so the name includes the port.
-    cookie: String,
+    /// What browsers get for signing in.
+    session_secret: Id,
     /// The token that scripts send.
     token: Option<BearerToken>,
     codes: Mutex<SignInCodes>,
@@ -82,7 +88,7 @@ struct SignInCodes {
 /// The result of presenting a sign-in code.
 pub(super) enum SignIn {
     Accepted {
-        set_cookie: String,
+        session_secret: String,
     },
     /// The code has been used before.
     Replayed,
@@ -118,7 +124,7 @@ impl Authenticator {
         Ok(Self {
             hosts,
             origins,
-            cookie: format!("agentcoord-{port}={}", Id::random()),
+            session_secret: Id::random(),
             token,
             codes: Mutex::new(SignInCodes {
                 current: Id::random(),
@@ -143,7 +149,7 @@ impl Authenticator {
         is_loopback || origin.starts_with("https://")
     }
 
-    /// Exchanges a one-time code for the session cookie.
+    /// Exchanges a one-time code for the session secret.
     pub(super) fn redeem_code(&self, code: &str) -> SignIn {
         let mut codes = self.lock_codes();
 
@@ -151,7 +157,7 @@ impl Authenticator {
             let used = mem::replace(&mut codes.current, Id::random());
             codes.used.push(used);
             return SignIn::Accepted {
-                set_cookie: format!("{}; HttpOnly; SameSite=Strict; Path=/", self.cookie),
+                session_secret: self.session_secret.to_string(),
             };
         }
 
@@ -217,11 +223,8 @@ impl Authenticator {
     }
 
     fn has_credentials(&self, request: &Request) -> bool {
-        // Compare every cookie without stopping early, so that the timing doesn't reveal which one matched.
-        let cookies = header(request, COOKIE).unwrap_or_default().split("; ");
-        let has_cookie = cookies.fold(false, |found, cookie| secrets_match(cookie, &self.cookie) | found);
-
-        has_cookie || self.has_token(request)
+        let given = header(request, SESSION_HEADER).unwrap_or_default();
+        secrets_match(given, self.session_secret.as_str()) || self.has_token(request)
     }
 
     fn has_token(&self, request: &Request) -> bool {

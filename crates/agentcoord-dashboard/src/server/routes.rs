@@ -10,7 +10,7 @@ use agentcoord_views::output::text;
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path, Query, State};
-use axum::http::header::{CONTENT_TYPE, IF_NONE_MATCH, SET_COOKIE};
+use axum::http::header::{CONTENT_TYPE, IF_NONE_MATCH};
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
@@ -157,17 +157,17 @@ struct SignInForm {
     code: String,
 }
 
-/// Exchanges a one-time code for the session cookie.
+/// Exchanges a one-time code for the session secret.
 async fn sign_in(State(server): State<Server>, body: Bytes) -> HandlerResult {
     let SignInForm { code } = parse_json(&body)?;
 
     Ok(match server.auth.redeem_code(&code) {
-        SignIn::Accepted { set_cookie } => {
+        SignIn::Accepted { session_secret } => {
             // That code is used up now, so print the next one.
             let next_url = server.auth.sign_in_url();
             (server.announce)(&format!("a browser signed in; to sign in another, open: {next_url}\n"));
 
-            ([(SET_COOKIE, set_cookie)], "welcome\n").into_response()
+            session_secret.into_response()
         }
         SignIn::Replayed => {
             server

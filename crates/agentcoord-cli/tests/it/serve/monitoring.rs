@@ -40,16 +40,15 @@ fn run_task(terminal: &Terminal, id: &str, ending: &[&str]) {
 fn unknown_host_only_gets_the_health_and_with_the_token_the_metrics() {
     let repository = Repository::new();
     let server = Server::run(&repository.terminal(), &["serve", "--address", "0.0.0.0:0"]);
-    let welcome = server.enter(&server.code).head;
-    let cookie = welcome.lines().find_map(|line| line.strip_prefix("set-")).unwrap();
+    let session = &format!("AgentCoord-Session: {}", server.enter(&server.code).body);
     let token = &bearer();
     let status = |line, headers: &[&str]| server.send(line, headers, "").status;
 
     assert_eq!(status("GET /metrics", &[POD, token]), 200);
-    assert_eq!(status("GET /metrics", &[&server.host(), cookie]), 200);
-    assert_eq!(status("GET /metrics", &[POD, cookie]), 403);
+    assert_eq!(status("GET /metrics", &[&server.host(), session]), 200);
+    assert_eq!(status("GET /metrics", &[POD, session]), 403);
     assert_eq!(
-        status("GET /metrics", &[POD, cookie, "Authorization: Bearer wrong"]),
+        status("GET /metrics", &[POD, session, "Authorization: Bearer wrong"]),
         401
     );
     assert_eq!(
@@ -57,7 +56,7 @@ fn unknown_host_only_gets_the_health_and_with_the_token_the_metrics() {
         403
     );
     for line in ["GET /", "GET /metrics/", "GET /healthz/../tasks", "POST /session"] {
-        assert_eq!(status(line, &[POD, token, cookie]), 403, "{line}");
+        assert_eq!(status(line, &[POD, token, session]), 403, "{line}");
     }
 
     assert_eq!(status("GET /healthz", &[POD]), 200);

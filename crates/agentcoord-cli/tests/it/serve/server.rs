@@ -77,7 +77,7 @@ fn cross_origin_requests_are_refused() {
 }
 
 #[test]
-fn nothing_is_shown_without_the_cookie_or_the_token() {
+fn nothing_is_shown_without_the_session_secret_or_the_token() {
     let repository = Repository::new();
     let terminal = repository.terminal();
     terminal.run(&["tasks", "add", "secret-title"]);
@@ -97,7 +97,8 @@ fn nothing_is_shown_without_the_cookie_or_the_token() {
         for header in [
             "X: y",
             "Authorization: Bearer wrong",
-            "Cookie: agentcoord=1",
+            "AgentCoord-Session: 1",
+            "AgentCoord-Session: ",
             "If-None-Match: 1",
         ] {
             let reply = server.send(&format!("GET {path}"), &[&host, header], "");
@@ -113,18 +114,13 @@ fn nothing_is_shown_without_the_cookie_or_the_token() {
     assert_eq!(server.enter("0").status, 403);
     let welcome = server.enter(&code);
     assert_eq!(welcome.status, 200);
-    let cookie = welcome
-        .head
-        .lines()
-        .find_map(|line| line.strip_prefix("set-cookie: "))
-        .unwrap();
     assert!(
-        cookie.contains("httponly") && cookie.contains("samesite=strict"),
-        "{cookie}"
+        !welcome.head.contains("cookie"),
+        "other ports would get it: {welcome:?}"
     );
 
-    let cookie = format!("Cookie: other=1; {}", cookie.split(';').next().unwrap());
-    let page = server.send("GET /tasks", &[&host, &cookie], "");
+    let session = format!("AgentCoord-Session: {}", welcome.body);
+    let page = server.send("GET /tasks", &[&host, &session], "");
     assert!(page.status == 200 && page.body.contains("secret-title"), "{page:?}");
 
     assert_eq!(server.enter(&code).status, 403, "a code works once");
