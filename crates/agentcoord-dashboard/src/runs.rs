@@ -37,7 +37,7 @@ pub(crate) struct TeamParts {
     pub(crate) transcript: Html,
 }
 
-/// Leaves out the tasks that were finished before the current runs, if there are any such runs.
+/// Leaves out dropped tasks, and those that were finished before the current runs, if there are any such runs.
 pub(crate) fn narrow_to_current_runs(progress: GraphProgress, runs: &[RunState]) -> GraphProgress {
     let current = runs.iter().filter(|run| run.next.is_some());
     let tasks: Vec<_> = current.flat_map(|run| &run.tasks).collect();
@@ -53,11 +53,15 @@ pub(crate) fn narrow_to_current_runs(progress: GraphProgress, runs: &[RunState])
 }
 
 impl RunLoader<'_> {
+    /// Most workspaces have never had a team, and this spares them from running git or reading tasks.
+    pub(crate) fn has_runs(self) -> bool {
+        let checkout = Checkout::open(&self.context.settings().root);
+        checkout.is_some_and(|checkout| has_runs(&checkout.common_dir))
+    }
+
     pub(crate) async fn load_list(self) -> Result<Vec<RunState>, CliError> {
         let context = self.context;
-        // Most workspaces have never had a team, and this spares them from running git.
-        let checkout = Checkout::open(&context.settings().root);
-        if !checkout.is_some_and(|checkout| has_runs(&checkout.common_dir)) {
+        if !self.has_runs() {
             return Ok(Vec::new());
         }
 

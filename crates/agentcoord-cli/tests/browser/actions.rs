@@ -87,6 +87,57 @@ fn requeue_is_refused_once_the_task_has_changed_hands() {
 }
 
 #[test]
+fn reassign_keeps_its_agent_and_is_refused_once_the_task_has_changed_hands() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    terminal.data(&["tasks", "add", "T1 Paint"]);
+    terminal.agent("heron").data(&["agents", "register"]);
+    let (_server, browser) = open(&terminal, "/tasks/T1");
+
+    unfold(&browser, "//summary[.='reassign…']");
+    browser.click("//option[.='heron']");
+    terminal.agent("amber").data(&["agents", "register"]);
+    browser.find("//option[.='amber']");
+    assert_eq!(read_value(&browser, "main select"), "heron");
+
+    terminal.agent("amber").data(&["tasks", "claim", "T1"]);
+    browser.find("//dd[contains(., 'amber')]");
+    press(&browser, "//button[.='reassign']");
+
+    expect_outcome(&browser, "changed hands");
+    assert_eq!(terminal.data(&["tasks", "show", "T1"])["task"]["claimed_by"], "amber");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn message_is_refused_once_the_task_waits_for_another() {
+    const CHAT: Definition<Value, Value> = Definition::new("chat");
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    let session = CoordinationClient::session("desk").isolated().dir(repository.root());
+    let coord = session.backend(BackendChoice::Sqlite).await.unwrap();
+    let chat = async |task: std::sync::Arc<Task>, _: Value| -> Result<Value, Failure> {
+        let color: Value = task.receive("color").await?;
+        let finish: Value = task.receive("finish").await?;
+        Ok(json!([color, finish]))
+    };
+    let worker = tokio::spawn(async move { coord.worker([]).run_routes(Routes::new().route(CHAT, chat)).await });
+    terminal.data(&["tasks", "add", "T1 Chat", "--tag", "chat", "--payload", "{}"]);
+    let (_server, browser) = open(&terminal, "/tasks/T1");
+
+    unfold(&browser, "//summary[.='send message…']");
+    browser.write("//form[@data-action='write']/textarea", "red");
+    terminal.data(&["tasks", "send", "T1", r#""blue""#]);
+    browser.find("//main[.//dd[contains(., 'finish')]][.//summary[.='send message…']]");
+    press(&browser, "//button[.='send message']");
+    expect_outcome(&browser, "moved on");
+
+    terminal.data(&["tasks", "send", "T1", r#""matte""#]);
+    let shown = terminal.until(&["tasks", "show", "T1"], |shown| shown["task"]["status"] == "completed");
+    assert_eq!(shown["task"]["result"], json!(["blue", "matte"]));
+    worker.abort();
+}
+
+#[test]
 fn revoke_is_refused_once_the_lock_has_changed_hands() {
     let repository = Repository::new();
     let terminal = repository.terminal();

@@ -8,6 +8,7 @@ mod tasks;
 
 use agentcoord_history::story::Subject;
 use agentcoord_views::agents::list::read_agents;
+use agentcoord_views::approvals::vote::has_voted;
 use agentcoord_views::audit;
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
@@ -295,6 +296,7 @@ impl ContentLoader<'_> {
         let actions = match self.access {
             // A reply would only dismiss it.
             Access::ReadWrite if review.is_some() => Vec::new(),
+            Access::ReadWrite if row_kind == RowKind::Approval && has_voted(self.context, id).await? => Vec::new(),
             // Each holder gets a form of its own.
             Access::ReadWrite if row_kind == RowKind::Lock => Vec::new(),
             Access::ReadWrite => available_actions(row_kind, page.state()),

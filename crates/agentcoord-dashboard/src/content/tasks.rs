@@ -8,6 +8,7 @@ use agentcoord::core::ids::{IdPrefix, SHORT_ID};
 use agentcoord::core::task::Task;
 use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_history::queue::StateCounts;
+use agentcoord_plan::GraphProgress;
 use agentcoord_views::error::CliError;
 use agentcoord_views::operations::tasks::search::{Criteria, Found, Search, is_among_finished};
 use agentcoord_views::panes::actions::Access;
@@ -67,9 +68,10 @@ impl ContentLoader<'_> {
         Ok(html! { @if let Some(list) = list { h2 { a href=(TASKS.url_with(params)) { "Tasks" } } (list) } })
     }
 
-    /// Counts the tasks in each state, without reading any.
+    /// Counts the tasks in each state. It only reads some if a team may have dropped one.
     pub(super) async fn count_states(&self) -> Result<StateCounts, CliError> {
-        let mut state = self.context.store().await?.state().await?;
+        let store = self.context.store().await?;
+        let mut state = store.state().await?;
         catch_up(self.observed, state.csn, CATCH_UP_TIMEOUT).await;
         let observed = self.observed.borrow().queue.by_state();
 
@@ -87,6 +89,12 @@ impl ContentLoader<'_> {
         ] {
             counts.set(part, observed.get(part).min(counts.get(whole)));
             counts.set(whole, counts.get(whole) - counts.get(part));
+        }
+
+        // A dropped task counts as cancelled, through the copy that stands in for it.
+        if counts.get(TaskState::Cancelled) > 0 && self.runs().has_runs() {
+            let dropped = GraphProgress::read_briefly(&store).await?.0.dropped;
+            counts.set(TaskState::Done, counts.get(TaskState::Done).saturating_sub(dropped));
         }
         Ok(counts)
     }
@@ -127,6 +135,10 @@ impl ContentLoader<'_> {
                     found.tasks.insert(0, task);
                 }
             }
+        }
+
+        if params.state == TaskState::Done.word() {
+            finished.tasks.retain(|task| !task.facts().is_dropped());
         }
 
         let mut sections = Vec::new();

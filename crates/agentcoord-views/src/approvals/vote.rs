@@ -4,12 +4,13 @@ use std::path::PathBuf;
 
 use agentcoord::approval::Ballot;
 use agentcoord::backend::Store;
-use agentcoord::core::approval::{ApprovalDetail, ApprovalStatus, Verdict};
+use agentcoord::core::approval::{ApprovalDetail, ApprovalStatus, Verdict, same_name};
+use agentcoord::core::principal::Principal;
 use agentcoord::core::record::ApprovalRecord;
 use agentcoord::core::workflow::Origin;
 use agentcoord::settings::keys::APPROVERS;
 use agentcoord::{Error, Noun};
-use agentcoord_caller::{is_started_by, person_name, require_person};
+use agentcoord_caller::{is_started_by, login_name, person_name, require_person};
 use serde::Serialize;
 
 use super::lookup::find_approval;
@@ -120,6 +121,14 @@ pub async fn cast_votes(
         items,
         was_shown: false,
     })
+}
+
+/// Returns whether an approval already has a vote under the user's login name.
+pub async fn has_voted(context: &Context, id: &str) -> Result<bool, CliError> {
+    let voter = Principal::Person(&login_name(context.environment())).to_string();
+    let approval = find_approval(context, id).await?.approval;
+
+    Ok(approval.votes.iter().any(|vote| same_name(&vote.by, &voter)))
 }
 
 /// Fails if the program that made one of the requests has started this command.

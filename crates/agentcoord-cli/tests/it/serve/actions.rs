@@ -170,14 +170,38 @@ fn first_of_two_votes_is_not_called_an_approval() {
     let approval = terminal.data(&["approvals"])["items"][0].take();
     let id = approval["id"].as_str().unwrap();
     let server = Server::start(&terminal, &[]);
+    let other = Server::start(&terminal.clone().variable("LOGNAME", "second"), &[]);
+    let offers_vote = |server: &Server| server.get(&format!("/?open={id}")).body.contains("<form");
 
     let vote = json!({"action": "approve", "digest": approval["digest"]});
     expect_reply(&server, &format!("/approvals/{id}"), &vote, 200, "more are needed");
+    assert!(!offers_vote(&server), "nobody can vote twice");
+    assert!(offers_vote(&other));
     let listed = terminal.run(&["audit"]).stdout;
     assert!(listed.contains("voted for") && !listed.contains("approved"), "{listed}");
 
     terminal.data(&["approve", id, "--by", "second"]);
     assert!(terminal.run(&["audit"]).stdout.contains("approved"));
+}
+
+#[test]
+fn dropped_task_is_not_counted_as_done() {
+    let project = Project::new("change PLAN.md '- [ ] T1 Paint' '- [ ] T2 Fence (depends on T1)'");
+    project.sh("repo", "agentcoord team PLAN.md --yes -- sh -c 'echo x > file-$$'");
+    project.sh("repo", "unset AGENTCOORD_AGENT; agentcoord tasks cancel T2 --revert");
+    let server = Server::start(&project.person("repo"), &[]);
+
+    let tasks = server.get("/tasks").body;
+    for tab in ["done</span> <b>1<", "cancelled</span> <b>1<"] {
+        assert!(tasks.contains(tab), "{tab}: {tasks}");
+    }
+    assert!(!server.get("/tasks?state=done").body.contains("Fence"));
+    assert!(server.get("/tasks?state=cancelled").body.contains("Fence"));
+
+    for path in ["/", "/graph"] {
+        let page = server.get(path).body;
+        assert!(page.contains("1 of 1 task done"), "{path}: {page}");
+    }
 }
 
 #[test]
