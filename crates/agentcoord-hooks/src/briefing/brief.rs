@@ -42,8 +42,7 @@ pub(crate) async fn write_brief(agent: &Agent, settings: &Settings) -> Result<Ve
         agent.audience.mention_restore(settings)
     ));
 
-    // Gaps are reported rather than repaired. The git hook may belong to a hook manager, or a person may have removed
-    // it on purpose.
+    // Gaps are reported rather than repaired. The git hook is only put back once a commit puts others' work at risk.
     for gap in find_gaps(settings) {
         brief.push_required(&escape_line(&describe_gap(&gap)));
     }

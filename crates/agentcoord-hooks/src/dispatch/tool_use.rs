@@ -21,6 +21,7 @@ use crate::guard::Rejection;
 use crate::guard::command_changes::{CommandChanges, record_locked_files};
 use crate::guard::discarding::Losses;
 use crate::guard::git_ownership::{check_git_ownership, record_git_ownership};
+use crate::guard::lock_check::{find_unchecked_commits, restore_lock_check};
 use crate::guard::locking::LockOutcome;
 use crate::guard::refused_files::announce_freed_files;
 use crate::guard::renewal::{Renewal, renew_locks};
@@ -48,8 +49,10 @@ impl EventHandler {
             record_locked_files(&agent.store().await?, &settings.root, &self.state).await?;
         }
 
+        let unchecked_commits = find_unchecked_commits(&self.changes.commits);
+
         // Files that have been committed, or whose holder has died, are no reason to refuse a command like `git switch`.
-        if self.has_tree_wide_command() {
+        if self.has_tree_wide_command() || !unchecked_commits.is_empty() {
             agent.evict_dead_agents().await?;
             self.committed_locks(&agent).release_all().await?;
         }
@@ -66,6 +69,7 @@ impl EventHandler {
                 (locked, erased) => locked.or(erased),
             },
             check_git_ownership(&agent, &self.changes, &settings.state_dir).await?,
+            restore_lock_check(&agent, self.checkouts(), &unchecked_commits).await?,
         ];
         for objection in objections.into_iter().flatten() {
             if !is_warn_mode {

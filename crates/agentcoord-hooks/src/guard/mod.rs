@@ -8,6 +8,7 @@
 //!   commands whose effects are in doubt;
 //! - [`discarding`] refuses git commands that would erase a running agent's uncommitted changes, even without a lock;
 //! - [`git_ownership`] refuses commands that would take over a running agent's stash entry, commit or rebase;
+//! - [`lock_check`] puts our git hook back before a `git commit`, or refuses the command if it can't;
 //! - [`locking`] locks the files that the tool will change, or refuses it if another agent holds one;
 //! - [`overlaps`] notices when a file is also being changed in another checkout.
 //!
@@ -31,6 +32,7 @@ pub(crate) mod discarding;
 pub(crate) mod foreign_changes;
 pub(crate) mod git_ownership;
 pub(crate) mod inheritance;
+pub(crate) mod lock_check;
 pub(crate) mod locking;
 mod objection;
 mod open_changes;

@@ -19,7 +19,7 @@ use crate::context::Checkouts;
 use crate::context::agent::Agent;
 use crate::context::error::Result;
 
-const MAX_LISTED_FILES: usize = 5;
+pub(super) const MAX_LISTED_FILES: usize = 5;
 
 /// Returns an objection if the event's command affects a whole checkout or directory in which others hold files. If it
 /// only starts a branch there, that's added to `warnings`.
@@ -138,7 +138,11 @@ pub(crate) async fn warn_of_doubt(agent: &Agent, checkouts: Checkouts<'_>, doubt
     )))
 }
 
-async fn list_endangered_files(agent: &Agent, checkouts: Checkouts<'_>, root: &Path) -> Result<Vec<EndangeredFile>> {
+pub(super) async fn list_endangered_files(
+    agent: &Agent,
+    checkouts: Checkouts<'_>,
+    root: &Path,
+) -> Result<Vec<EndangeredFile>> {
     let store = agent.store().await?;
     let own_path = agent.owner_path(&store).await?;
     let mut files = agentcoord_commit::list_endangered_files(&store, &own_path, &checkouts.id(root)?).await?;

@@ -123,6 +123,11 @@ pub fn has_any_hooks(workspace: &Workspace) -> bool {
     roots.iter().any(|root| is_set_up(root))
 }
 
+/// Whether the repository has been set up for coding agents, but git wouldn't check locks on the next commit.
+pub(crate) fn lacks_lock_check(workspace: &Workspace) -> bool {
+    has_any_hooks(workspace) && check_git_hook(workspace).is_some()
+}
+
 fn has_hooks(root: &Path, integration: &Integration) -> bool {
     fs::read_to_string(root.join(integration.hooks.main_file())).is_ok_and(|text| text.contains("agentcoord"))
 }

@@ -64,7 +64,7 @@ impl Plan {
         }
     }
 
-    fn write_files(&mut self) {
+    pub(super) fn write_files(&mut self) {
         for change in std::mem::take(&mut self.files) {
             let Err(reason) = change.write() else {
                 self.files.push(change);

@@ -35,6 +35,16 @@ pub fn plan_repair(workspace: &Workspace, integrations: &[&'static Integration])
     planner.plan
 }
 
+/// Adds the lock check to the hooks in the git directory. Hooks elsewhere may be tracked, so they're left to `init`.
+pub(crate) fn restore_git_hooks(workspace: &Workspace) {
+    let Some(git_dir) = &workspace.git_dir else { return };
+
+    let mut planner = Planner::new(workspace, Action::Install);
+    planner.plan_git_hook();
+    planner.plan.files.retain(|change| change.path.starts_with(git_dir));
+    planner.plan.write_files();
+}
+
 /// Plans to remove what was installed for these coding agents, along with the git hook and the detected commands.
 pub fn plan_removal(workspace: &Workspace, integrations: &[&'static Integration]) -> Plan {
     let commands = find_installed_commands(&workspace.root);

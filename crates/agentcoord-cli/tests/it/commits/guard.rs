@@ -60,14 +60,7 @@ fn git_refuses_a_commit_on_a_head_that_a_landing_has_detached() {
 #[test]
 fn person_can_commit_the_work_of_an_agent_that_has_finished_its_turn() {
     let (repository, person) = repository();
-    person.data(&["init", "--host", "claude-code", "--yes"]);
-    let agent = Conversation {
-        terminal: person.clone(),
-        root: repository.root(),
-        program: "claude-code",
-        session: "one",
-        subagent: None,
-    };
+    let agent = set_up_agent(&repository, &person);
     let subagent = agent.subagent("helper");
     let assert_refused = |committer: &Terminal, when: &str| {
         let said = refused(&repository, committer, "a.rs").expect(when);
@@ -99,6 +92,65 @@ fn person_can_commit_the_work_of_an_agent_that_has_finished_its_turn() {
     agent.edit("a.rs");
     agent.fire("Stop");
     person.data(&["commit", "-m", "by name", "a.rs"]);
+}
+
+/// Runs `init`, and returns a coding agent's conversation.
+fn set_up_agent(repository: &Repository, terminal: &Terminal) -> Conversation {
+    terminal.data(&["init", "--host", "claude-code", "--yes"]);
+    Conversation {
+        terminal: terminal.clone(),
+        root: repository.root(),
+        program: "claude-code",
+        session: "one",
+        subagent: None,
+    }
+}
+
+#[test]
+fn check_that_a_hook_manager_has_removed_is_back_before_an_agent_commits() {
+    let (repository, terminal) = repository();
+    let agent = set_up_agent(&repository, &terminal);
+    let hooks = repository.root().join(".git/hooks");
+    let is_allowed = || agent.shell("PreToolUse", "git commit -am mine").is_null();
+    let has_check = || std::fs::read_to_string(hooks.join("pre-commit")).is_ok_and(|text| text.contains("agentcoord"));
+    for name in ["pre-commit", "commit-msg"] {
+        hook(&hooks, name, "echo ran >> .git/ran");
+    }
+    assert!(is_allowed() && !has_check(), "nobody else is working here");
+
+    terminal.agent("amber").data(&["locks", "acquire", "a.rs"]);
+    assert!(is_allowed());
+    let itself = terminal.agent(&agent.name());
+    assert_eq!(refused(&repository, &itself, "b.rs"), None);
+    let ran = std::fs::read_to_string(repository.root().join(".git/ran")).unwrap();
+    assert_eq!(ran, "ran\nran\n");
+    let said = refused(&repository, &itself, "a.rs").expect("refused");
+    assert!(said.contains("a.rs (amber)"), "{said}");
+
+    terminal.data(&["init", "--remove", "--yes"]);
+    assert!(is_allowed() && !has_check(), "it has been removed on purpose");
+}
+
+#[test]
+fn agent_cannot_commit_with_git_if_the_check_cannot_be_put_back() {
+    let (repository, terminal) = repository();
+    let agent = set_up_agent(&repository, &terminal);
+    let tracked = repository.root().join("tools/hooks");
+    hook(&tracked, "pre-commit", "true");
+    terminal.git(&["config", "core.hooksPath", "tools/hooks"]);
+    assert!(agent.shell("PreToolUse", "git commit -am mine").is_null());
+
+    terminal.agent("amber").data(&["locks", "acquire", "a.rs"]);
+    let response = agent.shell("PreToolUse", "git commit -am mine");
+
+    let reason = crate::conversation::refused(&response);
+    assert!(
+        reason.contains("amber") && reason.contains("agentcoord commit"),
+        "{reason}"
+    );
+    let script = std::fs::read_to_string(tracked.join("pre-commit")).unwrap();
+    assert_eq!(script, "#!/bin/sh\ntrue\n");
+    assert!(agent.shell("PreToolUse", "agentcoord commit -m mine").is_null());
 }
 
 #[test]
