@@ -31,9 +31,10 @@ pub enum Step {
 }
 
 impl Recipe {
-    /// Identifies the result of running these commands on a tree.
-    pub fn key_for(&self, tree: &TreeId) -> String {
-        short_digest([tree.as_str(), &self.check, self.command(Step::Setup)])
+    /// Identifies the result of running these commands on a tree, in the environment that has this
+    /// [hash](crate::ScratchSettings::hash_environment).
+    pub fn key_for(&self, tree: &TreeId, environment: &str) -> String {
+        short_digest([tree.as_str(), &self.check, self.command(Step::Setup), environment])
     }
 
     /// Returns the command of a step, which is empty if the recipe lacks that step.

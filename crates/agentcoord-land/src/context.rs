@@ -8,7 +8,7 @@ use agentcoord::settings::keys::{LAND_ONTO, LAND_REMOTE, LAND_TIMEOUT};
 use agentcoord::settings::{CommittedSettings, REPOSITORY_FILE, Settings};
 use agentcoord_caller::Invocation;
 use agentcoord_caller::variables::{AGENT, TEAM};
-use agentcoord_check::Recipe;
+use agentcoord_check::{Recipe, ScratchSettings};
 use agentcoord_git::{Checkout, CommitId, Interrupt, RepoPath};
 
 use crate::error::{LandError, Result};
@@ -130,6 +130,11 @@ impl<'a> LandContext<'a> {
     pub(crate) fn recipe_for(self, revision: &str) -> Result<Recipe> {
         let committed = self.read_committed_settings(revision)?;
         Recipe::from_settings(self.settings(), committed.as_ref())?.ok_or(LandError::NoCheck)
+    }
+
+    /// Hashes the environment variables that this process gives a check.
+    pub(crate) fn hash_environment(self) -> String {
+        ScratchSettings::from_settings(self.settings()).hash_environment(self.checkout)
     }
 
     /// Reads a task, unless it has been pruned.

@@ -144,7 +144,9 @@ impl Filling {
         let (submodules, mut notes) = tracked.write_submodules(contents, relocator.roots(), interrupt)?;
 
         // Decide what else the worktree needs, and delete the rest.
-        let setup_inputs = contents.setup.and_then(|setup| hash_inputs(setup, &tracked.entries));
+        let setup_inputs = contents
+            .setup
+            .and_then(|setup| hash_inputs(setup, &settings.hash_environment(checkout), &tracked.entries));
         let installation = filler.find_reusable_installation(&worktree.root, setup_inputs.as_deref());
         let imports = filler.choose_imports(&submodules)?;
         let copied_code = imports.hash_copied_code();

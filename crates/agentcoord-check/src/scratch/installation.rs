@@ -17,8 +17,8 @@ use crate::recipe::Setup;
 /// What tools write among installed dependencies while they run.
 const RUNTIME_CACHES: [&str; 6] = ["__pycache__", ".cache", ".tmp", ".vite", ".vite-temp", ".vitest"];
 
-/// Hashes a setup command and the files that it depends on. Returns `None` if its list names none of them.
-pub(super) fn hash_inputs(setup: &Setup, files: &[TreeEntry]) -> Option<String> {
+/// Hashes a setup command, its environment and the files that it depends on. Returns `None` if its list names no file.
+pub(super) fn hash_inputs(setup: &Setup, environment: &str, files: &[TreeEntry]) -> Option<String> {
     let inputs = files.iter().filter(|file| matches(&setup.inputs, &file.path));
     let parts: Vec<&[u8]> = inputs
         .flat_map(|file| [file.path.as_bytes(), file.id.as_str().as_bytes()])
@@ -27,7 +27,9 @@ pub(super) fn hash_inputs(setup: &Setup, files: &[TreeEntry]) -> Option<String> 
     if parts.is_empty() {
         return None;
     }
-    Some(short_digest([setup.command.as_bytes()].iter().chain(&parts)))
+    Some(short_digest(
+        [setup.command.as_bytes(), environment.as_bytes()].iter().chain(&parts),
+    ))
 }
 
 /// What a setup command has installed in a scratch worktree.

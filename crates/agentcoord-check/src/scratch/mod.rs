@@ -6,6 +6,7 @@
 
 mod copies;
 mod dependencies;
+mod equivalence;
 mod explanation;
 mod filling;
 mod ignored;

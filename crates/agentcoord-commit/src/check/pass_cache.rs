@@ -12,31 +12,28 @@ const MAX_PASSES: usize = 100;
 
 /// The latest passes in all of a repository's checkouts.
 #[derive(Debug)]
-pub(super) struct PassCache(CacheFile<Vec<String>>);
+pub(super) struct PassCache {
+    file: CacheFile<Vec<String>>,
+    /// The hash of the caller's environment. Passes in other environments don't count.
+    environment: String,
+}
 
 impl PassCache {
     /// `common_dir` is the git directory that the repository's worktrees share.
-    pub(super) fn new(common_dir: &Path) -> Self {
-        Self(CacheFile::new(common_dir.join("agentcoord/passed")))
+    pub(super) fn new(common_dir: &Path, environment: String) -> Self {
+        let file = CacheFile::new(common_dir.join("agentcoord/passed"));
+        Self { file, environment }
     }
 
     pub(super) fn contains(&self, tree: &TreeId, recipe: &Recipe) -> bool {
-        self.0.read().contains(&pass_key(tree, recipe))
+        self.file.read().contains(&recipe.key_for(tree, &self.environment))
     }
 
     pub(super) fn insert(&self, tree: &TreeId, recipe: &Recipe) {
-        self.0.update(|passes| {
-            passes.push(pass_key(tree, recipe));
+        self.file.update(|passes| {
+            passes.push(recipe.key_for(tree, &self.environment));
             passes.drain(..passes.len().saturating_sub(MAX_PASSES));
         });
-    }
-}
-
-/// Earlier releases have stored their passes under the same keys.
-fn pass_key(tree: &TreeId, Recipe { check, setup }: &Recipe) -> String {
-    match setup {
-        Some(setup) => format!("{tree} {check}\0{}", setup.command),
-        None => format!("{tree} {check}"),
     }
 }
 
@@ -65,7 +62,7 @@ mod tests {
     fn a_pass_counts_for_the_same_tree_and_commands_until_it_is_evicted() -> std::io::Result<()> {
         let dir = tempfile::tempdir()?;
         create_private_directories(&dir.path().join("agentcoord"))?;
-        let cache = PassCache::new(dir.path());
+        let cache = PassCache::new(dir.path(), String::new());
         let make = recipe("make", None);
 
         cache.insert(&tree(0), &make);

@@ -71,13 +71,14 @@ impl<'a> TreeCheck<'a> {
         candidate: Candidate<'a>,
     ) -> Result<Self> {
         require_branch(checkout)?;
+        let environment = ScratchSettings::from_settings(settings).hash_environment(checkout);
 
         Ok(Self {
             settings,
             checkout,
             recipe,
             candidate,
-            passes: PassCache::new(&checkout.common_dir),
+            passes: PassCache::new(&checkout.common_dir, environment),
         })
     }
 

@@ -37,6 +37,8 @@ struct Subject<'a> {
     commit: &'a CommitId,
     tree: &'a TreeId,
     recipe: &'a Recipe,
+    /// Identifies the result.
+    key: &'a str,
     /// The submissions that wait for the result. The last one supplies the ignored files, and keeps the log.
     batch: &'a [Stacked],
 }
@@ -60,6 +62,7 @@ impl Checker<'_> {
             commit: &top.replayed.commit,
             tree: &top.replayed.tree,
             recipe: &top.recipe,
+            key: &top.key,
             batch,
         };
 
@@ -90,7 +93,7 @@ impl Checker<'_> {
             return Ok(None);
         };
 
-        let key = recipe.key_for(tree);
+        let key = recipe.key_for(tree, &context.hash_environment());
         let known = context.queue.read()?;
         if known.has_passed(&key) {
             return Ok(None);
@@ -100,6 +103,7 @@ impl Checker<'_> {
             commit: self.base,
             tree,
             recipe,
+            key: &key,
             batch: std::slice::from_ref(failed),
         };
         let checked = match self.run_in_slot(&subject).await {
@@ -200,9 +204,10 @@ impl Checker<'_> {
     async fn run(&self, subject: &Subject<'_>, slot: &Slot) -> Result<Checked> {
         let Subject {
             commit,
-            tree,
             recipe,
+            key,
             batch,
+            ..
         } = *subject;
         let context = self.environment.context;
         let queue = context.queue;
@@ -211,8 +216,7 @@ impl Checker<'_> {
         let branches: Vec<&str> = batch.iter().map(|one| one.submission.branch.as_str()).collect();
         tracing::info!("checking {} for {}", commit.short(), branches.join(", "));
         let top = &batch[batch.len() - 1].submission;
-        let key = recipe.key_for(tree);
-        let log = queue.check_log(&top.id, &key);
+        let log = queue.check_log(&top.id, key);
         let started = Instant::now();
         let failure = |command: &str, why: String, notes| FailedCheck {
             command: command.to_owned(),
@@ -225,7 +229,7 @@ impl Checker<'_> {
             review: None,
             involves_setup: false,
             commit: None,
-            key: key.clone(),
+            key: key.to_owned(),
         };
 
         let mut worktree = match self.prepare_worktree(subject, top) {

@@ -103,7 +103,7 @@ impl Stacker<'_> {
         // A later branch may have been started on top of this one.
         self.records.assume(series.ids(), &replayed.commit);
         Ok(ControlFlow::Continue(Stacked {
-            key: recipe.key_for(&replayed.tree),
+            key: recipe.key_for(&replayed.tree, &self.context.hash_environment()),
             submission,
             series,
             replayed,

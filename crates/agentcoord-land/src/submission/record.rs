@@ -166,7 +166,7 @@ pub struct Submission {
     pub(crate) pull_request: Option<PushedRequest>,
     /// The submissions that it's stacked on, which have to land first.
     pub(crate) bases: Vec<Id>,
-    /// Stands for the settings that the check runs with. Submissions share a check only if this is the same.
+    /// Stands for its worker's settings and environment. Submissions share a check only if this is the same.
     pub(crate) batch_key: String,
     /// The build slots that the agent's command is waiting inside. The head of the queue may borrow them.
     pub(crate) slot_tokens: Vec<Token>,

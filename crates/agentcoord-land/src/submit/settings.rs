@@ -1,10 +1,6 @@
 //! Gives a draft the settings that it will be reviewed and checked with.
 
-use agentcoord::core::op::sha256;
-use agentcoord::settings::keys::{
-    CHECK, LAND_REVIEW, LAND_TIMEOUT, SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LFS, SCRATCH_LINK, SCRATCH_SKIP, SETUP,
-    SETUP_INPUTS,
-};
+use agentcoord::settings::keys::LAND_REVIEW;
 use agentcoord_build_queue::BuildQueue;
 use agentcoord_check::Recipe;
 use agentcoord_git::{TreeId, branch_ref};
@@ -17,7 +13,6 @@ use crate::error::{LandError, Result};
 pub(super) fn apply_settings(context: LandContext<'_>, draft: &mut Draft, tree: &TreeId) -> Result<()> {
     ensure_has_check(context, tree, &mut draft.intent.notes)?;
     set_review(context, draft)?;
-    draft.submission.batch_key = compute_batch_key(context)?;
 
     // A command that doesn't wait gives its build slots back when it exits.
     if !draft.submission.options.is_background {
@@ -60,20 +55,4 @@ fn set_review(context: LandContext<'_>, draft: &mut Draft) -> Result<()> {
         ));
     }
     Ok(())
-}
-
-/// Hashes the settings that affect how a branch is checked and signed. One worker may land another's submission
-/// only if both have the same key.
-fn compute_batch_key(context: LandContext<'_>) -> Result<String> {
-    let settings = context.settings();
-    let values =
-        [CHECK, SETUP, LAND_TIMEOUT, SCRATCH_LFS].map(|key| (settings.value(key), settings.is_set_by_variable(key)));
-    let lists = [SCRATCH_CACHE, SCRATCH_COPY, SCRATCH_LINK, SCRATCH_SKIP, SETUP_INPUTS].map(|key| settings.list(key));
-    let signing = context.checkout.git.signing_settings()?;
-    let mode = context
-        .team
-        .map(|team| format!(" team {}", team.name))
-        .unwrap_or_default();
-
-    Ok(sha256(format!("{values:?} {lists:?} {signing:?}{mode}").as_bytes()))
 }

@@ -1,5 +1,6 @@
 //! Takes one submission from the queue to its outcome, and then settles it.
 
+mod batch_key;
 mod recording;
 mod review;
 mod settle;
@@ -14,6 +15,7 @@ use agentcoord_build_queue::BuildQueue;
 use agentcoord_git::Interrupt;
 use agentcoord_system::locks::LockFile;
 
+use self::batch_key::compute_batch_key;
 pub use self::recording::{summarize_log, to_landing_result};
 use self::review::review;
 pub(crate) use self::settle::{retire, settle};
@@ -36,8 +38,11 @@ pub struct LandingWorker<'a> {
 impl<'a> LandingWorker<'a> {
     /// Becomes a submission's worker. Others can wait for it until it's dropped.
     pub fn start(context: LandContext<'a>, id: Id) -> Result<Self> {
+        // A worker that resumes a landing may have another environment than the one before it.
+        let batch_key = compute_batch_key(context)?;
         let lock = context.queue.lock_worker(&id)?;
         context.queue.update_one(&id, |submission| {
+            submission.batch_key = batch_key;
             submission.process = std::process::id();
             submission.is_interruption_reported = false;
         })?;

@@ -6,6 +6,7 @@ mod commits;
 mod conflicts;
 mod ctrl_c;
 mod dependencies;
+mod environments;
 mod estimate;
 mod fairness;
 pub(crate) mod fixture;

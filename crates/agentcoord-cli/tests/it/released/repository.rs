@@ -191,16 +191,6 @@ fn an_approved_check_runs_until_someone_changes_it() {
 }
 
 #[test]
-fn try_does_not_repeat_a_check_that_has_passed() {
-    for shop in RELEASES.map(Shop::restore) {
-        let tried = shop.try_change("src/total.rs", "fn total() { round(sum()) }\n");
-
-        assert_eq!(tried.exit, 0, "{}", tried.stderr);
-        assert!(!shop.has_run_check());
-    }
-}
-
-#[test]
 fn a_waiting_branch_is_still_queued_and_lands_only_its_new_commit() {
     for shop in RELEASES.map(Shop::restore) {
         let totals = shop.on_branch("totals");
