@@ -26,7 +26,7 @@ end
 function cleanups.keep_options(id, options)
     cleanups.put_unless_empty(id, {
         cleanup = options.cleanup, cleanup_attempts = options.cleanup_attempts, trace_context = options.trace_context,
-        is_unclaimed = options.queue_rerun, module = options.module,
+        is_unclaimed = options.queue_rerun, module = options.module, parameters = options.parameters,
     })
 end
 

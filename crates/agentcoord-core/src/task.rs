@@ -342,6 +342,9 @@ pub struct TaskDetail {
     /// The Python module of the definition that built it, or that built the task it cleans up after.
     #[doc(hidden)]
     pub module: Option<String>,
+    /// The names of that definition's parameters, starting with the payload's.
+    #[doc(hidden)]
+    pub parameters: Vec<String>,
     /// The result, as JSON.
     pub result: Option<String>,
     /// Why `result` is missing although the task returned one. That only happens if it was too large to store.

@@ -48,6 +48,7 @@ pub(crate) struct TaskOptions {
     cleanup_attempts: Option<u32>,
     definition: Option<String>,
     module: Option<String>,
+    parameters: Option<Vec<String>>,
     trace_context: Option<String>,
 }
 
@@ -87,6 +88,7 @@ impl TaskOptions {
         options.payload_defaults = self.payload_defaults;
         options.argument_defaults = self.argument_defaults;
         options.module = self.module;
+        options.parameters = self.parameters;
         options.trace_context = self.trace_context;
         options.group = self.group;
         if let Some(limit) = self.group_limit {

@@ -216,6 +216,9 @@ pub(crate) struct Task {
     /// The module of the definition that built the task.
     #[pyo3(get)]
     module: Option<String>,
+    /// The names of that definition's parameters.
+    #[pyo3(get)]
+    parameters: Vec<String>,
     tags: Vec<String>,
     #[pyo3(get)]
     priority: u8,
@@ -267,6 +270,7 @@ impl Task {
             payload: detail.payload.clone(),
             arguments: detail.arguments.clone(),
             module: detail.module.clone(),
+            parameters: detail.parameters.clone(),
             tags: detail.task.facts().own_tags(),
             group: task.group().map(str::to_owned),
             priority: detail.task.priority,

@@ -104,16 +104,15 @@ def _index_by_tag(definitions: Iterable[object]) -> dict[str, Definition[Any, An
 
 
 async def _call(definition: Definition[Any, Any], task: Task, tag: str) -> object:
-    name, own = definition.name, definition._module
-    other, _, parameters = (task._task.module or "").partition(":")
-    if other and other != own and both_define(name, own, other):
+    name, own, other = definition.name, definition._module, task._task.module
+    if other is not None and other != own and both_define(name, own, other):
         raise Fatal(
             f"it was created for {name} in {other}, but this worker runs another {name}, from {own or 'its script'}; "
             "rename one of them, as in @define(name=...)"
         )
 
     # This only fails the attempt. During a deploy, the next one may reach a worker with other code.
-    definition._parameters.check_names(task._task.payload, task._task.arguments, parameters.split(","))
+    definition._parameters.check_names(task._task.payload, task._task.arguments, task._task.parameters)
     try:
         payload = definition._parameters.read_payload(task._task.payload)
         arguments = definition._parameters.read_arguments(task._task.arguments)

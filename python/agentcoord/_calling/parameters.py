@@ -43,7 +43,7 @@ class Parameters:
         if self.first is not None and self.first.kind is Parameter.VAR_POSITIONAL:
             self.first = self.first.replace(kind=Parameter.POSITIONAL_ONLY)
         self.signature = Signature([each for each in (self.first, *self.named.values(), self._rest) if each])
-        self.names = [self.first.name, *self.named] if self.first else []
+        self.names = (self.first.name, *self.named) if self.first else ()
         """The names of the payload and the parameters that follow it."""
         self.default = self.first.default if self.first else Parameter.empty
         """The payload's default."""
@@ -87,7 +87,7 @@ class Parameters:
     def check_names(self, payload: str | None, arguments: str | None, created_for: list[str]) -> None:
         """Raises `InvalidInput` if a task was created for a version of the handler that has other parameters."""
         self.check_payload(payload)
-        if payload is not None and self.first is not None:
+        if payload is not None and self.first is not None and created_for:
             old, new = created_for[0], self.first.name
             # If neither version knows the other's name, the parameter has only been renamed.
             if old in self.named or new in created_for[1:]:

@@ -350,6 +350,7 @@ impl Store {
 
         // A cleanup has no texts of its own, since only requests carry those.
         let mut module = extras.module;
+        let mut parameters = extras.parameters;
         if let Some(task) = record.facts().cleanup_of()
             && let Some(ending) = self.ending(&record).await?
         {
@@ -357,6 +358,7 @@ impl Store {
             let extras = self.read_extras(&id).await?;
             (_, input) = self.read_newest_texts(&id, &extras).await?;
             module = extras.module;
+            parameters = extras.parameters;
             description.get_or_insert_with(|| match ending.status {
                 TaskStatus::Cancelled => format!("Task {task} was {}", ending.reason),
                 _ => format!("Task {task} failed: {}", ending.reason),
@@ -374,6 +376,7 @@ impl Store {
             payload: input.payload,
             arguments: input.arguments,
             module,
+            parameters: parameters.unwrap_or_default(),
             result,
             result_error,
             depends_on,

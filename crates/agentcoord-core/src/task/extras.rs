@@ -34,6 +34,8 @@ pub(crate) struct TaskExtras {
     pub(crate) module: Option<String>,
     /// When it last began to wait for a worker, unless that was when it was created.
     pub(crate) ready_since: Option<WallMs>,
+    /// The names of its Python definition's parameters, starting with the payload's.
+    pub(crate) parameters: Option<Vec<String>>,
 }
 
 impl TaskExtras {

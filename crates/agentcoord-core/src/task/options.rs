@@ -43,6 +43,10 @@ pub struct TaskOptions {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub module: Option<String>,
+    /// The names of its parameters, starting with the payload's, so that a worker can tell if a deploy has moved them.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parameters: Option<Vec<String>>,
     /// That definition's `group_limit`, which only applies once the task is put in a group.
     #[doc(hidden)]
     #[serde(skip)]
@@ -80,6 +84,8 @@ impl TaskOptions {
         }
         check::nonblank_text_opt("trace_context", self.trace_context.as_deref(), limits::NOTE_BYTES)?;
         check::nonblank_text_opt("module", self.module.as_deref(), limits::NOTE_BYTES)?;
+        let parameters = self.parameters.as_ref().map(|names| names.concat());
+        check::nonblank_text_opt("parameters", parameters.as_deref(), limits::NOTE_BYTES)?;
 
         if let Some(limit) = self.group_limit {
             let refuse = |allowed: &str| Err(Error::invalid("group_limit", limit.to_string(), allowed));

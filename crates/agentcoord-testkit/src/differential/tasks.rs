@@ -70,6 +70,7 @@ impl Generator {
         if task.description.is_some() && task.payload.is_some() {
             task.arguments = Some(r#"{"to":"eu"}"#.to_owned());
             task.options_mut().module = Some("jobs".to_owned());
+            task.options_mut().parameters = Some(vec!["order".to_owned(), "to".to_owned()]);
         }
         task
     }

@@ -33,6 +33,7 @@ pub(super) fn keep_options(txn: &mut Transaction<'_>, id: &Id, options: &TaskOpt
         is_unclaimed: options.queue_rerun.then_some(true),
         trace_context: options.trace_context.clone(),
         module: options.module.clone(),
+        parameters: options.parameters.clone(),
         ..TaskExtras::default()
     };
     put_unless_empty(txn, id, &kept)
