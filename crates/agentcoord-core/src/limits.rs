@@ -33,8 +33,6 @@ pub const BACKOFF_MOST: u64 = 600_000; // ms
 pub const BACKOFF_JITTER: u32 = 20; // %
 /// Default task priority. Priorities range from 1 to 5, and 5 is claimed first.
 pub const PRIORITY: u8 = 3;
-/// Maximum number of times a task can be skipped because another agent is using its files.
-pub const PASSES: u32 = 16;
 /// Maximum tags per task or thread. The same limit applies to a task's required capabilities.
 pub const TAGS: usize = 16;
 /// Maximum limit of a group, which is how many of its tasks can be ready or running at once.
@@ -61,7 +59,7 @@ pub const DEPENDENCIES: usize = 256;
 /// Maximum saved steps per task, including its waits and sections. Failed tries don't count. A task gets a warning once
 /// it has used four fifths of them.
 pub const SAVED_STEPS: usize = 25_000;
-/// Maximum approvals and `subtasks` calls among those. It's also the most steps that one transaction deletes.
+/// Maximum approvals and `subtasks` calls among those.
 pub const STEPS_AT_ONCE: usize = 2_000;
 /// Maximum size of the result of a task or a step. The same limit applies to all of a task's saved failures together.
 pub const STEP_BYTES: usize = 8 << 20; // bytes
@@ -81,10 +79,6 @@ pub const STREAM_TTL: u64 = 24 * 3_600_000; // ms
 pub const TASK_WARNINGS: usize = 10;
 /// Maximum subtasks per call.
 pub const SUBTASKS: usize = 10_000;
-/// Time until a waiting task is first rechecked, in case a subtask can never run. The interval then doubles.
-pub const RECHECK_FIRST: u64 = 30_000; // ms
-/// Maximum time between those rechecks.
-pub const RECHECK_MOST: u64 = 3_600_000; // ms
 /// A snooze or a retry delay up to this long is paused while the backend is down. A longer one keeps running.
 pub const SHORT_DELAY: u64 = 60_000; // ms
 
@@ -105,8 +99,6 @@ pub const SIGNATURE_BYTES: usize = 8_192; // bytes
 pub const KEY_TTL: u64 = 24 * 3_600_000; // ms
 /// Minimum time that a client's responses stay cached after its last write, in case it retries a request.
 pub const REPLAY_TTL: u64 = 3_600_000; // ms
-/// Number of recent responses cached per client.
-pub const REPLAY_WINDOW: u64 = 256;
 /// Minimum number of events kept, unless Redis is nearly full or you run `store prune --events`.
 pub const EVENT_WINDOW: u64 = 100_000;
 
@@ -129,8 +121,6 @@ pub const RETURN_AFTER: u64 = 10_000; // ms
 /// Maximum nesting depth of lock owners. For example, a lock can belong to a command, which belongs to a claimed task,
 /// which belongs to a worker's session.
 pub const OWNER_DEPTH: usize = 16;
-/// Maximum held or requested locks that a new request is checked against.
-pub const LOCK_ENTRIES: usize = 65_536;
 /// Maximum path length.
 pub const PATH_BYTES: usize = 4_096; // bytes
 /// Maximum components per path.
@@ -194,6 +184,16 @@ pub const SKIPPED_TASKS: usize = 256;
 pub const SKIPPED_TTL: u64 = 60_000; // ms
 /// Tasks scanned per page of a filtered listing.
 pub const TASKS_PER_LOOK: usize = 10_000;
+/// Maximum number of times a task can be skipped because another agent is using its files.
+pub const PASSES: u32 = 16;
+/// Time until a waiting task is first rechecked, in case a subtask can never run. The interval then doubles.
+pub const RECHECK_FIRST: u64 = 30_000; // ms
+/// Maximum time between those rechecks.
+pub const RECHECK_MOST: u64 = 3_600_000; // ms
+/// Number of recent responses cached per client.
+pub const REPLAY_WINDOW: u64 = 256;
+/// Maximum held or requested locks that a new request is checked against.
+pub const LOCK_ENTRIES: usize = 65_536;
 /// A recheck may run this much earlier than planned, so that many waits can be checked together.
 pub const RECHECK_BATCH: u64 = 10_000; // ms
 /// Time until a task tries a wait again, if Redis was too full to store it.
