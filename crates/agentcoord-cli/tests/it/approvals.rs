@@ -316,6 +316,18 @@ fn person_without_an_id_sees_each_request_in_full_and_decides() {
 }
 
 #[test]
+fn person_is_not_asked_again_about_a_request_that_has_their_vote() {
+    let repository = Repository::new();
+    let person = repository.terminal();
+    let request = ["approvals", "request", "deploy", "v2", "--quorum", "2"];
+    person.agent("ann").run(&request);
+
+    assert!(person.typing("a", &["approve"]).stderr.contains("has been counted"));
+    let again = person.typing("a", &["approve"]);
+    again.assert_exit(0, "no request is waiting for your vote");
+}
+
+#[test]
 fn one_pass_approves_rejects_skips_and_quits() {
     let repository = Repository::new();
     let person = repository.terminal();

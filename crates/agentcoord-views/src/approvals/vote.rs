@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use agentcoord::approval::Ballot;
 use agentcoord::backend::Store;
-use agentcoord::core::approval::{ApprovalDetail, ApprovalStatus, Verdict, same_name};
+use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, same_name};
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::ApprovalRecord;
 use agentcoord::core::workflow::Origin;
@@ -125,10 +125,14 @@ pub async fn cast_votes(
 
 /// Returns whether an approval already has a vote under the user's login name.
 pub async fn has_voted(context: &Context, id: &str) -> Result<bool, CliError> {
-    let voter = Principal::Person(&login_name(context.environment())).to_string();
     let approval = find_approval(context, id).await?.approval;
+    Ok(has_vote_from(&approval, &login_name(context.environment())))
+}
 
-    Ok(approval.votes.iter().any(|vote| same_name(&vote.by, &voter)))
+/// Returns whether the person called `name` has voted on an approval.
+pub fn has_vote_from(approval: &Approval, name: &str) -> bool {
+    let voter = Principal::Person(name).to_string();
+    approval.votes.iter().any(|vote| same_name(&vote.by, &voter))
 }
 
 /// Fails if the program that made one of the requests has started this command.

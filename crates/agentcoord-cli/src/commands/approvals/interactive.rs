@@ -4,7 +4,7 @@ use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdi
 use agentcoord_caller::{person_name, require_person};
 use agentcoord_views::approvals::lookup::find_approval;
 use agentcoord_views::approvals::view::ApprovalView;
-use agentcoord_views::approvals::vote::{View, to_command};
+use agentcoord_views::approvals::vote::{View, has_vote_from, to_command};
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
 use agentcoord_views::exit::Exit;
@@ -85,9 +85,7 @@ pub(super) async fn ask_and_vote(
 /// Whether the person called `name` may vote on a request, and hasn't yet.
 fn awaits_vote_from(request: &Approval, name: &str) -> bool {
     let is_eligible = request.eligible.is_empty() || request.eligible.iter().any(|voter| same_name(voter, name));
-    let has_voted = request.votes.iter().any(|vote| same_name(&vote.by, name));
-
-    is_eligible && !has_voted
+    is_eligible && !has_vote_from(request, name)
 }
 
 /// Shows the exact action that the person is about to vote on.
