@@ -41,15 +41,12 @@ pub(crate) struct TeamParts {
 pub(crate) fn narrow_to_current_runs(progress: GraphProgress, runs: &[RunState]) -> GraphProgress {
     let current = runs.iter().filter(|run| run.next.is_some());
     let tasks: Vec<_> = current.flat_map(|run| &run.tasks).collect();
-    let done = match tasks[..] {
-        [] => progress.done.saturating_sub(progress.dropped),
-        _ => tasks.iter().filter(|task| task.fate.is_done()).count(),
-    };
-    GraphProgress {
-        done,
-        dropped: 0,
-        ..progress
+
+    let mut progress = progress.without_dropped();
+    if !tasks.is_empty() {
+        progress.done = tasks.iter().filter(|task| task.fate.is_done()).count();
     }
+    progress
 }
 
 impl RunLoader<'_> {

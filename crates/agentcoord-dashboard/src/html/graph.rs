@@ -8,7 +8,6 @@ use maud::{Html, html};
 
 use super::charts::{clip, render_empty_state};
 use super::style::render_agent_link;
-use crate::runs::narrow_to_current_runs;
 use crate::view::{View, ViewParams, details_url};
 
 const MAX_CARDS: usize = 100;
@@ -32,7 +31,7 @@ pub(crate) fn render_graph(mut graph: TaskGraph, params: &ViewParams) -> Html {
     }
     graph.truncate(MAX_CARDS);
 
-    let progress = narrow_to_current_runs(graph.progress, &[]);
+    let progress = graph.progress.without_dropped();
     let columns = arrange_columns(&graph);
     let unconnected: Vec<&Node> = graph.nodes.iter().filter(|node| !is_connected(node)).collect();
 

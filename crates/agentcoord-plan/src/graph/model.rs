@@ -245,6 +245,16 @@ impl GraphProgress {
         self.done + self.active + self.ready + self.scheduled + self.blocked + self.stuck + self.failed
     }
 
+    /// Leaves out the tasks whose work was dropped.
+    #[must_use]
+    pub fn without_dropped(self) -> Self {
+        Self {
+            done: self.done.saturating_sub(self.dropped),
+            dropped: 0,
+            ..self
+        }
+    }
+
     /// Returns the share of tasks that are done. It's rounded down, so 100 means all of them.
     #[must_use]
     pub fn percent(&self) -> usize {

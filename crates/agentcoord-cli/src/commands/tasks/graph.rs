@@ -202,9 +202,10 @@ fn describe_node(node: &Node) -> String {
 }
 
 fn describe_progress(progress: GraphProgress) -> String {
-    let filled = progress.percent() * PROGRESS_BAR_WIDTH / 100;
+    let kept = progress.without_dropped();
+    let filled = kept.percent() * PROGRESS_BAR_WIDTH / 100;
     let bar = "█".repeat(filled) + &"░".repeat(PROGRESS_BAR_WIDTH - filled);
-    let mut line = format!("{bar}  {} of {} done", progress.done, progress.total());
+    let mut line = format!("{bar}  {} of {} done", kept.done, kept.total());
 
     for (word, number, _) in progress.parts().iter().filter(|part| part.2 != NodeState::Done) {
         line += &format!(", {number} {word}");

@@ -29,6 +29,7 @@ fn dropped_task_loses_all_its_commits_and_its_tick() {
     assert_eq!(states(&run(project, 0, "agentcoord report team/plan --json")), expected);
     assert_eq!(states(&run(project, 0, "team --json")), expected);
     run(project, 0, "agentcoord status").assert_mentions(&["2 done, 1 cancelled, 3 dropped"]);
+    run(project, 0, "agentcoord tasks graph --all").assert_mentions(&["2 of 2 done, 1 cancelled, 3 dropped"]);
     let ticks = run(project, 0, "agentcoord tasks tick --dry-run --json").data();
     assert_eq!(ticks["plans"][0]["ticked"].as_array().unwrap().len(), 2, "{ticks}");
     run(project, 5, "agentcoord tasks cancel T2 --revert");
