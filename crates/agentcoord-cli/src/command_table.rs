@@ -166,6 +166,11 @@ impl Command {
         })
     }
 
+    /// Returns true for the lock check that git runs before a commit.
+    pub(crate) fn is_git_hook(&self) -> bool {
+        matches!(self, Self::Commit(named) if named.0.check)
+    }
+
     /// Returns true for commands that work without a workspace.
     pub(crate) fn is_standalone(&self) -> bool {
         matches!(

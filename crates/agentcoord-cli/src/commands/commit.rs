@@ -72,7 +72,7 @@ pub(crate) struct Args {
     tries: bool,
     /// Don't commit; just exit with code 4 if another agent has locked a staged file, or `land` has detached HEAD (used by the pre-commit hook)
     #[arg(long, conflicts_with_all = ["message", "paths", "include", "exclude", "keep", "done", "tries"])]
-    check: bool,
+    pub(crate) check: bool,
 }
 
 impl Args {

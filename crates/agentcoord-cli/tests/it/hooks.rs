@@ -477,19 +477,6 @@ fn hooks_mode_determines_how_conflicts_are_handled() {
 
     configure(&repository.root(), "[hooks]\nmode = 'off'\n");
     assert_eq!(two.edit("src/a.rs"), Value::Null);
-
-    configure(&repository.root(), "[hooks]\nmode = 'strict'\n");
-    let broken = two.edit("src/b.rs");
-    assert!(
-        told(&broken).contains("invalid hooks.mode `strict`")
-            && told(&broken).contains("expected one of auto, warn, off"),
-        "{broken}"
-    );
-    assert_eq!(
-        two.edit("src/b.rs"),
-        Value::Null,
-        "the warning is shown once per session"
-    );
 }
 
 #[test]
@@ -501,20 +488,6 @@ fn unknown_config_key_does_not_disable_protection() {
 
     one.edit("src/a.rs");
     assert!(refused(&two.edit("src/a.rs")).contains("src/a.rs is locked by claude-"));
-}
-
-#[test]
-fn untrusted_settings_allow_edits_with_one_warning() {
-    let repository = Repository::new();
-    configure(
-        &repository.root(),
-        "namespace = 'theirs'\n[hooks]\non_error = 'closed'\n",
-    );
-    let one = Conversation::new(&repository, "claude-code", "one");
-
-    let first = one.edit("src/a.rs");
-    assert!(told(&first).contains("which a person must approve first"), "{first}");
-    assert_eq!(one.edit("src/a.rs"), Value::Null);
 }
 
 #[test]

@@ -281,6 +281,20 @@ fn prompts_only_become_approvals_if_a_person_opts_in() {
 }
 
 #[test]
+fn prompt_stays_out_of_the_inbox_until_the_approvers_are_approved() {
+    let repository = Repository::new();
+    let terminal = repository.terminal();
+    repository.write(".agentcoord/approvers", "# ada\n");
+    configure(&repository.root(), "approvers = '.agentcoord/approvers'\n");
+
+    let enabled = terminal.clone().variable(PROMPTS_VARIABLE, "1s");
+    assert_hook_is_silent(&repository, &enabled, &recorded(EDIT));
+
+    assert_eq!(terminal.typing("y", &["trust"]).exit, 0);
+    assert_eq!(terminal.data(&["approvals", "--all"])["items"], json!([]));
+}
+
+#[test]
 fn agent_cannot_answer_its_own_prompt() {
     let project = Project::new();
     let repository = &project.repository;

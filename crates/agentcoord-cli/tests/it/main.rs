@@ -29,6 +29,7 @@ mod hooks;
 mod hooks_events;
 mod hooks_merge_warnings;
 mod hooks_prompts;
+mod hooks_settings;
 mod http;
 mod inbox;
 mod init;

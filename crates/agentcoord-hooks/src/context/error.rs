@@ -70,6 +70,19 @@ impl HookError {
         !matches!(self, Self::UnknownFiles | Self::Settings(SettingsError::NotApproved(_)))
     }
 
+    /// Whether the hooks can't work until someone corrects or approves the settings.
+    pub(crate) fn is_in_settings(&self) -> bool {
+        matches!(
+            self,
+            Self::Settings(
+                SettingsError::InvalidFile { .. }
+                    | SettingsError::InvalidValue { .. }
+                    | SettingsError::PathOutsideRepository { .. }
+                    | SettingsError::NotApproved(_)
+            )
+        )
+    }
+
     /// Formats the error followed by its causes.
     pub(crate) fn full_message(&self) -> String {
         let mut message = self.to_string();

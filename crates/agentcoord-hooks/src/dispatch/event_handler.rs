@@ -26,7 +26,7 @@ use crate::state::presence::Presence;
 pub(crate) struct EventHandler {
     pub(crate) event: Event,
     /// What the event changes in this repository.
-    pub(super) changes: RepoChanges,
+    pub(crate) changes: RepoChanges,
     pub(super) conversation: Conversation,
     pub(crate) options: HookOptions,
     pub(crate) invocation: Invocation,

@@ -1,7 +1,8 @@
 //! Decides what to reply when a hook can't do its job.
 //!
-//! By default, edits go ahead and the model is warned once. A file that's known to be locked stays locked, though, and
-//! with `hooks.on_error = "closed"` all edits are refused.
+//! In an outage, edits go ahead and the model is warned once. A file that's known to be locked stays locked, though,
+//! and with `hooks.on_error = "closed"` all edits are refused. They're also refused if the settings are at fault,
+//! because that doesn't pass by itself, and is quick to fix.
 
 use std::fmt;
 use std::path::Path;
@@ -9,7 +10,7 @@ use std::path::Path;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::internal::Workspace;
-use agentcoord::settings::HookMode;
+use agentcoord::settings::{HookMode, REPOSITORY_FILE, SettingsError};
 use agentcoord_caller::nearest_coding_agent;
 use agentcoord_caller::{Conversation, is_team_worktree};
 use agentcoord_util::escape::{excerpt, mention};
@@ -18,6 +19,7 @@ use crate::context::error::{HookError, Result};
 use crate::context::{Checkouts, is_in_other_checkout};
 use crate::dispatch::EventHandler;
 use crate::event::Event;
+use crate::event::targets::RepoChanges;
 use crate::guard::renewal::{LOCK_TTL, LOCK_TTL_MS};
 use crate::integrations::{EventKind, HookCall, Reply};
 use crate::state::call_log::{CallLog, CallSource};
@@ -109,7 +111,31 @@ pub(super) fn reply_to_failure(handler: &EventHandler, failure: HookFailure) -> 
     if handler.invocation.is_in_team() {
         return None;
     }
+    if !is_warn_mode && let Some(refusal) = refuse_until_settings_work(&handler.event, &handler.changes, &error) {
+        return Some(refusal);
+    }
     warn_once(&handler.event, &handler.state, &error)
+}
+
+/// Refuses an edit that the settings keep us from locking, unless it's an edit to the settings themselves.
+fn refuse_until_settings_work(event: &Event, changes: &RepoChanges, error: &HookError) -> Option<Reply> {
+    let is_edit = event.kind == EventKind::PreToolUse && event.change.is_edit();
+    let needs_lock = changes.files.iter().any(|file| !file.ends_with(REPOSITORY_FILE));
+    if !is_edit || !needs_lock || !error.is_in_settings() {
+        return None;
+    }
+
+    let (problem, advice) = match error {
+        HookError::Settings(SettingsError::NotApproved(_)) => (
+            "this repository's settings haven't been approved".to_owned(),
+            "Ask the user to run `agentcoord trust`",
+        ),
+        _ => (excerpt(&error.full_message()), "That has to be fixed first"),
+    };
+    Some(Reply::BlockTool(format!(
+        "AgentCoord can't lock files, so this edit could overwrite another agent's work: {problem}. {advice}. Nothing \
+         was changed."
+    )))
 }
 
 async fn find_lock_in_backend(handler: &EventHandler) -> Result<Option<KnownLock>> {
@@ -173,14 +199,14 @@ fn find_recent_holder(state_dir: &Path, state: &StateFile, checkout: &Id, path: 
 /// Replies to an event in a directory whose settings or repository can't be used.
 pub(super) fn reply_without_settings(
     event: &Event,
-    directory: &Path,
+    changes: &RepoChanges,
     conversation: &Conversation,
     call: HookCall,
     error: &HookError,
 ) -> Option<Reply> {
     tracing::debug!(code = error.stored_code(), "could not resolve the settings");
 
-    let workspace = Workspace::discover(directory, None).ok();
+    let workspace = Workspace::discover(&changes.directory, None).ok();
     if let Some(workspace) = &workspace {
         let source = CallSource::from_call(call, event.integration);
         CallLog::record(&workspace.state_dir, source, Some(error.full_message()));
@@ -193,7 +219,8 @@ pub(super) fn reply_without_settings(
 
     match workspace {
         Some(workspace) if is_team_worktree(&workspace.root) => None,
-        Some(workspace) => warn_once(event, &StateFile::new(&workspace.state_dir, &conversation.key), error),
+        Some(workspace) => refuse_until_settings_work(event, changes, error)
+            .or_else(|| warn_once(event, &StateFile::new(&workspace.state_dir, &conversation.key), error)),
         // There's nowhere to record the warning, as in another user's repository, so only give it at the start.
         None if event.kind == EventKind::SessionStart && event.response_reaches_model() => {
             Some(unprotected_warning(error))

@@ -15,7 +15,7 @@ use crate::error::{Result, TeamError};
 use crate::git::refs::Refs;
 use crate::record::dir::RUNS_DIR;
 use crate::record::{Entry, Records, RunRecord};
-use crate::team::{Team, ensure_not_checked_out, is_shared};
+use crate::team::{Team, ensure_not_checked_out};
 
 /// Where a run stands.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -173,7 +173,7 @@ pub(super) fn read_local_standing(context: LandContext<'_>, record: &RunRecord) 
 
 /// Each machine's runner holds a shared lock.
 async fn is_running_anywhere(context: LandContext<'_>, record: &RunRecord) -> Result<bool> {
-    if !is_shared(context.invocation.settings()) {
+    if !context.invocation.settings().names_shared_workspace() {
         return Ok(false);
     }
     let path = LockPath::parse(&format!("@team/{}", record.name))?;

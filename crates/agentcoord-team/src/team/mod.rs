@@ -10,10 +10,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use agentcoord::backend::BackendChoice;
 use agentcoord::core::task::Task;
 use agentcoord::settings::Settings;
-use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT, NAMESPACE, REDIS_URL, RETENTION, TEAM_PROMPT};
+use agentcoord::settings::keys::{LAND_REMOTE, LAND_TIMEOUT, RETENTION, TEAM_PROMPT};
 use agentcoord_check::{CheckOutput, CheckRunner, PreparedWorktree, Recipe, Verdict};
 use agentcoord_git::branch_ref;
 use agentcoord_land::{LandContext, LandError, Queue, TeamRunner};
@@ -182,7 +181,7 @@ impl Team {
         if git.find_commit(&branch_ref("team"))?.is_some() {
             return Err(TeamError::BranchInTheWay);
         }
-        if is_shared(settings) && settings.value(LAND_REMOTE).is_none() {
+        if settings.names_shared_workspace() && settings.value(LAND_REMOTE).is_none() {
             return Err(TeamError::NoRemote);
         }
 
@@ -235,7 +234,7 @@ impl Team {
 
     /// Returns whether other machines may be working on the run.
     pub(crate) fn is_shared(&self) -> bool {
-        is_shared(&self.settings)
+        self.settings.names_shared_workspace()
     }
 
     pub(crate) fn tracked_plan(&self) -> Option<TrackedPlan<'_>> {
@@ -392,10 +391,4 @@ pub fn find_log(common_dir: &Path, key: &str) -> Option<(PathBuf, PathBuf)> {
 
     let log = logs.find(|log| runs.join(log).exists())?;
     Some((runs, log))
-}
-
-/// Clones share a workspace by giving it a name on the same Redis server.
-pub(crate) fn is_shared(settings: &Settings) -> bool {
-    let may_use_any_server = matches!(settings.backend, BackendChoice::Auto | BackendChoice::Redis);
-    may_use_any_server && settings.value(REDIS_URL).is_some() && settings.value(NAMESPACE).is_some()
 }

@@ -55,6 +55,11 @@ impl Key {
     pub(super) fn is_command(&self) -> bool {
         [CHECK, SETUP].contains(self)
     }
+
+    /// Whether it determines which workspace is used, and so whose locks a caller sees.
+    pub(super) fn selects_workspace(&self) -> bool {
+        [BACKEND, NAMESPACE, REDIS_URL, STATE_DIR].contains(self)
+    }
 }
 
 impl fmt::Display for Key {

@@ -178,6 +178,26 @@ impl Settings {
         }
     }
 
+    /// The settings for a hook, which has to keep guarding files while other settings are waiting for approval.
+    ///
+    /// Those settings get their defaults, unless they select the workspace.
+    #[must_use]
+    pub fn for_hooks(mut self) -> Self {
+        let is_ignored = |setting: &Setting| !setting.is_approved && !setting.key.selects_workspace();
+        // Without its list of approvers, a permission prompt would accept anyone's vote.
+        let lacks_approvers = self
+            .values
+            .iter()
+            .any(|setting| is_ignored(setting) && [keys::APPROVERS, keys::REVOKED_APPROVERS].contains(&setting.key));
+
+        for setting in &mut self.values {
+            if is_ignored(setting) || (lacks_approvers && setting.key == keys::HOOKS_PROMPTS) {
+                *setting = Setting::new(setting.key, None, Origin::Default);
+            }
+        }
+        self
+    }
+
     /// The state directory of the machine's workspace.
     #[must_use]
     pub fn machine_dir(&self) -> PathBuf {
@@ -377,13 +397,28 @@ impl Settings {
     /// server look like a shared one.
     #[must_use]
     pub fn backend_for_commands(&self) -> Option<&str> {
-        let url = self.value(keys::REDIS_URL).and_then(|url| RedisUrl::parse(url).ok());
-        let implied = url.map(|url| naming::implied_backend(self.backend, self.value(keys::NAMESPACE), &url));
+        let namespace = self.value(keys::NAMESPACE);
+        let implied = self
+            .redis_url()
+            .map(|url| naming::implied_backend(self.backend, namespace, &url));
 
         match implied {
             Some(BackendChoice::Fallback) => Some(BackendChoice::Fallback.word()),
             _ => self.value(keys::BACKEND),
         }
+    }
+
+    /// Whether these settings name a workspace on a shared server, which is how several clones use the same one.
+    #[must_use]
+    pub fn names_shared_workspace(&self) -> bool {
+        let namespace = self.value(keys::NAMESPACE);
+        self.redis_url()
+            .is_some_and(|url| naming::names_shared_workspace(self.backend, namespace, &url))
+    }
+
+    /// An invalid URL is reported when connecting.
+    fn redis_url(&self) -> Option<RedisUrl> {
+        RedisUrl::parse(self.value(keys::REDIS_URL)?).ok()
     }
 
     /// Builds the configuration for a connection.

@@ -9,16 +9,18 @@ use crate::readme::code_blocks;
 /// Neither of the first two tasks finishes before both have started, so each clone gets one.
 const MEETING: &str = "until [ -e $TOP/turns-T1 -a -e $TOP/turns-T2 ]; do sleep 0.01; done";
 
-/// Creates a second clone in `other`, and returns the guide's recipe for sharing a run.
+/// Creates a second clone in `other`, and returns the guides' recipe for sharing a run.
 fn share(project: &Project, redis: &RedisServer) -> String {
     project.sh("repo", "add_origin; git clone --quiet ../server ../other");
-    let blocks = code_blocks("docs/guides/team.md", "sh");
-    let recipe = blocks
-        .iter()
-        .find(|block| block.contains("AGENTCOORD_REDIS_URL"))
-        .unwrap();
+    let blocks = ["docs/guides/redis.md", "docs/guides/team.md"].map(|guide| code_blocks(guide, "sh"));
+    let recipe: String = blocks
+        .concat()
+        .into_iter()
+        .filter(|block| block.starts_with("export AGENTCOORD_"))
+        .map(|block| block + "\n")
+        .collect();
     format!(
-        "{TEAM}{}\n",
+        "{TEAM}unset AGENTCOORD_BACKEND\n{}",
         recipe.replace("redis://:PASSWORD@HOST:6379", &redis.url())
     )
 }

@@ -38,6 +38,12 @@ pub(crate) fn implied_backend(backend: BackendChoice, namespace: Option<&str>, u
     }
 }
 
+/// Returns whether these settings select the same workspace wherever they're used.
+pub(crate) fn names_shared_workspace(backend: BackendChoice, namespace: Option<&str>, url: &RedisUrl) -> bool {
+    let is_named = namespace.is_some() || url.namespace().is_some();
+    is_named && implied_backend(backend, namespace, url) == BackendChoice::Redis
+}
+
 fn is_named(config: &Config, url: &RedisUrl) -> bool {
     config.namespace.is_some() || url.namespace().is_some()
 }
@@ -59,7 +65,7 @@ pub(crate) fn implies_default(config: &Config, url: &RedisUrl) -> bool {
 pub(crate) fn settle_discovered(workspace: &Workspace, config: &Config) -> Result<()> {
     if let Some(gitfile) = &workspace.broken_gitfile {
         let url = config.redis_url.as_deref().and_then(|url| RedisUrl::parse(url).ok());
-        if !url.is_some_and(|url| is_shared(config, &url) && is_named(config, &url)) {
+        if !url.is_some_and(|url| names_shared_workspace(config.backend, config.namespace.as_deref(), &url)) {
             return Err(missing_repository_error(gitfile, &workspace.state_dir));
         }
     }

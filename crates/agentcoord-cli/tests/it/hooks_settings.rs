@@ -1,0 +1,84 @@
+//! What the hooks do while a repository's settings are unapproved or invalid.
+
+use serde_json::Value;
+
+use crate::conversation::{Conversation, refused};
+use crate::terminal::{Repository, configure};
+use crate::untrusted::not_trusted;
+
+const SETTINGS_FILE: &str = ".agentcoord/config.toml";
+
+fn start_two_agents(repository: &Repository) -> [Conversation; 2] {
+    ["one", "two"].map(|session| Conversation::new(repository, "claude-code", session))
+}
+
+#[test]
+fn journey_files_stay_locked_after_a_pull_changes_the_settings() {
+    let repository = Repository::init();
+    let terminal = repository.terminal();
+    let [one, two] = start_two_agents(&repository);
+    one.write("src/a.rs", "fn one() {}\n");
+
+    repository.write(".agentcoord/approvers", "# ada\n");
+    configure(
+        &repository.root(),
+        "approvers = '.agentcoord/approvers'\nretention = '0s'\n[team]\nprompt = 'Be brief'\n",
+    );
+    not_trusted(&terminal.run(&["tasks"]));
+
+    assert!(refused(&two.edit("src/a.rs")).contains("src/a.rs is locked by claude-"));
+    two.write("src/b.rs", "fn two() {}\n");
+    assert!(refused(&one.edit("src/b.rs")).contains("src/b.rs is locked by claude-"));
+
+    terminal.git(&["add", "src/a.rs"]);
+    let shell = terminal.variable("CLAUDE_CODE_SESSION_ID", "two");
+    shell.run(&["commit", "--check"]).assert_exit(4, "src/a.rs");
+}
+
+#[test]
+fn edits_wait_for_the_approval_of_another_workspace() {
+    let repository = Repository::new();
+    let [one, two] = start_two_agents(&repository);
+    configure(&repository.root(), "namespace = 'theirs'\n");
+
+    for _ in 0..2 {
+        assert!(refused(&one.edit("src/a.rs")).contains("agentcoord trust"));
+    }
+    assert!(one.shell("PreToolUse", "git log")["hookSpecificOutput"]["permissionDecision"].is_null());
+
+    assert_eq!(repository.terminal().typing("y", &["trust"]).exit, 0);
+    one.write("src/a.rs", "fn one() {}\n");
+    assert!(refused(&two.edit("src/a.rs")).contains("src/a.rs is locked by claude-"));
+}
+
+#[test]
+fn only_the_settings_file_can_be_edited_while_it_is_invalid() {
+    let repository = Repository::new();
+    let [one, _] = start_two_agents(&repository);
+
+    for (settings, cause) in [
+        ("<<<<<<< HEAD\ncheck = 'make'\n", SETTINGS_FILE),
+        ("[hooks]\nmode = 'strict'\n", "expected one of auto, warn, off"),
+    ] {
+        configure(&repository.root(), settings);
+
+        let response = one.edit("src/a.rs");
+        assert!(refused(&response).contains(cause), "{response}");
+        assert!(one.edit(SETTINGS_FILE)["hookSpecificOutput"]["permissionDecision"].is_null());
+    }
+
+    configure(&repository.root(), "check = 'make'\n");
+    assert_eq!(one.edit("src/a.rs"), Value::Null);
+}
+
+#[test]
+fn unapproved_workspace_refuses_nothing_if_the_user_has_turned_off_blocking() {
+    let repository = Repository::new();
+    configure(&repository.root(), "namespace = 'theirs'\n");
+
+    for mode in ["warn", "off"] {
+        let [mut one, _] = start_two_agents(&repository);
+        one.terminal = one.terminal.variable("AGENTCOORD_HOOKS_MODE", mode);
+        assert!(one.edit("src/a.rs")["hookSpecificOutput"]["permissionDecision"].is_null());
+    }
+}
