@@ -10,8 +10,6 @@ END = "end-0"
 """The step that holds a finished run's result. Every other count starts at 1."""
 ERROR = "error-0"
 """The step that fails with the error that has ended a run."""
-CHANGES = re.compile(r"changes-(\d+)")
-"""The steps that hold changes to a run's `deps` or `context`."""
 
 # This leaves half of a step's name for the name of the run.
 _MAX_LABEL_BYTES = 48

@@ -26,7 +26,6 @@ from .._workflow.failures.severity import unwrap
 from .._workflow.steps import call_watchers
 from ..aio import Task
 from ..errors import Denied, Fatal, LeaseLost, SessionEnded, Snooze
-from ._changes import Changes
 from ._names import END, ERROR, Names, is_milestone, is_reply, switch_streaming
 from ._trail import Trail
 
@@ -47,7 +46,7 @@ class RunFailed(Exception):
 
 
 class AgentSteps:
-    """The steps of one run of an agent. Call `start` first, and `finish` or `recover` last."""
+    """The steps of one run of an agent. Call `load` first, and `finish` or `recover` last."""
 
     def __init__(self, task: Task, name: str, approval_expires_in: Duration | None, stream: bool = False) -> None:
         if not isinstance(task, Task):
@@ -60,7 +59,6 @@ class AgentSteps:
         self._prefix = parse.text("name", name) + "/"
         self._approval_expires_in = approval_expires_in
         self._names = Names()
-        self._changes = Changes(task, self._prefix)
         self._trail: Trail | None = None
         # The latest reply, until the run acts on it.
         self._unused_reply: str | None = None
@@ -70,13 +68,6 @@ class AgentSteps:
         self._has_other_calls = False
         self.has_used_reply = True
         """Whether the run has acted since it last asked the model. If not, another attempt could get a better reply."""
-
-    async def start(self, deps: object) -> None:
-        self._changes.watch(deps, await self.load())
-
-    def restore_final_deps(self) -> None:
-        """Keeps the hooks that run again at the end of a skipped run from making their changes twice."""
-        self._changes.restore(END)
 
     async def load(self) -> Trail:
         if self._trail is None:
@@ -89,11 +80,8 @@ class AgentSteps:
                 self._task._task.pass_over(self._prefix)
         return self._trail
 
-    async def skip(self, rebuild: Callable[[Record], T], begin: Function | None = None) -> T | None:
-        """Returns the result of a finished run, or `None` if the run has to be replayed.
-
-        `begin` calls the hooks that come before the run's changes to its deps.
-        """
+    async def skip(self, rebuild: Callable[[Record], T]) -> T | None:
+        """Returns the result of a finished run, or `None` if the run has to be replayed."""
         trail = await self.load()
         record = _json.decode(self._task._task.peek_result(self._prefix + END))
         if not record or not record.get("is_whole"):
@@ -105,8 +93,6 @@ class AgentSteps:
             return None
 
         self._task._task.skip_calls([self._prefix + name for name in {*trail.saved, *trail.failed} - {END}])
-        if begin is not None:
-            await begin()
         # Concurrent runs have to finish in the same order as before.
         await self.read_record()
         return result
@@ -190,7 +176,7 @@ class AgentSteps:
         _enclosing.set((*outer, self))
         try:
             # A step whose failure can't be rebuilt would run again.
-            return await self._changes.run_step(name, _diverge if trail.is_over else function)
+            return await self._task.step(self._prefix + name, _diverge if trail.is_over else function)
         finally:
             _enclosing.set(outer)
 
@@ -248,11 +234,6 @@ class AgentSteps:
         """Saves what's needed to rebuild the run's result. Raises `Diverged` if a replay has ended in another way."""
         trail = await self.load()
         missed = trail.find_missed()
-
-        async def describe_run() -> Record:
-            needs_replay = self._has_other_calls or self._changes.needs_hooks
-            return _describe_if_possible(describe, None if needs_replay else is_whole)
-
         if trail.is_finished and not missed:
             await self.read_record()
         elif trail.is_over:
@@ -260,7 +241,8 @@ class AgentSteps:
         elif missed:
             self._stop(f"would finish as if `{missed}` hadn't happened", missed)
         else:
-            await self._changes.run_step(END, describe_run)
+            check = None if self._has_other_calls else is_whole
+            await self._task.step(self._prefix + END, _describe_if_possible, describe, check)
 
     async def read_record(self) -> Record:
         """Returns what `finish` has saved, which is empty if the result couldn't be stored."""
@@ -313,9 +295,6 @@ class AgentSteps:
             first = error if failed.args == (type(error).__name__,) else failed.__cause__
             if first is None or isinstance(first, Diverged):
                 self._stop("can't replay the error that ended the run", next(iter(trail.saved), ERROR))
-            if first is not error:
-                # The replay has ended early.
-                self._changes.restore_through(ERROR)
             mark(first, *find_causes(first), *find_causes(failed))
             return first
         return error
@@ -324,7 +303,7 @@ class AgentSteps:
         self._task._task.warn(warning)
 
 
-def _describe_if_possible(describe: Callable[[], Record], is_whole: Callable[[Record], bool] | None) -> Record:
+def _describe_if_possible(describe: Callable[[], Record], is_whole: Callable[[Record], bool] | None) -> Any:
     record: Record = {}
     # The run has succeeded, and can still be replayed without this.
     with suppress(Exception):

@@ -59,7 +59,6 @@ async def run_durably(
     _require_replayable(config, options)
 
     steps = AgentSteps(task, name, approval_expires_in, stream)
-    await steps.start(options.get("context"))
     provider = DurableProvider(steps, config.model_provider)
     config = replace(config, model=wrap_model(steps, config.model), model_provider=provider)
 

@@ -102,7 +102,6 @@ class Durable(BaseDurabilityCapability[Any]):
 
     async def wrap_run(self, ctx: RunContext[Any], *, handler: WrapRunHandler) -> AgentRunResult[Any]:
         self._state.metadata = copy.copy(ctx.metadata)
-        await self._steps.start(ctx.deps)
         with replay_scope(), self._steps.watch_calls():
             return await self._skip_run(ctx) or await super().wrap_run(ctx, handler=handler)
 
@@ -114,10 +113,11 @@ class Durable(BaseDurabilityCapability[Any]):
         if root is None or is_read_by_caller or self._state.has_begun:
             return None
 
-        result = await self._steps.skip(partial(self._state.rebuild_exactly, ctx), partial(root.before_run, ctx))
+        result = await self._steps.skip(partial(self._state.rebuild_exactly, ctx))
         if result is None:
             return None
         # The result was saved before the other capabilities had their chance to change it.
+        await root.before_run(ctx)
         return await root.after_run(ctx, result=self._state.adopt(ctx, result))
 
     async def before_run(self, ctx: RunContext[Any]) -> None:
@@ -164,7 +164,6 @@ class Durable(BaseDurabilityCapability[Any]):
 
     async def after_run(self, ctx: RunContext[Any], *, result: AgentRunResult[Any]) -> AgentRunResult[Any]:
         if self._state.rebuilt is not None:
-            self._steps.restore_final_deps()
             return result
         try:
             await self._steps.finish(
