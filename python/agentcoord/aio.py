@@ -25,7 +25,7 @@ from ._bridge.calls import call_site
 from ._bridge.current_task import adopted
 from ._bridge.parse import Duration, Path, Paths, Priority, Timeout, Words
 from ._calling.builder import TaskBuilder, TaskHandle
-from ._calling.sessions import lend_session, lend_to_tests, stop_lending, test_sessions
+from ._calling.sessions import lend_session, lend_to_tests, open_temporary, stop_lending, test_sessions
 from ._definition import Definition, define
 from ._locks.held import Held
 from ._native import Ending, Message
@@ -153,11 +153,20 @@ class CoordinationClient:
         `approvers` is the path of an SSH `allowed_signers` file. If you pass it, `Approval.wait` only counts votes that
         are signed with a key in that file. It ignores votes signed with a key in the `revoked_approvers` file.
         """
+        name, role = parse.text("name", name), parse.text("role", role)
+        working_on = parse.optional(parse.text, "working_on", working_on)
+        words = parse.words("capabilities", capabilities)
+
+        # This is how a view under test finds the tasks that it has enqueued.
+        if test_sessions and not (redis_url or namespace or directory or state_dir):
+            *_, path = test_sessions.values()
+            return cls(await run(open_temporary(path, name, role, working_on, words)))
+
         call = _native.open(
-            name=parse.text("name", name),
-            role=parse.text("role", role),
-            working_on=parse.optional(parse.text, "working_on", working_on),
-            capabilities=parse.words("capabilities", capabilities),
+            name=name,
+            role=role,
+            working_on=working_on,
+            capabilities=words,
             redis_url=parse.optional(parse.text, "redis_url", redis_url) or None,
             backend=parse.optional(parse.text, "backend", backend) or None,
             durability=parse.optional(parse.text, "durability", durability) or None,
@@ -783,15 +792,8 @@ class TempWorkspace:
             assert await coord.claim_task() is None
         ```
         """
-        call = _native.open(
-            name=parse.text("name", name),
-            role=parse.text("role", role),
-            capabilities=parse.words("capabilities", capabilities),
-            directory=self.path,
-            state_dir=f"{self.path}/.state",
-            durability="process",
-            is_isolated=True,
-        )
+        words = parse.words("capabilities", capabilities)
+        call = open_temporary(self.path, parse.text("name", name), parse.text("role", role), None, words)
         client = CoordinationClient(await run(call))
         lend_to_tests(client, client._session)
         return client

@@ -3,7 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from agentcoord import CoordinationClient, TempWorkspace
+from agentcoord import CoordinationClient, TempWorkspace, aio
 from agentcoord.testing import WorkflowTest
 from clients import PATIENCE, async_test
 from test_enqueue import PRELUDE, Receipt, bill, run_python
@@ -31,6 +31,22 @@ def test_a_session_called_test_reaches_a_real_worker_until_it_closes(coord):
 
     with pytest.raises(RuntimeError):
         bill.enqueue(9)
+
+
+@async_test
+async def test_a_views_own_session_follows_a_workflow_test_unless_it_names_a_workspace(coord, workspace):
+    with WorkflowTest(bill):
+        handle = bill.enqueue(7)
+        with CoordinationClient.session("web") as view:
+            assert view.tasks.get(handle.id).status == "pending"
+        async with aio.CoordinationClient.session("web") as view:
+            await view.create_task(bill.new(8))
+            assert len(await view.tasks.list()) == 2
+        with CoordinationClient.session("other", directory=workspace) as other:
+            other.create_task("Real")
+
+    with CoordinationClient.session("web") as view:
+        assert [task.title for task in view.tasks.list()] == ["Real"]
 
 
 def test_a_temporary_workspace_gets_a_tests_tasks(coord):

@@ -18,8 +18,8 @@ T = TypeVar("T")
 
 Request = Callable[[_native.Session], "_native.Call[T]"]
 
-test_sessions: list[_native.Session] = []
-"""The sessions of the open `WorkflowTest`s. They apply to every thread, since a test client may have its own."""
+test_sessions: dict[_native.Session, str] = {}
+"""The session and directory of each open `WorkflowTest`. They apply to every thread, including a test client's."""
 
 
 class _Process:
@@ -57,6 +57,22 @@ def _get_process() -> _Process:
     return _processes.get(os.getpid()) or _processes.setdefault(os.getpid(), _Process())
 
 
+def open_temporary(
+    path: str, name: str, role: str, working_on: str | None, capabilities: list[str]
+) -> _native.Call[_native.Session]:
+    """Opens a session in a test's directory, without any settings."""
+    return _native.open(
+        name=name,
+        role=role,
+        working_on=working_on,
+        capabilities=capabilities,
+        directory=path,
+        state_dir=f"{path}/.state",
+        durability="process",
+        is_isolated=True,
+    )
+
+
 def lend_session(task: _native.Task, session: _native.Session) -> None:
     """Makes a task's handler enqueue in its worker's session."""
     _get_process().of_workers[task] = session
@@ -76,7 +92,7 @@ def find_lent_session() -> _native.Session | None:
     process, task = _get_process(), handled_task.get()
     if task is not None and (session := process.of_workers.get(task)):
         return session
-    chosen = test_sessions or list(process.of_tests.values())
+    chosen = list(test_sessions or process.of_tests.values())
     return chosen[-1] if chosen else None
 
 

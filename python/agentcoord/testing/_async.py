@@ -24,7 +24,7 @@ class WorkflowTest:
     worker, which retries a failed attempt at once. Instead of a handler, you can pass definitions,
     whose cleanups then run too. `around` is the same as for `work`.
 
-    While it's open, `enqueue` creates its tasks in this workspace. Schedules don't run.
+    While it's open, `enqueue` uses this workspace, and so does a new session that names no other. Schedules don't run.
     """
 
     coord: CoordinationClient
@@ -44,11 +44,11 @@ class WorkflowTest:
         self._workspace = TempWorkspace()
         self.coord = await self._workspace.session("test", capabilities=self._capabilities)
         self._driver = _native.TestDriver(self.coord._session, self._tags)
-        test_sessions.append(self.coord._session)
+        test_sessions[self.coord._session] = self._workspace.path
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        test_sessions.remove(self.coord._session)
+        del test_sessions[self.coord._session]
         with self._workspace:
             await self.coord.close()
 
