@@ -8,6 +8,25 @@ use crate::untrusted::not_trusted;
 
 const SETTINGS_FILE: &str = ".agentcoord/config.toml";
 
+/// Checks that commands are refused if they could take or erase others' work, and only then.
+fn assert_only_harmless_commands_run(agent: &Conversation) {
+    for command in ["git reset --hard", "git stash", "git commit -am x", "rm src/a.rs"] {
+        let response = agent.shell("PreToolUse", command);
+        assert!(refused(&response).contains("can't lock files"), "{command}");
+    }
+    for command in [
+        "git log",
+        "git diff > /tmp/changes",
+        "git checkout .agentcoord/config.toml",
+    ] {
+        let response = agent.shell("PreToolUse", command);
+        assert!(
+            response["hookSpecificOutput"]["permissionDecision"].is_null(),
+            "{command}"
+        );
+    }
+}
+
 fn start_two_agents(repository: &Repository) -> [Conversation; 2] {
     ["one", "two"].map(|session| Conversation::new(repository, "claude-code", session))
 }
@@ -37,14 +56,14 @@ fn journey_files_stay_locked_after_a_pull_changes_the_settings() {
 
 #[test]
 fn edits_wait_for_the_approval_of_another_workspace() {
-    let repository = Repository::new();
+    let repository = Repository::init();
     let [one, two] = start_two_agents(&repository);
     configure(&repository.root(), "namespace = 'theirs'\n");
 
     for _ in 0..2 {
         assert!(refused(&one.edit("src/a.rs")).contains("agentcoord trust"));
     }
-    assert!(one.shell("PreToolUse", "git log")["hookSpecificOutput"]["permissionDecision"].is_null());
+    assert_only_harmless_commands_run(&one);
 
     assert_eq!(repository.terminal().typing("y", &["trust"]).exit, 0);
     one.write("src/a.rs", "fn one() {}\n");
@@ -53,7 +72,7 @@ fn edits_wait_for_the_approval_of_another_workspace() {
 
 #[test]
 fn only_the_settings_file_can_be_edited_while_it_is_invalid() {
-    let repository = Repository::new();
+    let repository = Repository::init();
     let [one, _] = start_two_agents(&repository);
 
     for (settings, cause) in [
@@ -65,6 +84,7 @@ fn only_the_settings_file_can_be_edited_while_it_is_invalid() {
         let response = one.edit("src/a.rs");
         assert!(refused(&response).contains(cause), "{response}");
         assert!(one.edit(SETTINGS_FILE)["hookSpecificOutput"]["permissionDecision"].is_null());
+        assert_only_harmless_commands_run(&one);
     }
 
     configure(&repository.root(), "check = 'make'\n");
@@ -73,7 +93,7 @@ fn only_the_settings_file_can_be_edited_while_it_is_invalid() {
 
 #[test]
 fn unapproved_workspace_refuses_nothing_if_the_user_has_turned_off_blocking() {
-    let repository = Repository::new();
+    let repository = Repository::init();
     configure(&repository.root(), "namespace = 'theirs'\n");
 
     for mode in ["warn", "off"] {

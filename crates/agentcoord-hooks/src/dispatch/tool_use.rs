@@ -52,7 +52,7 @@ impl EventHandler {
         let unchecked_commits = find_unchecked_commits(&self.changes.commits);
 
         // Files that have been committed, or whose holder has died, are no reason to refuse a command like `git switch`.
-        if self.has_tree_wide_command() || !unchecked_commits.is_empty() {
+        if self.changes.has_tree_wide_command() || !unchecked_commits.is_empty() {
             agent.evict_dead_agents().await?;
             self.committed_locks(&agent).release_all().await?;
         }
@@ -119,11 +119,6 @@ impl EventHandler {
             EventKind::PostToolUse => drop(self.saving(None).finish(None)),
             _ => {}
         }
-    }
-
-    fn has_tree_wide_command(&self) -> bool {
-        let mut checkouts = self.changes.checkouts.values();
-        checkouts.any(|changes| !changes.tree_wide_commands.is_empty())
     }
 
     /// Refuses the tool call because of another agent's work. Every guard's refusal passes through here, so that all of

@@ -53,6 +53,13 @@ pub(crate) struct RepoChanges {
     pub(crate) doubt: Option<Doubt>,
 }
 
+impl RepoChanges {
+    pub(crate) fn has_tree_wide_command(&self) -> bool {
+        let mut checkouts = self.checkouts.values();
+        checkouts.any(|changes| !changes.tree_wide_commands.is_empty())
+    }
+}
+
 /// How much work goes into predicting a command.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Effort {

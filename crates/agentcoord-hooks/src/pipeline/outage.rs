@@ -117,11 +117,13 @@ pub(super) fn reply_to_failure(handler: &EventHandler, failure: HookFailure) -> 
     warn_once(&handler.event, &handler.state, &error)
 }
 
-/// Refuses an edit that the settings keep us from locking, unless it's an edit to the settings themselves.
+/// Refuses a call that the settings keep us from guarding, unless it only changes the settings themselves.
 fn refuse_until_settings_work(event: &Event, changes: &RepoChanges, error: &HookError) -> Option<Reply> {
-    let is_edit = event.kind == EventKind::PreToolUse && event.change.is_edit();
-    let needs_lock = changes.files.iter().any(|file| !file.ends_with(REPOSITORY_FILE));
-    if !is_edit || !needs_lock || !error.is_in_settings() {
+    let mut paths = changes.checkouts.values().flat_map(|checkout| &checkout.paths);
+    let needs_guard = paths.any(|path| !path.as_str().ends_with(REPOSITORY_FILE))
+        || changes.has_tree_wide_command()
+        || !changes.commits.is_empty();
+    if event.kind != EventKind::PreToolUse || !needs_guard || !error.is_in_settings() {
         return None;
     }
 
@@ -133,8 +135,8 @@ fn refuse_until_settings_work(event: &Event, changes: &RepoChanges, error: &Hook
         _ => (excerpt(&error.full_message()), "That has to be fixed first"),
     };
     Some(Reply::BlockTool(format!(
-        "AgentCoord can't lock files, so this edit could overwrite another agent's work: {problem}. {advice}. Nothing \
-         was changed."
+        "AgentCoord can't lock files, so this could harm another agent's work: {problem}. {advice}. Nothing was \
+         changed."
     )))
 }
 
