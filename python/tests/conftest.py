@@ -85,12 +85,9 @@ def coord(workspace: Path) -> Iterator[CoordinationClient]:
 
 @pytest.fixture
 def enqueue_here(coord: CoordinationClient) -> Iterator[None]:
-    """Makes `enqueue` use this test's workspace. The session that it would open lasts as long as the process."""
-    from agentcoord._calling.sessions import test_sessions
-
-    test_sessions.append(coord._session)
-    yield
-    test_sessions.pop()
+    """Makes `enqueue` use this test's workspace."""
+    with CoordinationClient.session("test"):
+        yield
 
 
 @pytest.hookimpl(wrapper=True)

@@ -229,7 +229,8 @@ def test_a_denial_is_only_asked_again_if_no_step_has_reacted_to_it(coord, reacts
 async def test_a_step_beside_a_denied_approval_is_no_reaction(workspace):
     @define()
     async def order(task):
-        await asyncio.gather(task.approval("review", "Ship it?"), task.step("pack", asyncio.sleep, 0.05))
+        # If the step came second, a stalled event loop might only start it in the replay, after the denial.
+        await asyncio.gather(task.step("pack", asyncio.sleep, 0.05), task.approval("review", "Ship it?"))
 
     async with aio.CoordinationClient.session("shop") as coord:
         task_id = await coord.create_task(order.new())
