@@ -43,14 +43,19 @@ echo "shell installer, beside another version"
 at_home 'mkdir old && cp "$TMPDIR/bin/uname" old/agentcoord && PATH=$HOME/old:$PATH
     AGENTCOORD_DOWNLOADS=file://$DIST sh "$DIST/install.sh" | grep "shadowed by .*/old/agentcoord"'
 
-echo "npm"
-at_home 'platform=$(node -p "process.platform + \"-\" + process.arch")
-    # Without this file, npm would install into the nearest project above this directory.
-    echo {} >package.json
-    npm install --loglevel error --engine-strict --offline "$DIST/agentcoord-$platform"-*.tgz "$DIST"/agentcoord-[0-9]*.tgz
-    grep -q "^libsqlite3-sys " "node_modules/@agentcoord/$platform/THIRD-PARTY-NOTICES.txt"
-    npx agentcoord demo
-    PATH=$HOME/node_modules/.bin:$PATH "$QUICK_START"'
+if [ "${1-}" = --without-npm ]; then
+    echo "npm: not tried"
+else
+    echo "npm"
+    at_home 'platform=$(node -p "process.platform + \"-\" + process.arch")
+        # Without this file, npm would install into the nearest project above this directory.
+        echo {} >package.json
+        npm install --loglevel error --engine-strict --offline \
+            "$DIST/agentcoord-$platform"-*.tgz "$DIST"/agentcoord-[0-9]*.tgz
+        grep -q "^libsqlite3-sys " "node_modules/@agentcoord/$platform/THIRD-PARTY-NOTICES.txt"
+        npx agentcoord demo
+        PATH=$HOME/node_modules/.bin:$PATH "$QUICK_START"'
+fi
 
 echo "wheel"
 at_home 'python3 -m venv .

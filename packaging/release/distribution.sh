@@ -4,12 +4,13 @@
 set -eu
 
 if command -v apk >/dev/null; then
-    apk add curl git nodejs npm python3
+    apk add curl git python3
 elif command -v dnf >/dev/null; then
-    dnf install -y curl findutils git-core gzip nodejs npm python3 tar
+    dnf install -y curl findutils git-core gzip python3 tar
 else
     apt-get update -qq
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends curl git nodejs npm python3-venv >/dev/null
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends curl git python3-venv >/dev/null
 fi
 
-exec "$(dirname "$0")/../test.sh"
+# Their Node.js is older than the npm package requires.
+exec "$(dirname "$0")/../test.sh" --without-npm
