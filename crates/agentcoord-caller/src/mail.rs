@@ -1,5 +1,7 @@
 //! Tells an agent about new messages in the output of its next command, because a model won't check on its own.
 
+use std::collections::BTreeMap;
+
 use agentcoord::backend::Connection;
 use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::board::{Mail, ThreadPriority};
@@ -19,26 +21,42 @@ const MAX_COUNTED_MESSAGES: usize = 20;
 /// Redis may be far away, so it's checked for messages at most this often.
 const REDIS_CHECK_INTERVAL_MS: u64 = 30_000;
 
-/// How far an agent's messages have been announced. Agents share a fixed number of cache files.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// How long an agent's record outlasts its last change. After that, its unread messages are announced once more.
+const RECORD_RETENTION_MS: u64 = 7 * 24 * 3_600_000;
+
+/// How far an agent's messages have been announced.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct Announced {
-    agent: String,
     /// The number of the last announced message, or 0.
     up_to: u64,
     /// The time of the last check in milliseconds since the Unix epoch, or 0.
-    #[serde(default, rename = "at")]
     checked_at: u64,
 }
 
 impl Announced {
-    /// Reads the record for `agent`. If the file holds another agent's, nothing counts as announced or checked yet.
-    fn read(file: &CacheFile<Self>, agent: &str) -> Self {
-        let cached = file.read();
-        if cached.agent == agent { cached } else { Self::default() }
-    }
-
     fn last_message(&self) -> Option<u64> {
         (self.up_to > 0).then_some(self.up_to)
+    }
+}
+
+/// Where an agent's [`Announced`] is stored. Agents share a fixed number of cache files, with an entry for each.
+struct CacheEntry {
+    file: CacheFile<BTreeMap<String, Announced>>,
+    key: String,
+}
+
+impl CacheEntry {
+    fn read(&self) -> Announced {
+        self.file.read().remove(&self.key).unwrap_or_default()
+    }
+
+    fn record_check(&self, up_to: u64) {
+        let checked_at = now_millis();
+
+        self.file.update(|entries| {
+            entries.retain(|_, entry| checked_at.saturating_sub(entry.checked_at) < RECORD_RETENTION_MS);
+            entries.insert(self.key.clone(), Announced { up_to, checked_at });
+        });
     }
 }
 
@@ -61,19 +79,8 @@ impl Invocation {
     }
 
     async fn check_inbox(&self, agent: &str) -> Result<(), CallerError> {
-        let file = self.announced_file(self.connection().await?, agent);
-        let announced = Announced::read(&file, agent);
-
-        let now = now_millis();
-        let record_check = |up_to| {
-            file.update(|cached| {
-                *cached = Announced {
-                    agent: agent.to_owned(),
-                    up_to,
-                    checked_at: now,
-                }
-            });
-        };
+        let entry = self.locate_announced(self.connection().await?, agent);
+        let announced = entry.read();
 
         let store = self.store().await?;
         let is_redis = store.kind() == EngineKind::Redis;
@@ -81,10 +88,10 @@ impl Invocation {
             // An agent's first command on Redis is slow enough already, so it only starts the interval.
             let is_first_command = announced.checked_at == 0;
             if is_first_command {
-                record_check(announced.up_to);
+                entry.record_check(announced.up_to);
                 return Ok(());
             }
-            if now.saturating_sub(announced.checked_at) < REDIS_CHECK_INTERVAL_MS {
+            if now_millis().saturating_sub(announced.checked_at) < REDIS_CHECK_INTERVAL_MS {
                 return Ok(());
             }
         }
@@ -96,7 +103,7 @@ impl Invocation {
             .await?;
 
         if let Some(newest) = inbox.items.last() {
-            record_check(newest.message.seq);
+            entry.record_check(newest.message.seq);
             self.report_urgent_messages(&inbox.items);
             self.report(&Notice::NewMessages {
                 count: inbox.items.len(),
@@ -104,7 +111,7 @@ impl Invocation {
             });
         } else if is_redis {
             // Only Redis needs the time of the last check, so on SQLite most commands write nothing.
-            record_check(announced.up_to);
+            entry.record_check(announced.up_to);
         }
         Ok(())
     }
@@ -126,22 +133,20 @@ impl Invocation {
             return;
         };
 
-        self.announced_file(connection, agent).update(|cached| {
-            let up_to = if cached.agent == agent {
-                up_to.max(cached.up_to)
-            } else {
-                up_to
-            };
-            *cached = Announced {
-                agent: agent.to_owned(),
-                up_to,
-                checked_at: now_millis(),
-            };
-        });
+        let entry = self.locate_announced(connection, agent);
+        entry.record_check(up_to.max(entry.read().up_to));
     }
 
-    fn announced_file(&self, connection: &Connection, agent: &str) -> CacheFile<Announced> {
-        let bucket = &sha256(format!("{}/{agent}", connection.namespace()).as_bytes())[..2];
-        CacheFile::new(self.settings().state_dir.join("told").join(bucket))
+    fn locate_announced(&self, connection: &Connection, agent: &str) -> CacheEntry {
+        let key = format!("{}/{agent}", connection.namespace());
+        let path = self
+            .settings()
+            .state_dir
+            .join("told")
+            .join(&sha256(key.as_bytes())[..2]);
+        CacheEntry {
+            file: CacheFile::new(path),
+            key,
+        }
     }
 }

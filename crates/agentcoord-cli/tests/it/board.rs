@@ -138,6 +138,28 @@ fn messages_reach_their_recipients_and_are_marked_read_once_shown() {
 }
 
 #[test]
+fn agents_that_share_a_cache_file_are_each_told_of_a_message_once() {
+    let repository = Repository::new();
+    let terminal = repository.terminal().variable("AGENTCOORD_NAMESPACE", "shop");
+    let file_of = |name: &str| agentcoord::core::op::sha256(format!("shop/{name}").as_bytes())[..2].to_owned();
+    let mut others = (0..10_000).map(|number| format!("ben{number}"));
+    let other = others.find(|name| file_of(name) == file_of("ann")).unwrap();
+
+    let names = ["ann", &other];
+    for name in names {
+        terminal.data(&["agents", "register", name]);
+        terminal.data(&["board", "post", "Hello", "there", "--to", name]);
+    }
+
+    for is_first_time in [true, false] {
+        for name in names {
+            let stderr = terminal.agent(name).run(&["locks", "acquire", name]).stderr;
+            assert_eq!(stderr.contains("1 new message"), is_first_time, "{name}: {stderr}");
+        }
+    }
+}
+
+#[test]
 fn message_stays_unread_if_it_cannot_be_printed() {
     let repository = Repository::new();
     let terminal = repository.terminal();
