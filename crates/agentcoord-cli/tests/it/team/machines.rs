@@ -45,6 +45,18 @@ fn clones_share_one_split_and_each_ends_with_all_the_work() {
 }
 
 #[test]
+fn run_can_be_landed_from_a_clone_that_took_no_part_in_it() {
+    let redis = RedisServer::start();
+    let project = project(&["A"], "echo $turn >> $task");
+    let recipe = share(&project, &redis);
+    run(&project, 0, &format!("{recipe}team"));
+
+    project.sh("other", &format!("{recipe}agentcoord land team/plan"));
+
+    assert_eq!(project.sh("server", "git show main:A"), "1");
+}
+
+#[test]
 fn next_run_reaches_a_clone_that_still_has_the_last_ones_branch() {
     let redis = RedisServer::start();
     let project = project(&["A"], "echo $turn >> $task");
