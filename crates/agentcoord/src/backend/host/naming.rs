@@ -30,9 +30,8 @@ pub(super) fn choose_name(config: &Config, url: Option<&RedisUrl>, state_dir: &S
 /// A namespace is named so that others can use it, and they may reach the same server through a tunnel or a sidecar. So
 /// a server is only taken to be private if it's on this machine, and nobody has named the namespace.
 pub(crate) fn implied_backend(backend: BackendChoice, namespace: Option<&str>, url: &RedisUrl) -> BackendChoice {
-    let is_named = namespace.is_some() || url.namespace().is_some();
     match backend {
-        BackendChoice::Auto if url.is_local() && !is_named => BackendChoice::Fallback,
+        BackendChoice::Auto if url.is_local() && !is_named(namespace, url) => BackendChoice::Fallback,
         BackendChoice::Auto => BackendChoice::Redis,
         chosen => chosen,
     }
@@ -40,12 +39,11 @@ pub(crate) fn implied_backend(backend: BackendChoice, namespace: Option<&str>, u
 
 /// Returns whether these settings select the same workspace wherever they're used.
 pub(crate) fn names_shared_workspace(backend: BackendChoice, namespace: Option<&str>, url: &RedisUrl) -> bool {
-    let is_named = namespace.is_some() || url.namespace().is_some();
-    is_named && implied_backend(backend, namespace, url) == BackendChoice::Redis
+    is_named(namespace, url) && implied_backend(backend, namespace, url) == BackendChoice::Redis
 }
 
-fn is_named(config: &Config, url: &RedisUrl) -> bool {
-    config.namespace.is_some() || url.namespace().is_some()
+fn is_named(namespace: Option<&str>, url: &RedisUrl) -> bool {
+    namespace.is_some() || url.namespace().is_some()
 }
 
 fn is_shared(config: &Config, url: &RedisUrl) -> bool {
@@ -54,7 +52,7 @@ fn is_shared(config: &Config, url: &RedisUrl) -> bool {
 
 /// Returns whether these settings would mean [`DEFAULT_NAMESPACE`] in a directory that has no workspace yet.
 pub(crate) fn implies_default(config: &Config, url: &RedisUrl) -> bool {
-    is_shared(config, url) && !is_named(config, url) && !is_in_repository(&config.root)
+    is_shared(config, url) && !is_named(config.namespace.as_deref(), url) && !is_in_repository(&config.root)
 }
 
 /// Prepares to use a workspace that was found from the directory alone, because no setting names a state directory.
