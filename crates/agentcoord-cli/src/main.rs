@@ -75,8 +75,11 @@ fn run_cli(cli: Cli) -> Exit {
     }
 
     let environment = Environment::process();
-    let settings = match Settings::resolve(&cli.global.overrides(), &environment) {
-        Ok(settings) if cli.command.is_git_hook() => settings.for_hooks(),
+    let mut overrides = cli.global.overrides();
+    if cli.command.is_git_hook() {
+        overrides = overrides.for_hooks();
+    }
+    let settings = match Settings::resolve(&overrides, &environment) {
         Ok(settings) => settings,
         // Commands that don't need a workspace still work in a broken one.
         Err(_) if cli.command.is_standalone() => Settings::without_workspace(&environment),

@@ -1,4 +1,4 @@
-//! What the hooks do while a repository's settings are unapproved or invalid.
+//! What the hooks do when a repository's settings change, or are unapproved or invalid.
 
 use serde_json::Value;
 
@@ -92,13 +92,72 @@ fn only_the_settings_file_can_be_edited_while_it_is_invalid() {
 }
 
 #[test]
-fn unapproved_workspace_refuses_nothing_if_the_user_has_turned_off_blocking() {
+fn locks_follow_their_agents_to_another_workspace() {
+    for [before, after] in [
+        ["", "namespace = 'new'"],
+        ["namespace = 'old'", ""],
+        ["state_dir = '.git/old'", "state_dir = '.git/new'"],
+    ] {
+        let repository = Repository::init();
+        let terminal = repository.terminal();
+        let approve = |settings| {
+            configure(&repository.root(), settings);
+            assert_eq!(terminal.typing("y", &["trust"]).exit, 0);
+        };
+        approve(before);
+        let [one, two] = start_two_agents(&repository);
+        one.write("src/a.rs", "fn one() {}\n");
+        two.write("src/b.rs", "fn two() {}\n");
+        approve(after);
+
+        // Only the first agent's file is refused, although that agent hasn't been to the new workspace yet.
+        for response in [two.edit("src/a.rs"), two.shell("PreToolUse", "git stash")] {
+            assert!(refused(&response).contains("src/a.rs, which claude-"), "{response}");
+        }
+        two.write("src/c.rs", "fn three() {}\n");
+
+        // Any tool call brings an agent's locks along, and from then on they're released as usual.
+        assert!(refused(&one.edit("src/b.rs")).contains("src/b.rs is locked by claude-"));
+        assert!(refused(&two.edit("src/a.rs")).contains("src/a.rs is locked by claude-"));
+        one.run("git add src/a.rs && git commit --quiet --no-verify --message one");
+        two.write("src/a.rs", "fn two() {}\n");
+    }
+}
+
+#[test]
+fn unapproved_setting_gives_way_to_the_users_own() {
     let repository = Repository::init();
-    configure(&repository.root(), "namespace = 'theirs'\n");
+    let own_file = repository.root().join(".git/own/agentcoord/config.toml");
+    repository.write(".git/own/agentcoord/config.toml", "[hooks]\non_error = 'closed'\n");
+    configure(&repository.root(), "[hooks]\non_error = 'open'\n");
+
+    let [mut one, _] = start_two_agents(&repository);
+    let config_home = own_file.ancestors().nth(2).unwrap();
+    one.terminal = one
+        .terminal
+        .variable("XDG_CONFIG_HOME", config_home.to_str().unwrap())
+        .variable("AGENTCOORD_STATE_DIR", own_file.to_str().unwrap());
+    assert!(refused(&one.edit("src/a.rs")).contains("hooks.on_error is `closed`"));
+}
+
+#[test]
+fn unusable_settings_refuse_nothing_if_the_user_has_turned_off_blocking() {
+    let repository = Repository::init();
 
     for mode in ["warn", "off"] {
         let [mut one, _] = start_two_agents(&repository);
+        let assert_allowed = |agent: &Conversation, settings: &str| {
+            configure(&repository.root(), settings);
+            let response = agent.edit("src/a.rs");
+            assert!(
+                response["hookSpecificOutput"]["permissionDecision"].is_null(),
+                "{mode}: {settings}"
+            );
+        };
+        assert_allowed(&one, &format!("retention = 'soon'\n[hooks]\nmode = '{mode}'\n"));
+
         one.terminal = one.terminal.variable("AGENTCOORD_HOOKS_MODE", mode);
-        assert!(one.edit("src/a.rs")["hookSpecificOutput"]["permissionDecision"].is_null());
+        assert_allowed(&one, "namespace = 'theirs'\n");
+        assert_allowed(&one, "<<<<<<< HEAD\n");
     }
 }

@@ -21,6 +21,7 @@ use crate::guard::Rejection;
 use crate::guard::command_changes::{CommandChanges, record_locked_files};
 use crate::guard::discarding::Losses;
 use crate::guard::git_ownership::{check_git_ownership, record_git_ownership};
+use crate::guard::left_behind::follow_workspace;
 use crate::guard::lock_check::{find_unchecked_commits, restore_lock_check};
 use crate::guard::locking::LockOutcome;
 use crate::guard::refused_files::announce_freed_files;
@@ -44,6 +45,8 @@ impl EventHandler {
         if self.event.change == Change::UnknownFiles {
             return Err(HookError::UnknownFiles);
         }
+        let locker = self.locker(&agent);
+        let left_behind = follow_workspace(&locker).await?;
         if command.is_some() {
             self.running_commands(&agent).record_start();
             record_locked_files(&agent.store().await?, &settings.root, &self.state).await?;
@@ -61,6 +64,7 @@ impl EventHandler {
         let mut warnings = Vec::new();
         let losses = Losses::find(&agent, self.checkouts(), &self.changes.discards, &mut warnings).await?;
         let objections = [
+            left_behind,
             match (
                 check_tree_wide(&agent, self.checkouts(), &mut warnings).await?,
                 losses.to_objection(&agent),
@@ -81,7 +85,6 @@ impl EventHandler {
             warnings.extend(warn_of_doubt(&agent, self.checkouts(), doubt).await?);
         }
 
-        let locker = self.locker(&agent);
         let outcome = locker.lock_changed_files(is_warn_mode, &mut warnings).await?;
         match (outcome, command) {
             (LockOutcome::Refused(rejection), _) => return Ok(self.refuse(&agent, rejection)),

@@ -4,6 +4,7 @@
 //!
 //! Before a tool runs:
 //!
+//! - [`left_behind`] takes the agent's locks along when the settings select another workspace;
 //! - [`tree_wide`] refuses commands such as `git reset --hard` while others are editing the checkout, and warns about
 //!   commands whose effects are in doubt;
 //! - [`discarding`] refuses git commands that would erase a running agent's uncommitted changes, even without a lock;
@@ -32,6 +33,7 @@ pub(crate) mod discarding;
 pub(crate) mod foreign_changes;
 pub(crate) mod git_ownership;
 pub(crate) mod inheritance;
+pub(crate) mod left_behind;
 pub(crate) mod lock_check;
 pub(crate) mod locking;
 mod objection;

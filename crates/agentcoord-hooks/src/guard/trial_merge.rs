@@ -131,7 +131,7 @@ pub fn run_trial_merge(pair_file: &Path, environment: &Environment) -> Result<()
         return Ok(());
     };
 
-    let settings = Settings::resolve(&Overrides::in_dir(&roots[0]), environment)?.for_hooks();
+    let settings = Settings::resolve(&Overrides::in_dir(&roots[0]).for_hooks(), environment)?;
     let state_dir = settings.state_dir.clone();
     let checkouts = [
         agentcoord::internal::checkout(&roots[0], &state_dir)?,

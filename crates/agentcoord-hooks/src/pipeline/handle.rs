@@ -166,7 +166,7 @@ fn handle_in_repo(
 ) -> Option<Reply> {
     let settings = match resolve_settings(&changes.directory, options) {
         Ok(settings) => settings,
-        Err(error) => return reply_without_settings(event, &changes, conversation, options.call, &error),
+        Err(error) => return reply_without_settings(event, &changes, conversation, options, &error),
     };
     if settings.hook_mode() == HookMode::Off {
         tracing::debug!(root = %settings.root.display(), "hooks are turned off");
@@ -296,5 +296,6 @@ fn forget_refused_command(event: &Event, directory: &Path, conversation: &Conver
 }
 
 fn resolve_settings(directory: &Path, options: &HookOptions) -> Result<Settings> {
-    Ok(Settings::resolve(&Overrides::in_dir(directory), &options.environment)?.for_hooks())
+    let overrides = Overrides::in_dir(directory).for_hooks();
+    Ok(Settings::resolve(&overrides, &options.environment)?)
 }

@@ -10,12 +10,13 @@ use std::path::Path;
 use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::internal::Workspace;
-use agentcoord::settings::{HookMode, REPOSITORY_FILE, SettingsError};
+use agentcoord::settings::{HookMode, REPOSITORY_FILE, Settings, SettingsError};
 use agentcoord_caller::nearest_coding_agent;
 use agentcoord_caller::{Conversation, is_team_worktree};
 use agentcoord_util::escape::{excerpt, mention};
 
 use crate::context::error::{HookError, Result};
+use crate::context::options::HookOptions;
 use crate::context::{Checkouts, is_in_other_checkout};
 use crate::dispatch::EventHandler;
 use crate::event::Event;
@@ -203,25 +204,34 @@ pub(super) fn reply_without_settings(
     event: &Event,
     changes: &RepoChanges,
     conversation: &Conversation,
-    call: HookCall,
+    options: &HookOptions,
     error: &HookError,
 ) -> Option<Reply> {
     tracing::debug!(code = error.stored_code(), "could not resolve the settings");
 
     let workspace = Workspace::discover(&changes.directory, None).ok();
+    let root = workspace
+        .as_ref()
+        .map_or(&changes.directory, |workspace| &workspace.root);
+    let mode = Settings::read_hook_mode(&changes.directory, root, &options.environment);
+    if mode == HookMode::Off {
+        return None;
+    }
+
     if let Some(workspace) = &workspace {
-        let source = CallSource::from_call(call, event.integration);
+        let source = CallSource::from_call(options.call, event.integration);
         CallLog::record(&workspace.state_dir, source, Some(error.full_message()));
     }
 
     // `doctor` reads the call log, and expects no response.
-    if call == HookCall::SelfTest {
+    if options.call == HookCall::SelfTest {
         return None;
     }
 
     match workspace {
         Some(workspace) if is_team_worktree(&workspace.root) => None,
         Some(workspace) => refuse_until_settings_work(event, changes, error)
+            .filter(|_| mode == HookMode::Auto)
             .or_else(|| warn_once(event, &StateFile::new(&workspace.state_dir, &conversation.key), error)),
         // There's nowhere to record the warning, as in another user's repository, so only give it at the start.
         None if event.kind == EventKind::SessionStart && event.response_reaches_model() => {

@@ -178,26 +178,6 @@ impl Settings {
         }
     }
 
-    /// The settings for a hook, which has to keep guarding files while other settings are waiting for approval.
-    ///
-    /// Those settings get their defaults, unless they select the workspace.
-    #[must_use]
-    pub fn for_hooks(mut self) -> Self {
-        let is_ignored = |setting: &Setting| !setting.is_approved && !setting.key.selects_workspace();
-        // Without its list of approvers, a permission prompt would accept anyone's vote.
-        let lacks_approvers = self
-            .values
-            .iter()
-            .any(|setting| is_ignored(setting) && [keys::APPROVERS, keys::REVOKED_APPROVERS].contains(&setting.key));
-
-        for setting in &mut self.values {
-            if is_ignored(setting) || (lacks_approvers && setting.key == keys::HOOKS_PROMPTS) {
-                *setting = Setting::new(setting.key, None, Origin::Default);
-            }
-        }
-        self
-    }
-
     /// The state directory of the machine's workspace.
     #[must_use]
     pub fn machine_dir(&self) -> PathBuf {
@@ -313,6 +293,18 @@ impl Settings {
             Some("off") => HookMode::Off,
             _ => HookMode::Auto,
         }
+    }
+
+    /// Reads `hooks.mode` from the sources that are usable, for when [`Settings::resolve`] fails.
+    #[must_use]
+    pub fn read_hook_mode(directory: &Path, root: &Path, environment: &Environment) -> HookMode {
+        let overrides = Overrides::in_dir(real(directory).unwrap_or_else(|_| root.to_owned()));
+        let mode = Sources::read_usable(&overrides, environment, root).resolve(keys::HOOKS_MODE);
+        let settings = Self {
+            values: Vec::from_iter(mode),
+            ..Self::default()
+        };
+        settings.hook_mode()
     }
 
     /// Whether hooks refuse edits while the backend is unavailable.

@@ -7,7 +7,7 @@ use agentcoord_util::environment::Environment;
 use super::adopted_redis::GENERIC_REDIS_VARIABLE;
 use super::error::SettingsError;
 use super::file::SettingsFile;
-use super::keys::{BACKEND, COLOR, Key, REDIS_URL, Scope};
+use super::keys::{APPROVERS, BACKEND, COLOR, HOOKS_PROMPTS, Key, REDIS_URL, REVOKED_APPROVERS, Scope};
 use super::setting::{Origin, Setting};
 use super::trust::Trust;
 use crate::backend::config::BackendChoice;
@@ -18,6 +18,7 @@ use crate::paths::workspace::Workspace;
 pub struct Overrides {
     pub(super) directory: PathBuf,
     ignores_files: bool,
+    is_for_hooks: bool,
     values: Vec<Setting>,
 }
 
@@ -27,6 +28,7 @@ impl Overrides {
         Self {
             directory: directory.into(),
             ignores_files: false,
+            is_for_hooks: false,
             values: Vec::new(),
         }
     }
@@ -37,6 +39,14 @@ impl Overrides {
         if value.is_some() {
             self.values.push(Setting::new(key, value, Origin::Argument(argument)));
         }
+        self
+    }
+
+    /// Asks for the settings of a hook, which has to keep guarding files while others are waiting for approval. Those are
+    /// ignored, unless they select the workspace.
+    #[must_use]
+    pub fn for_hooks(mut self) -> Self {
+        self.is_for_hooks = true;
         self
     }
 
@@ -92,6 +102,18 @@ impl<'a> Sources<'a> {
         })
     }
 
+    /// Leaves out an invalid file. This doesn't look up approvals, so it's only for settings that need none.
+    pub(super) fn read_usable(overrides: &'a Overrides, environment: &'a Environment, root: &Path) -> Self {
+        let repository_file = SettingsFile::read_repository_file(&overrides.directory, root, environment);
+        Self {
+            overrides,
+            environment,
+            repository_file: repository_file.unwrap_or_default(),
+            user_file: SettingsFile::read_user_file(environment).unwrap_or_default(),
+            trust: None,
+        }
+    }
+
     pub(super) fn files(&self) -> impl Iterator<Item = &SettingsFile> {
         self.repository_file.iter().chain(&self.user_file)
     }
@@ -101,13 +123,28 @@ impl<'a> Sources<'a> {
         let setting = self
             .find_override(key)
             .or_else(|| self.find_in_environment(key))
-            .or_else(|| self.find_in_repository_file(key))
+            .or_else(|| {
+                self.find_in_repository_file(key)
+                    .filter(|setting| !self.is_ignored(setting))
+            })
             .or_else(|| self.find_in_user_file(key));
 
         match setting {
-            Some(setting) => validate(setting),
-            None => Ok(Setting::new(key, None, Origin::Default)),
+            // Without its list of approvers, a permission prompt would accept anyone's vote.
+            Some(setting) if !(key == HOOKS_PROMPTS && self.ignores_approvers()) => validate(setting),
+            _ => Ok(Setting::new(key, None, Origin::Default)),
         }
+    }
+
+    fn is_ignored(&self, setting: &Setting) -> bool {
+        self.overrides.is_for_hooks && !setting.is_approved && !setting.key.selects_workspace()
+    }
+
+    fn ignores_approvers(&self) -> bool {
+        [APPROVERS, REVOKED_APPROVERS]
+            .into_iter()
+            .filter_map(|key| self.find_in_repository_file(key))
+            .any(|setting| self.is_ignored(&setting))
     }
 
     fn find_override(&self, key: Key) -> Option<Setting> {
