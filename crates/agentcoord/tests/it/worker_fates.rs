@@ -121,8 +121,10 @@ async fn task_whose_lease_expires_for_the_last_time_counts_as_failed(env: &TestE
         .await
         .unwrap();
 
-    assert_eq!((summary.lost, summary.failed), (3, 1));
-    assert_eq!(show_task(&agent, &keys[0]).await.task.status, TaskStatus::Dead);
+    // A claim that expires before the worker has restarted the task is lost too, but doesn't count as a crash.
+    assert!(summary.lost >= 3 && summary.failed == 1, "{summary:?}");
+    let task = show_task(&agent, &keys[0]).await.task;
+    assert_eq!((task.status, task.crashes), (TaskStatus::Dead, 3));
 }
 
 async fn delegate(from: &CoordinationClient, task: &Task, to: &CoordinationClient, note: &str) {
