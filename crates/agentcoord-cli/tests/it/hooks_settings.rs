@@ -1,5 +1,6 @@
 //! What the hooks do when a repository's settings change, or are unapproved or invalid.
 
+use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::Value;
 
 use crate::conversation::{Conversation, refused};
@@ -28,7 +29,16 @@ fn assert_only_harmless_commands_run(agent: &Conversation) {
 }
 
 fn start_two_agents(repository: &Repository) -> [Conversation; 2] {
-    ["one", "two"].map(|session| Conversation::new(repository, "claude-code", session))
+    ["one", "two"].map(|session| {
+        let mut agent = Conversation::new(repository, "claude-code", session);
+        agent.terminal = agent.terminal.variable("AGENTCOORD_BACKEND", "");
+        agent
+    })
+}
+
+fn approve(repository: &Repository, settings: &str) {
+    configure(&repository.root(), settings);
+    assert_eq!(repository.terminal().typing("y", &["trust"]).exit, 0);
 }
 
 #[test]
@@ -93,17 +103,17 @@ fn only_the_settings_file_can_be_edited_while_it_is_invalid() {
 
 #[test]
 fn locks_follow_their_agents_to_another_workspace() {
+    let servers = [RedisServer::start(), RedisServer::start()];
+    let [first, second] = [0, 1].map(|index| format!("redis_url = '{}?namespace=shop'", servers[index].url()));
+
     for [before, after] in [
         ["", "namespace = 'new'"],
         ["namespace = 'old'", ""],
         ["state_dir = '.git/old'", "state_dir = '.git/new'"],
+        [&first, &second],
     ] {
         let repository = Repository::init();
-        let terminal = repository.terminal();
-        let approve = |settings| {
-            configure(&repository.root(), settings);
-            assert_eq!(terminal.typing("y", &["trust"]).exit, 0);
-        };
+        let approve = |settings| approve(&repository, settings);
         approve(before);
         let [one, two] = start_two_agents(&repository);
         one.write("src/a.rs", "fn one() {}\n");
@@ -111,7 +121,8 @@ fn locks_follow_their_agents_to_another_workspace() {
         approve(after);
 
         // Only the first agent's file is refused, although that agent hasn't been to the new workspace yet.
-        for response in [two.edit("src/a.rs"), two.shell("PreToolUse", "git stash")] {
+        let commands = ["git stash", "git commit -am x"].map(|command| two.shell("PreToolUse", command));
+        for response in commands.into_iter().chain([two.edit("src/a.rs")]) {
             assert!(refused(&response).contains("src/a.rs, which claude-"), "{response}");
         }
         two.write("src/c.rs", "fn three() {}\n");
@@ -121,6 +132,65 @@ fn locks_follow_their_agents_to_another_workspace() {
         assert!(refused(&two.edit("src/a.rs")).contains("src/a.rs is locked by claude-"));
         one.run("git add src/a.rs && git commit --quiet --no-verify --message one");
         two.write("src/a.rs", "fn two() {}\n");
+    }
+}
+
+#[test]
+fn subagents_keep_their_own_files_in_another_workspace() {
+    let repository = Repository::init();
+    let [parent, other] = start_two_agents(&repository);
+    let [first, second] = ["a1", "a2"].map(|id| parent.subagent(id));
+    parent.write("src/a.rs", "fn parent() {}\n");
+    first.write("src/b.rs", "fn first() {}\n");
+    approve(&repository, "namespace = 'new'");
+
+    second.write("src/a.rs", "fn second() {}\n");
+    for agent in [&second, &parent, &other] {
+        assert!(refused(&agent.edit("src/b.rs")).contains("src/b.rs, which"));
+    }
+
+    first.fire("SubagentStop");
+    assert!(refused(&other.edit("src/b.rs")).contains("src/b.rs is locked by claude-"));
+    parent.write("src/b.rs", "fn parent() {}\n");
+}
+
+#[test]
+fn edits_are_refused_while_the_settings_name_a_backend_that_the_workspace_does_not_use() {
+    let redis = RedisServer::start();
+    let repository = Repository::init();
+    let [one, _] = start_two_agents(&repository);
+    approve(
+        &repository,
+        &format!("namespace = 'shop'\nredis_url = '{}'", redis.url()),
+    );
+    one.write("src/a.rs", "fn one() {}\n");
+
+    approve(&repository, "namespace = 'shop'\nbackend = 'sqlite'");
+
+    assert!(refused(&one.edit("src/b.rs")).contains("agentcoord store use sqlite"));
+    assert_only_harmless_commands_run(&one);
+}
+
+#[test]
+fn held_files_cannot_be_erased_during_an_outage() {
+    let redis = RedisServer::start();
+    let repository = Repository::init();
+    let [one, two] = start_two_agents(&repository);
+    approve(
+        &repository,
+        &format!("namespace = 'shop'\nredis_url = '{}'", redis.url()),
+    );
+    one.write("src/a.rs", "fn one() {}\n");
+
+    drop(redis);
+
+    assert!(refused(&two.shell("PreToolUse", "git reset --hard")).contains("src/a.rs was locked by claude-"));
+    for (agent, command) in [(&one, "git reset --hard"), (&two, "git clean -fX")] {
+        let response = agent.shell("PreToolUse", command);
+        assert!(
+            response["hookSpecificOutput"]["permissionDecision"].is_null(),
+            "{response}"
+        );
     }
 }
 

@@ -79,7 +79,11 @@ impl HookError {
                     | SettingsError::InvalidValue { .. }
                     | SettingsError::PathOutsideRepository { .. }
                     | SettingsError::NotApproved(_)
-            )
+            ) | Self::Backend(Error::Refused {
+                // The settings contradict the backend that the workspace uses.
+                policy: "engine_is_redis" | "other_server",
+                ..
+            })
         )
     }
 

@@ -15,6 +15,7 @@ use crate::context::audience::Audience;
 use crate::context::error::Result;
 use crate::event::Event;
 use crate::guard::inheritance::{inherit_locks, list_changed_files};
+use crate::guard::left_behind::follow_workspace;
 use crate::integrations::{EventKind, Reply};
 use crate::state::cleanup::sweep;
 use crate::state::conversation::StateFile;
@@ -86,6 +87,7 @@ impl EventHandler {
                 return Ok(Reply::ContinueTurn(lines));
             }
 
+            follow_workspace(&self.locker(&subagent), &[]).await?;
             let locks = subagent.held_locks(&subagent.store().await?).await?;
             let changed = list_changed_files(&self.locker(&subagent), &locks)?;
             let parent = subagent.to_parent(&self.settings().state_dir);

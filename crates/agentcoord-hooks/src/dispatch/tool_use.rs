@@ -46,7 +46,7 @@ impl EventHandler {
             return Err(HookError::UnknownFiles);
         }
         let locker = self.locker(&agent);
-        let left_behind = follow_workspace(&locker).await?;
+        let left_behind = follow_workspace(&locker, &self.changes.commits).await?;
         if command.is_some() {
             self.running_commands(&agent).record_start();
             record_locked_files(&agent.store().await?, &settings.root, &self.state).await?;

@@ -14,6 +14,7 @@ use crate::context::agent::Agent;
 use crate::context::audience::Audience;
 use crate::context::error::Result;
 use crate::context::status::set_activity;
+use crate::guard::left_behind::follow_workspace;
 use crate::guard::refused_files::announce_freed_files;
 use crate::integrations::Reply;
 use crate::state::cleanup::sweep;
@@ -60,6 +61,7 @@ impl EventHandler {
         self.authorship(&agent).tidy_up(false);
         sweep(&self.settings().state_dir);
 
+        follow_workspace(&self.locker(&agent), &[]).await?;
         let locks = agent.held_locks(&agent.store().await?).await?;
         if has_background_work {
             self.committed_locks(&agent).release_among(&locks).await?;

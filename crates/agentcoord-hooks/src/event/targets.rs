@@ -76,6 +76,15 @@ pub(crate) struct CheckoutChanges {
     pub(crate) tree_wide_commands: Vec<TreeWideCommand>,
 }
 
+impl CheckoutChanges {
+    /// Whether the event could change this file, going by its name alone.
+    pub(crate) fn may_affect(&self, file: &LockPath) -> bool {
+        let mut extents = self.tree_wide_commands.iter().map(|command| command.extent);
+        extents.any(|extent| !matches!(extent, Extent::NewBranch | Extent::IgnoredFiles))
+            || self.paths.iter().any(|path| path.overlaps(file))
+    }
+}
+
 /// Splits an event's changes by repository. There's always at least one entry. `home` is the conversation's workspace.
 pub(crate) fn group_by_repo(
     event: &Event,

@@ -76,6 +76,8 @@ impl ForeignChanges<'_> {
             seen_change_at: 0,
             missing_since: None,
             open_call: None,
+            is_by_subagent: self.agent.is_subagent,
+            is_left_behind: false,
         }
     }
 

@@ -1,106 +1,106 @@
 //! Keeps files protected when a change of settings moves a checkout to another workspace, and leaves its locks behind.
 //!
-//! Each agent locks its files again at its next tool call. Until then, its state file says what it holds.
+//! The first hook to notice marks every conversation's files. Each agent locks its own again at its next tool call, or at
+//! the end of its turn. Until then, they're refused to the others.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use agentcoord::backend::state_file::CacheFile;
 use agentcoord::core::ids::Id;
-use agentcoord::core::lock::LockPath;
+use agentcoord::core::op::sha256;
 use agentcoord::monitoring::outcome::Refusal;
+use agentcoord::settings::{Origin, keys};
 use agentcoord_git::{find_root, git_dir_of, raw_path};
-use agentcoord_shell::Extent;
+use agentcoord_shell::RepoCommand;
 use agentcoord_util::escape::mention;
 use serde::{Deserialize, Serialize};
 
+use super::held_files::{HeldFile, list_held_files};
 use super::locking::Locker;
 use super::objection::Objection;
 use super::renewal::{LOCK_TTL, LOCK_TTL_MS};
+use crate::context::agent::Agent;
 use crate::context::error::Result;
-use crate::event::targets::CheckoutChanges;
-use crate::state::conversation::{ConversationState, StateFile};
+use crate::state::conversation::StateFile;
 use crate::state::file_times::file_clock_now;
+
+/// What tells one workspace from another.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Location {
+    #[serde(with = "raw_path")]
+    state_dir: PathBuf,
+    namespace: String,
+    /// A digest of the Redis URL, which can contain a password. One from the environment is left out, because agents may
+    /// reach the same server by different routes.
+    server: Option<String>,
+}
 
 /// The workspace in which a checkout's files were last locked.
 #[derive(Default, Serialize, Deserialize)]
 struct LastWorkspace {
-    #[serde(with = "raw_path")]
-    state_dir: PathBuf,
-    namespace: Option<String>,
-    /// The conversations whose locks are still in an earlier one.
-    left_behind: BTreeSet<Holder>,
+    location: Option<Location>,
+    /// When that last changed, or 0.
+    moved_at: u64,
 }
 
-/// A conversation, as the path of its state file.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-struct Holder(#[serde(with = "raw_path")] PathBuf);
-
-impl Holder {
-    /// Maps each file that it holds in a checkout to its agent's name.
-    fn list_files(&self, checkout: &Id) -> BTreeMap<LockPath, String> {
-        let state: ConversationState = CacheFile::new(&self.0).read_existing().unwrap_or_default();
-        let expired_before = file_clock_now().saturating_sub(LOCK_TTL_MS);
-
-        let held = state
-            .files
-            .into_iter()
-            .filter(|(_, record)| record.held_at > expired_before);
-        held.filter_map(|(file, record)| {
-            let (_, path) = file.split().filter(|(id, _)| *id == checkout.as_str())?;
-            let path = LockPath::parse(path).ok().filter(|path| !path.is_subtree())?;
-            Some((path, record.agent_name))
-        })
-        .collect()
-    }
-
-    fn is_same_conversation(&self, state: &StateFile) -> bool {
-        self.0.file_name() == state.path().file_name()
-    }
-}
-
-/// Takes the agent's locks along if the workspace has changed. Returns an objection if the tool would change a file whose
-/// holder hasn't done that yet.
-pub(crate) async fn follow_workspace(locker: &Locker<'_>) -> Result<Option<Objection>> {
-    let checkouts = locker.checkouts;
+/// Takes the agent's locks along if the workspace has changed. Returns an objection if the tool would change or commit a
+/// file whose holder hasn't done that yet.
+pub(crate) async fn follow_workspace(locker: &Locker<'_>, commits: &[RepoCommand]) -> Result<Option<Objection>> {
+    let Locker { agent, checkouts, .. } = locker;
     let roots = checkouts.changed.keys().map(PathBuf::as_path);
     let mut objection = None;
 
     for root in roots.chain([checkouts.own_root]).collect::<BTreeSet<_>>() {
-        let file = locate_record(root, checkouts.state_dir);
-        let holders = file.update(|last| last.move_to(checkouts.state_dir, locker.agent.connection.namespace()));
-
-        for holder in holders {
-            let files = holder.list_files(&checkouts.id(root)?);
-            let is_own = holder.is_same_conversation(locker.state);
-
-            // A subagent would take the files of the other subagents too.
-            if files.is_empty() || (is_own && !locker.agent.is_subagent) {
-                locker
-                    .lock_after_change(root, &Vec::from_iter(files.into_keys()))
-                    .await?;
-                file.update(|last| last.left_behind.remove(&holder));
-            } else if !is_own && let Some(changes) = checkouts.changed.get(root) {
-                objection = objection.or_else(|| object_to_changes(changes, &files));
-            }
+        if !has_moved_recently(locker, root)? {
+            continue;
         }
+        let (own, others): (Vec<_>, Vec<_>) = list_held_files(checkouts.state_dir, locker.state, &checkouts.id(root)?)
+            .into_iter()
+            .filter(|file| file.record.is_left_behind)
+            .partition(|file| is_held_by(agent, file));
+
+        let own_paths = Vec::from_iter(own.into_iter().map(|file| file.path));
+        locker.lock_after_change(root, &own_paths).await?;
+
+        // Git's pre-commit hook only knows about the current workspace's locks.
+        let is_committed = root == checkouts.own_root && commits.iter().any(|commit| commit.command == "git commit");
+        let changes = checkouts.changed.get(root);
+        let is_endangered = |file: &HeldFile| {
+            // A subagent may change the files of its main agent.
+            let is_parents = file.is_in_own_conversation && !file.record.is_by_subagent;
+            !is_parents && (is_committed || changes.is_some_and(|changes| changes.may_affect(&file.path)))
+        };
+        objection = objection.or_else(|| others.into_iter().find(is_endangered).map(object_to_change));
     }
     Ok(objection)
 }
 
-impl LastWorkspace {
-    /// Records the current workspace, and returns the conversations that have been left behind.
-    fn move_to(&mut self, state_dir: &Path, namespace: &str) -> BTreeSet<Holder> {
-        let old_namespace = self.namespace.replace(namespace.to_owned());
-        let old_state_dir = std::mem::replace(&mut self.state_dir, state_dir.to_owned());
+/// A main agent may have been given another name in the new workspace.
+fn is_held_by(agent: &Agent, file: &HeldFile) -> bool {
+    let is_main_agents = !agent.is_subagent && !file.record.is_by_subagent;
+    file.is_in_own_conversation && (is_main_agents || file.record.agent_name == agent.name)
+}
 
-        if old_namespace.is_some_and(|old| old != namespace || old_state_dir != state_dir) {
-            let active = StateFile::list_active(&old_state_dir, LOCK_TTL);
-            self.left_behind
-                .extend(active.map(|state| Holder(state.path().to_owned())));
+/// Records the checkout's current workspace, and returns whether locks in an earlier one could still be valid.
+fn has_moved_recently(locker: &Locker<'_>, root: &Path) -> Result<bool> {
+    let checkouts = locker.checkouts;
+    let url = checkouts.settings.setting(keys::REDIS_URL);
+    let url = url.filter(|url| matches!(url.origin, Origin::Repository(_) | Origin::User(_)));
+    let current = Location {
+        state_dir: checkouts.state_dir.to_owned(),
+        namespace: locker.agent.connection.namespace().to_owned(),
+        server: url.and_then(|url| url.value.as_ref()).map(|url| sha256(url.as_bytes())),
+    };
+
+    locate_record(root, checkouts.state_dir).update(|last| {
+        if let Some(old) = last.location.as_ref().filter(|old| **old != current) {
+            mark_left_behind(&old.state_dir, &current.state_dir, &checkouts.id(root)?);
+            last.moved_at = file_clock_now();
         }
-        self.left_behind.clone()
-    }
+        last.location = Some(current);
+        Ok(file_clock_now() < last.moved_at + LOCK_TTL_MS)
+    })
 }
 
 /// The record is kept in the checkout's git directory if it has one, because the state directory can change too.
@@ -113,25 +113,36 @@ fn locate_record(root: &Path, state_dir: &Path) -> CacheFile<LastWorkspace> {
     CacheFile::new(directory.join("hook-workspace"))
 }
 
-fn object_to_changes(changes: &CheckoutChanges, files: &BTreeMap<LockPath, String>) -> Option<Objection> {
-    let mut commands = changes.tree_wide_commands.iter();
-    let affects_all = commands.any(|command| command.extent != Extent::NewBranch);
-    let is_affected = |file: &LockPath| affects_all || changes.paths.iter().any(|path| path.overlaps(file));
-    let (path, holder) = files.iter().find(|(file, _)| is_affected(file))?;
+/// Marks the records of a checkout's files, and moves them to the new state directory, which may be the same one.
+fn mark_left_behind(old_state_dir: &Path, new_state_dir: &Path, checkout: &Id) {
+    for old in StateFile::list_active(old_state_dir, LOCK_TTL) {
+        let mut records: Vec<_> = old.update(|state| {
+            state
+                .files
+                .extract_if(.., |file, _| file.path_in(checkout).is_some())
+                .collect()
+        });
+        for (_, record) in &mut records {
+            record.is_left_behind = true;
+        }
+        StateFile::named(new_state_dir, &old.name()).update(|state| state.files.extend(records));
+    }
+}
 
-    Some(Objection {
+fn object_to_change(HeldFile { path, record, .. }: HeldFile) -> Objection {
+    Objection {
         problem: format!(
-            "This would affect {}, which {} locked before the settings selected another workspace.",
-            mention(path),
-            mention(holder)
+            "This could affect {}, which {} locked before the settings selected another workspace.",
+            mention(&path),
+            mention(&record.agent_name)
         ),
-        advice: "Work on something else for now. The lock expires once that agent has been idle for 10 minutes."
+        advice: "Work on something else for now. To commit only your own changes: agentcoord commit -m MESSAGE"
             .to_owned(),
         cause: Refusal {
             paths: vec![path.to_string()],
-            holder: holder.clone(),
+            holder: record.agent_name,
             lock: None,
             command: None,
         },
-    })
+    }
 }

@@ -24,6 +24,7 @@
 //!
 //! [`running_commands`] tracks shell commands from one event to the other, and [`authorship`] records what tools change.
 //! [`saving`] takes a snapshot at both events. When a subagent finishes, [`inheritance`] passes its locks on.
+//! [`held_files`] stands in for locks that are out of reach.
 
 pub(crate) mod authorship;
 pub(crate) mod awaited_files;
@@ -32,6 +33,7 @@ pub(crate) mod committed;
 pub(crate) mod discarding;
 pub(crate) mod foreign_changes;
 pub(crate) mod git_ownership;
+pub(crate) mod held_files;
 pub(crate) mod inheritance;
 pub(crate) mod left_behind;
 pub(crate) mod lock_check;

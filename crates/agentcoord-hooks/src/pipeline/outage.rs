@@ -5,9 +5,7 @@
 //! because that doesn't pass by itself, and is quick to fix.
 
 use std::fmt;
-use std::path::Path;
 
-use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::internal::Workspace;
 use agentcoord::settings::{HookMode, REPOSITORY_FILE, Settings, SettingsError};
@@ -21,12 +19,11 @@ use crate::context::{Checkouts, is_in_other_checkout};
 use crate::dispatch::EventHandler;
 use crate::event::Event;
 use crate::event::targets::RepoChanges;
-use crate::guard::renewal::{LOCK_TTL, LOCK_TTL_MS};
+use crate::guard::held_files::{HeldFile, list_held_files};
 use crate::integrations::{EventKind, HookCall, Reply};
 use crate::state::call_log::{CallLog, CallSource};
-use crate::state::conversation::{FileKey, FileRecord, StateFile, Topic};
+use crate::state::conversation::{StateFile, Topic};
 use crate::state::daemon::DAEMON_ADVICE;
-use crate::state::file_times::file_clock_now;
 
 /// An event that couldn't be handled.
 #[derive(Debug)]
@@ -178,25 +175,19 @@ fn find_lock_in_state_files(checkouts: Checkouts<'_>, state: &StateFile) -> Opti
         // Nothing can have been recorded about a checkout that has no id.
         let checkout = checkouts.id(root).ok()?;
 
-        changes.paths.iter().find_map(|path| {
-            let holder = find_recent_holder(checkouts.state_dir, state, &checkout, path)?;
-            let path = path.clone();
-            Some(KnownLock::InStateFile { path, holder })
+        let (own, others): (Vec<_>, Vec<_>) = list_held_files(checkouts.state_dir, state, &checkout)
+            .into_iter()
+            .filter(|file| changes.may_affect(&file.path))
+            .partition(|file| file.is_in_own_conversation);
+
+        // An agent can have more than one state file.
+        let is_own = |file: &HeldFile| own.iter().any(|own| own.record.agent_name == file.record.agent_name);
+        let HeldFile { path, record, .. } = others.into_iter().find(|file| !is_own(file))?;
+        Some(KnownLock::InStateFile {
+            path,
+            holder: record.agent_name,
         })
     })
-}
-
-/// Finds another agent on this host that held the file so recently that its lock can't have expired.
-fn find_recent_holder(state_dir: &Path, state: &StateFile, checkout: &Id, path: &LockPath) -> Option<String> {
-    let file = FileKey::new(checkout, path);
-    let own_name = state.read().files.swap_remove(&file).map(|own| own.agent_name);
-    let expired_before = file_clock_now().saturating_sub(LOCK_TTL_MS);
-
-    FileRecord::find_all(state_dir, &file, LOCK_TTL)
-        .into_iter()
-        .filter(|record| record.held_at > expired_before)
-        .map(|record| record.agent_name)
-        .find(|name| Some(name) != own_name.as_ref())
 }
 
 /// Replies to an event in a directory whose settings or repository can't be used.

@@ -40,7 +40,7 @@ impl StateFile {
         Self::named(state_dir, &sha256(conversation_key.as_bytes())[..32])
     }
 
-    pub(super) fn named(state_dir: &Path, name: &str) -> Self {
+    pub(crate) fn named(state_dir: &Path, name: &str) -> Self {
         Self(CacheFile::new(state_dir.join(DIRECTORY_NAME).join(name)))
     }
 
@@ -147,6 +147,12 @@ impl FileKey {
     pub(crate) fn split(&self) -> Option<(&str, &str)> {
         self.0.split_once('/')
     }
+
+    /// Returns the path if the file is in this checkout.
+    pub(crate) fn path_in(&self, checkout: &Id) -> Option<LockPath> {
+        let (_, path) = self.split().filter(|(id, _)| *id == checkout.as_str())?;
+        LockPath::parse(path).ok()
+    }
 }
 
 /// An agent's last change to a file. It's forgotten some time after the lock has expired.
@@ -169,6 +175,11 @@ pub(crate) struct FileRecord {
     /// The key of the tool call that's allowed to change the file, until the call is over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) open_call: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_by_subagent: bool,
+    /// Whether its lock is in a workspace that the checkout no longer uses.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_left_behind: bool,
 }
 
 impl FileRecord {
@@ -205,13 +216,6 @@ impl FileRecord {
 
     fn is_open_to_command(&self) -> bool {
         self.open_call.is_some() && self.edited_at == 0
-    }
-
-    /// Collects what the conversations that were active within `period` have recorded about a file.
-    pub(crate) fn find_all(state_dir: &Path, file: &FileKey, period: Duration) -> Vec<Self> {
-        StateFile::list_active(state_dir, period)
-            .filter_map(|state_file| state_file.read().files.swap_remove(file))
-            .collect()
     }
 }
 
