@@ -81,6 +81,20 @@ fn holder_is_notified_when_a_script_removes_its_uncommitted_file() {
 }
 
 #[test]
+fn only_the_subagent_that_was_refused_a_file_hears_that_it_is_free() {
+    let repository = Repository::init();
+    let parent = Conversation::new(&repository, "claude-code", "one");
+    let [holder, sibling] = ["a1", "a2"].map(|id| parent.subagent(id));
+    holder.write("src/a.rs", "fn holder() {}\n");
+    refused(&sibling.edit("src/a.rs"));
+
+    assert!(!told(&holder.run("true")).contains("now free"));
+
+    holder.fire("SubagentStop");
+    assert!(told(&sibling.run("true")).contains("now free: src/a.rs"));
+}
+
+#[test]
 fn gemini_locks_the_file_that_it_will_really_edit() {
     let repository = Repository::new();
     let one = Conversation::new(&repository, "gemini", "one");

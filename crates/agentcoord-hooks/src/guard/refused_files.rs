@@ -27,7 +27,12 @@ pub(crate) async fn announce_freed_files<'a>(
     state: &'a StateFile,
     checkouts: Checkouts<'a>,
 ) -> Result<Option<String>> {
-    let refused_files = state.read().refused_files;
+    let mut refused_files = state.read().refused_files;
+    // The whole conversation shares that list, and this subagent may be the one that holds the file.
+    if agent.is_subagent && !refused_files.is_empty() {
+        let awaited_files = agent.file.read().awaited_files;
+        refused_files.retain(|file| awaited_files.contains_key(file));
+    }
     if refused_files.is_empty() {
         return Ok(None);
     }
