@@ -5,6 +5,7 @@ import re
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -165,3 +166,19 @@ def test_a_retry_of_the_guides_recurring_task_does_not_bring_back_a_cancelled_ru
 def test_an_unknown_kind_of_rerun_is_refused(coord):
     with pytest.raises(TypeError, match='True, False or "queue"'):
         coord.create_task("Index", key="notes.md", rerun="later")
+
+
+def test_a_rerun_is_never_unreachable_because_its_predecessor_fails_as_the_wait_begins(coord):
+    rng = random.Random(first_seed(1))
+    with ThreadPoolExecutor(1) as pool:
+        for _ in range(100):
+            coord.create_task("first", key="file", rerun="queue")
+            first = coord.claim_task()
+            rerun = coord.create_task("second", key="file", rerun="queue")
+
+            waiting = pool.submit(coord.wait_tasks, [rerun], timeout=PATIENCE)
+            time.sleep(rng.random() / 200)
+            first.fail("unreadable", retry=False)
+            coord.claim_task().complete()
+
+            assert [outcome.status for outcome in waiting.result()] == ["completed"]

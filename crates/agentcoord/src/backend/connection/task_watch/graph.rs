@@ -123,7 +123,7 @@ impl Graph {
             }
 
             for keys in blocked.chunks(CONCURRENT_READS) {
-                let dependencies = try_join_all(keys.iter().map(|key| store.dependencies(key))).await?;
+                let dependencies = try_join_all(keys.iter().map(|key| read_dependencies(store, key))).await?;
                 let mut doomed = Vec::new();
                 for (key, dependencies) in keys.iter().zip(&dependencies) {
                     if find_lost(dependencies).is_some() {
@@ -238,6 +238,21 @@ impl Graph {
             }
         }
         Some(node)
+    }
+}
+
+/// Reads a task's dependencies, and confirms any that seems lost.
+///
+/// Their statuses are read after the list. A rerun's predecessor leaves that list when it fails, so in between it would
+/// look like a lost dependency.
+async fn read_dependencies(store: &Store, key: &str) -> Result<Vec<Dependency>> {
+    let mut suspect = None;
+    loop {
+        let dependencies = store.dependencies(key).await?;
+        match find_lost(&dependencies) {
+            Some(lost) if suspect.as_ref() != Some(&lost.key) => suspect = Some(lost.key.clone()),
+            _ => return Ok(dependencies),
+        }
     }
 }
 
