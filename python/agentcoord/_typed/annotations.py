@@ -71,5 +71,8 @@ def read_hints(owner: object) -> dict[str, Any]:
     """Returns the types of a class's fields, or nothing if they can't be resolved."""
     # An annotation can be any expression, and may name a local class.
     with suppress(Exception):
+        # In Python 3.10, `Required` and `NotRequired` come from this package, and only it can see through them.
+        if sys.version_info < (3, 11) and (extensions := sys.modules.get("typing_extensions")):
+            return dict(extensions.get_type_hints(owner))
         return get_type_hints(owner)
     return {}
