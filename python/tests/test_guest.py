@@ -107,6 +107,7 @@ for _ in targets * 2:
 """
 
 
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="CPython 3.10 can crash at exit if any thread waits for the GIL")
 def test_a_program_exits_quietly_while_its_daemon_threads_are_busy(home, monkeypatch):
     for number in range(3):
         # A worker would warn about the tasks that earlier runs left claimed.
