@@ -54,7 +54,7 @@ class Api:
         """Yields the name of each class and method that has parameters, along with the parameters."""
         for cls in {getattr(agentcoord, name) for name in agentcoord.__all__}:
             for name, method in inspect.getmembers(cls, inspect.isroutine):
-                if not name.startswith("_") and getattr(method, "__module__", None):
+                if not name.startswith("_") and getattr(method, "__module__", None) not in {None, "builtins"}:
                     for parameter in inspect.signature(method).parameters.values():
                         # A step passes `args` and `kwargs` on to its function, and a definition `options` to `NewTask`.
                         if parameter.name not in {"self", "args", "kwargs", "options"}:

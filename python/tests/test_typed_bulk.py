@@ -63,9 +63,10 @@ def store(coord, cls, value):
 @pytest.mark.parametrize(("cls", "make"), [(Message, make_messages), (Row, make_rows)])
 def test_each_further_object_takes_few_calls(coord, cls, make):
     def count_calls(value):
-        profile = cProfile.Profile(builtins=False)
+        profile = cProfile.Profile()
         profile.runcall(store, coord, list[cls], value)
-        return pstats.Stats(profile).total_calls
+        # Python 3.15 ignores `builtins=False`. Built-in functions are listed under the file name `~`.
+        return sum(calls for (file, _, _), (_, calls, *_) in pstats.Stats(profile).stats.items() if file != "~")
 
     _, few, many = (count_calls(make(count)) for count in (10, 10, 210))
     assert (many - few) / 200 < 100
