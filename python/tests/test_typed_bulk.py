@@ -65,7 +65,7 @@ def test_each_further_object_takes_few_calls(coord, cls, make):
     def count_calls(value):
         profile = cProfile.Profile()
         profile.runcall(store, coord, list[cls], value)
-        # Python 3.15 ignores `builtins=False`. Built-in functions are listed under the file name `~`.
+        # Recent Python versions ignore `builtins=False`. Built-in functions are listed under the file name `~`.
         return sum(calls for (file, _, _), (_, calls, *_) in pstats.Stats(profile).stats.items() if file != "~")
 
     _, few, many = (count_calls(make(count)) for count in (10, 10, 210))
