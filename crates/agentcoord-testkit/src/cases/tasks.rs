@@ -1,6 +1,6 @@
 //! Creating, naming and listing tasks.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::table::Table;
@@ -252,10 +252,12 @@ pub async fn bad_task_requests_write_nothing(scene: Scene) {
                 ..Backoff::default()
             }),
         ),
-        (
-            "not_before",
-            good().not_before(UNIX_EPOCH + Duration::from_millis(u64::MAX)),
-        ),
+        ("not_before", {
+            // On Windows, no `SystemTime` is this late.
+            let mut task = good();
+            task.not_before = Some(u64::MAX);
+            task
+        }),
         ("depends_on", good().depends_on("no id")),
         (
             "depends_on",
