@@ -135,7 +135,7 @@ class Definition(Generic[P, R, A]):
             raise TypeError(f"{self.name} has no option called {min(unknown)}; its options are {allowed}")
 
         fields: dict[str, Any] = {"title": self.name, **self._defaults, **options}
-        fields.update(_definition=self.name, _module=self._module, _parameters=self._parameters.names or None)
+        fields.update(_definition=self.name, _module=self._module, _parameters=self._parameters.names)
         fields["tags"] = [self.name, *parse.words("tags", options.get("tags", ()))]
         if options.get("group") is None:
             fields["group_limit"] = options.get("group_limit")

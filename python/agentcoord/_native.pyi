@@ -3,9 +3,10 @@
 import builtins
 from collections.abc import Mapping
 from datetime import datetime
-from typing import Generic, NoReturn, TypeVar
+from typing import Generic, NoReturn, TypedDict, TypeVar, type_check_only
 
 from . import records
+from ._workflow.unawaited import WatchedCalls
 
 T = TypeVar("T")
 
@@ -99,7 +100,17 @@ class Ending:
     def release() -> Ending: ...
     def caused_by(self, causes: list[str]) -> Ending: ...
 
+@type_check_only
+class _Notes(TypedDict, total=False):
+    worker: tuple[int, Session]
+    """The process ID and the session of the worker that runs the task."""
+    enqueued: str
+    """A definition that the handler has enqueued outside a step."""
+    calls: WatchedCalls
+
 class Task:
+    @property
+    def notes(self) -> _Notes: ...
     @property
     def id(self) -> str: ...
     @property

@@ -65,7 +65,7 @@ class NewTask:
     _definition: str | None = field(default=None, repr=False)
     _cleanup_attempts: int | None = field(default=None, repr=False)
     _module: str | None = field(default=None, repr=False)
-    _parameters: tuple[str, ...] | None = field(default=None, repr=False)
+    _parameters: tuple[str, ...] = field(default=(), repr=False)
     _arguments: dict[str, object] | None = field(default=None, repr=False)
     # Whether a payload of `None` is stored, because it overrides a parameter's default.
     _stores_none: bool = field(default=False, repr=False)
@@ -127,7 +127,7 @@ def encode(task: object, trace_context: str | None = None, *, is_subtask: bool =
         "cleanup_attempts": task._cleanup_attempts,
         "definition": task._definition,
         "module": task._module,
-        "parameters": task._parameters,
+        "parameters": list(task._parameters),
         "trace_context": trace_context,
     }
 

@@ -1,6 +1,5 @@
 """The package in programs that exit with busy threads, fork, or use gevent."""
 
-import gc
 import shutil
 import subprocess
 import sys
@@ -9,7 +8,6 @@ from pathlib import Path
 
 import agentcoord
 import pytest
-from agentcoord import LockHeld, _native
 from clients import PATIENCE
 
 
@@ -20,46 +18,91 @@ def run(code):
     return done.stdout
 
 
-def test_native_code_runs_no_python_code(coord):
-    """Python can stop a daemon thread in any Python code, which crashes if native code is further up the stack."""
-    running, intruders = [], []
+WATCHED_CALLS = """
+import asyncio, ctypes, gc, sys, threading
+from agentcoord import CoordinationClient, LockHeld, _native, aio, define
 
-    def is_native(function):
-        owner = getattr(function, "__self__", None)
-        return owner is _native or type(owner).__module__ == _native.__name__
+mapped = [line.split()[0].split("-") for line in open("/proc/self/maps") if _native.__file__ in line]
+native = range(int(mapped[0][0], 16), int(mapped[-1][1], 16))
+backtrace, Stack = ctypes.PyDLL(None).backtrace, ctypes.c_void_p * 64
+intruders, containers = set(), {}
 
-    def watch(frame, event, function):
-        if event == "call" and running:
-            intruders.append((running[-1], frame.f_code.co_name))
-        elif event == "c_call" and is_native(function):
-            running.append(function.__name__)
-        elif event in {"c_return", "c_exception"} and is_native(function):
-            running.pop()
+def watch(frame, event, _):
+    if event == "call":
+        stack = Stack()
+        if any(address in native for address in stack[: backtrace(stack, len(stack))]):
+            intruders.add(f"{frame.f_code.co_name} under {frame.f_back.f_code.co_name}:{frame.f_back.f_lineno}")
+        frame.f_trace_opcodes = True
+        return watch if frame.f_globals["__name__"].startswith(("agentcoord", "__main__")) else None
 
-    def collecting(phase, details):
-        """Stands in for the `__del__` methods that a collection runs."""
+    # With no free lists, and the threshold exceeded, the next container starts a collection.
+    gc.disable()
+    containers.clear()
+    gc.collect()
+    containers.update((number, set()) for number in range(5))
+    gc.enable()
+    return watch
 
-    thresholds = gc.get_threshold()
+def collecting(phase, details):
+    "Stands in for the `__del__` methods that a collection runs."
+
+@define()
+def child(task, number):
+    return number
+
+@define()
+def parent(task, number):
+    task.step("talk", task.emit, "hello")
+    child.enqueue(number)
+
+async def handle(task):
+    await task.step("read", lambda: task.tags)
+
+async def work_in_asyncio():
+    async with aio.CoordinationClient.session("heron") as coord:
+        await coord.create_task("b", tags=["y"])
+        await coord.work(handle, tags=["y"], until_empty=True)
+
+def use_package(coord):
+    task_id = coord.create_task("a", tags=["x"], payload=[1], touches="a")
+    coord.claim_task(["x"]).complete([2])
+    coord.wait_tasks([task_id])
+    coord.tasks.list(status=["completed"])
+    coord.agents.list()
+    coord.events(since=0).next()
+    with CoordinationClient.session("eve") as eve:
+        eve.post_thread("a", "b", to=["amber"])
+    assert coord.inbox()[0].posted_at
+    with coord.lock_file("a", ttl=60):
+        try:
+            coord.lock_file("a")
+        except LockHeld:
+            pass
+
+    task_id = coord.create_task(parent.new(1))
+    coord.work([parent, child], until_empty=True)
+    assert list(coord.stream(task_id))
+    asyncio.run(work_in_asyncio())
+    _native.take_hung_tasks()
+
+with CoordinationClient.session("amber") as coord:
+    # The first use imports modules, which would take minutes under the tracer.
+    use_package(coord)
+    gc.freeze()
     gc.callbacks.append(collecting)
     gc.set_threshold(1, 10**6, 10**6)
-    sys.setprofile(watch)
-    try:
-        task_id = coord.create_task("a", tags=["x"], payload=[1], touches="a")
-        coord.claim_task(["x"]).complete([2])
-        coord.wait_tasks([task_id])
-        coord.tasks.get(task_id)
-        coord.tasks.list(status=["completed"])
-        coord.agents.list()
-        coord.events(since=0).next()
-        coord.post_thread("a", "b", to=["human:eve"])
-        with coord.lock_file("a", ttl=60), pytest.raises(LockHeld):
-            coord.lock_file("a")
-    finally:
-        sys.setprofile(None)
-        gc.set_threshold(*thresholds)
-        gc.callbacks.remove(collecting)
+    threading.settrace(watch)
+    sys.settrace(watch)
+    use_package(coord)
+    sys.settrace(None)
+print(*sorted(intruders), sep="\\n", end="")
+"""
 
-    assert intruders == []
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it reads the native stack with the help of /proc")
+def test_native_code_runs_no_python_code(home):
+    """Python can stop a daemon thread in any Python code, which crashes if native code is further up the stack."""
+    assert run(WATCHED_CALLS) == ""
 
 
 BUSY_THREADS = """

@@ -10,9 +10,11 @@ use agentcoord_system::fork::PerProcess;
 use agentcoord_system::signals::exit_immediately;
 use agentcoord_system::supervisor::FROZEN_EXIT_CODE;
 use pyo3::prelude::*;
+use pyo3::types::PyList;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::closing::close_all;
+use crate::interpreter::to_list;
 use crate::runtime::lock;
 
 /// How long Python gets to take a report.
@@ -26,8 +28,9 @@ static UNREPORTED: PerProcess<Mutex<Vec<String>>> = PerProcess::new();
 /// Returns the IDs of the tasks whose handlers have hung since the last call. The first call starts the watch, after
 /// which the process exits if it stops calling this while a handler is hung.
 #[pyfunction]
-pub(crate) fn take_hung_tasks() -> Vec<String> {
-    std::mem::take(&mut lock(UNREPORTED.get_or_init(Mutex::default)))
+pub(crate) fn take_hung_tasks(py: Python<'_>) -> PyResult<Bound<'_, PyList>> {
+    let tasks = std::mem::take(&mut *lock(UNREPORTED.get_or_init(Mutex::default)));
+    to_list(py, &tasks)
 }
 
 /// Watches one run of a handler that has a timeout.

@@ -7,7 +7,8 @@
 //! - Its arguments are plain strings, numbers and lists, which `python/agentcoord/_bridge/parse.py` has converted.
 //! - It creates instances the way `pickle` does, without calling `__init__`.
 //! - It creates containers only while the garbage collector is paused. Up to Python 3.11, creating one can start a
-//!   collection, which calls `__del__` methods.
+//!   collection, which calls `__del__` methods. That rules out PyO3's own conversions of a `Vec` or a time.
+//! - Its classes take no weak references, whose callbacks would run while it drops an instance.
 //!
 //! Waiting without the GIL is safe, because PyO3 parks a thread that comes back too late.
 

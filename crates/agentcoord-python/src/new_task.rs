@@ -48,7 +48,8 @@ pub(crate) struct TaskOptions {
     cleanup_attempts: Option<u32>,
     definition: Option<String>,
     module: Option<String>,
-    parameters: Option<Vec<String>>,
+    #[pyo3(from_py_with = from_list)]
+    parameters: Vec<String>,
     trace_context: Option<String>,
 }
 
@@ -88,7 +89,7 @@ impl TaskOptions {
         options.payload_defaults = self.payload_defaults;
         options.argument_defaults = self.argument_defaults;
         options.module = self.module;
-        options.parameters = self.parameters;
+        options.parameters = Some(self.parameters).filter(|names| !names.is_empty());
         options.trace_context = self.trace_context;
         options.group = self.group;
         if let Some(limit) = self.group_limit {

@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::SystemTime;
 
 use agentcoord::backend::{BackendChoice, Durability, EngineKind};
 use agentcoord::core::board::{Mail, ThreadPriority};
@@ -12,6 +11,7 @@ use agentcoord::session::SessionBuilder;
 use agentcoord::task::NewTask;
 use agentcoord::{CoordinationClient, Error};
 use agentcoord_system::files::real;
+use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 
 use crate::approval::{Approval, read_approvers};
@@ -20,7 +20,7 @@ use crate::closing::{Closer, OpenSession};
 use crate::convert::{self, in_range, moment, not_negative, seconds, time_limit};
 use crate::directory::CurrentDirectory;
 use crate::error::{CallError, ended};
-use crate::interpreter::from_list;
+use crate::interpreter::{from_list, without_collector};
 use crate::lock::{Lock, Terms, Within};
 use crate::new_task::{TaskOptions, to_new_tasks};
 use crate::outcome;
@@ -554,12 +554,18 @@ pub(crate) struct Message {
     author: String,
     #[pyo3(get)]
     text: String,
-    #[pyo3(get)]
-    posted_at: SystemTime,
     /// Its sequence number among all messages.
     #[pyo3(get)]
     number: u64,
     mail: Mail,
+}
+
+#[pymethods]
+impl Message {
+    #[getter]
+    fn posted_at(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
+        without_collector(py, || moment(self.mail.message.posted_at).into_py_any(py))
+    }
 }
 
 impl From<Mail> for Message {
@@ -570,7 +576,6 @@ impl From<Mail> for Message {
             title: thread.record.title,
             author: message.author,
             text: message.content,
-            posted_at: moment(message.posted_at),
             number: message.seq,
             mail,
         }

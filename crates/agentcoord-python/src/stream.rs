@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 
 use crate::call::Call;
 use crate::convert::time_limit;
-use crate::interpreter::to_object;
+use crate::interpreter::{to_object, without_collector};
 use crate::record::{Object, fields, list_of, record};
 use crate::runtime::Owned;
 use crate::session::Session;
@@ -103,7 +103,7 @@ impl TaskStream {
     fn take(&self, py: Python<'_>) -> PyResult<Object> {
         let reader = self.stream.get(py)?.1.try_lock();
         let chunks = reader.map(|mut reader| std::mem::take(&mut reader.ready));
-        list_of(py, chunks.unwrap_or_default(), chunk_record)
+        without_collector(py, || list_of(py, chunks.unwrap_or_default(), chunk_record))
     }
 }
 

@@ -1,13 +1,13 @@
 //! A claimed task.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use agentcoord::{CoordinationClient, Error, Noun};
 use pyo3::exceptions::PyAttributeError;
 use pyo3::prelude::*;
-use pyo3::types::{PyList, PyString};
+use pyo3::types::{PyDict, PyList, PyString};
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
@@ -18,7 +18,7 @@ use crate::convert::{in_range, seconds};
 use crate::ending::Ending;
 use crate::error::CallError;
 use crate::holds::{Hold, Holder, Holds};
-use crate::interpreter::to_list;
+use crate::interpreter::{from_list, to_list, without_collector};
 use crate::outcome;
 use crate::runtime::{Owned, lock};
 
@@ -188,7 +188,7 @@ impl Drop for Delivery {
 }
 
 /// A claimed task. Once it's accepted, it stays claimed until it's finished, or its lease or session expires.
-#[pyclass(frozen, weakref, module = "agentcoord._native")]
+#[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Task {
     claim: Owned<Arc<Claim>>,
     /// Notices a lost claim until Python drops the task. It's empty if a worker does that.
@@ -197,6 +197,8 @@ pub(crate) struct Task {
     delivery: Owned<Option<Delivery>>,
     /// The locks and permits that last until the handler returns.
     kept: std::sync::Mutex<Vec<Py<PyAny>>>,
+    /// What the package remembers about this run. It's dropped with the task, so nothing in it may have a finalizer.
+    notes: OnceLock<Py<PyDict>>,
     #[pyo3(get)]
     id: String,
     #[pyo3(get)]
@@ -217,7 +219,6 @@ pub(crate) struct Task {
     #[pyo3(get)]
     module: Option<String>,
     /// The names of that definition's parameters.
-    #[pyo3(get)]
     parameters: Vec<String>,
     tags: Vec<String>,
     #[pyo3(get)]
@@ -281,6 +282,7 @@ impl Task {
             _watcher: Owned::new(watcher),
             delivery: Owned::new(delivery),
             kept: std::sync::Mutex::default(),
+            notes: OnceLock::new(),
         }
     }
 
@@ -341,6 +343,16 @@ impl Task {
     #[getter]
     fn tags<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
         to_list(py, &self.tags)
+    }
+
+    #[getter]
+    fn parameters<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
+        to_list(py, &self.parameters)
+    }
+
+    #[getter]
+    fn notes(&self, py: Python<'_>) -> PyResult<&Py<PyDict>> {
+        without_collector(py, || Ok(self.notes.get_or_init(|| PyDict::new(py).unbind())))
     }
 
     #[getter]
@@ -409,7 +421,7 @@ impl Task {
         Ok(self.claimed(py)?.peek_result(name))
     }
 
-    fn skip_calls(&self, py: Python<'_>, names: Vec<String>) -> PyResult<()> {
+    fn skip_calls(&self, py: Python<'_>, #[pyo3(from_py_with = from_list)] names: Vec<String>) -> PyResult<()> {
         self.claimed(py)?.skip_calls(names);
         Ok(())
     }

@@ -26,7 +26,6 @@ class _Process:
     """The sessions of one process, which a forked child can't use."""
 
     def __init__(self) -> None:
-        self.of_workers: WeakKeyDictionary[_native.Task, _native.Session] = WeakKeyDictionary()
         self.of_tests: WeakKeyDictionary[object, _native.Session] = WeakKeyDictionary()
         self.session: _native.Session | None = None
         self.last_error: Exception | None = None
@@ -75,7 +74,7 @@ def open_temporary(
 
 def lend_session(task: _native.Task, session: _native.Session) -> None:
     """Makes a task's handler enqueue in its worker's session."""
-    _get_process().of_workers[task] = session
+    task.notes["worker"] = (os.getpid(), session)
 
 
 def lend_to_tests(client: object, session: _native.Session) -> None:
@@ -89,10 +88,11 @@ def stop_lending(client: object) -> None:
 
 
 def find_lent_session() -> _native.Session | None:
-    process, task = _get_process(), handled_task.get()
-    if task is not None and (session := process.of_workers.get(task)):
-        return session
-    chosen = list(test_sessions or process.of_tests.values())
+    if (task := handled_task.get()) and (worker := task.notes.get("worker")):
+        process_id, session = worker
+        if process_id == os.getpid():
+            return session
+    chosen = list(test_sessions or _get_process().of_tests.values())
     return chosen[-1] if chosen else None
 
 

@@ -8,7 +8,6 @@ from collections.abc import Callable, Generator
 from contextlib import closing, contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING
-from weakref import WeakKeyDictionary
 
 from .. import _native
 from .._bridge import parse
@@ -55,7 +54,6 @@ _step = _Enclosing("step")
 _section = _Enclosing("section")
 # A new asyncio task doesn't know which exception its creator is handling.
 _handled: ContextVar[BaseException | None] = ContextVar("agentcoord handled error", default=None)
-_enqueued: WeakKeyDictionary[_native.Task, str] = WeakKeyDictionary()
 
 call_watchers: ContextVar[tuple[Callable[[str], None], ...]] = ContextVar("agentcoord call watchers", default=())
 """These get the name of each step, section and wait."""
@@ -64,7 +62,7 @@ call_watchers: ContextVar[tuple[Callable[[str], None], ...]] = ContextVar("agent
 def record_enqueued(task: _native.Task, definition: str) -> None:
     """Remembers a task that a replay would create again. That's only a mistake if a step or a wait follows."""
     if _step.get(task) is None and _section.get(task) is None:
-        _enqueued[task] = definition
+        task.notes["enqueued"] = definition
 
 
 @contextmanager
@@ -89,7 +87,7 @@ def _begin_call(task: _native.Task, kind: str, name: str, fingerprint: Fingerpri
     for watcher in call_watchers.get():
         watcher(name)
     require_awaited(task)
-    if _enqueued and (definition := _enqueued.get(task)):
+    if definition := task.notes.get("enqueued"):
         task.halt_fatally(
             f"the handler has enqueued {definition} outside a step, and would do so again when it resumes at `{name}`; "
             "enqueue it in a step, or give it a key"

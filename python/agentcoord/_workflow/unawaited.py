@@ -6,7 +6,7 @@ fails the task if the handler carries on.
 
 from __future__ import annotations
 
-from weakref import WeakKeyDictionary, WeakSet
+from weakref import WeakSet
 
 from .._native import Task
 
@@ -49,26 +49,23 @@ class WatchedCalls:
             self.requests -= {other for other in self.requests if other.is_handed_over}
 
 
-_calls: WeakKeyDictionary[Task, WatchedCalls] = WeakKeyDictionary()
-
-
 def get_calls(task: Task) -> WatchedCalls:
-    return _calls.get(task) or _calls.setdefault(task, WatchedCalls())
+    return task.notes.get("calls") or task.notes.setdefault("calls", WatchedCalls())
 
 
 def record_used(task: Task, name: str) -> None:
-    if _calls and (calls := _calls.get(task)):
+    if calls := task.notes.get("calls"):
         calls.unawaited.pop(name, None)
 
 
 def ignore_unawaited(task: Task) -> None:
-    if calls := _calls.get(task):
+    if calls := task.notes.get("calls"):
         calls.has_raised = True
 
 
 def require_awaited(task: Task) -> None:
     """Fails the task, and raises `Fatal`, if its handler has left a call unawaited."""
-    if _calls and (calls := _calls.get(task)) and calls.unawaited and not calls.has_raised and not task.is_suspended:
+    if (calls := task.notes.get("calls")) and calls.unawaited and not calls.has_raised and not task.is_suspended:
         name, method = min(calls.unawaited.items())
         task.halt_fatally(
             f"`{name}` was never awaited, so it hasn't happened; add `await` before `task.{method}(...)`, or call "
