@@ -136,6 +136,22 @@ fn locks_follow_their_agents_to_another_workspace() {
 }
 
 #[test]
+fn an_agent_can_commit_its_own_files_before_the_others_have_followed_it() {
+    let repository = Repository::init();
+    let [one, two] = start_two_agents(&repository);
+    one.write("src/a.rs", "fn one() {}\n");
+    two.write("src/b.rs", "fn two() {}\n");
+    approve(&repository, "namespace = 'new'");
+
+    assert!(!refused(&two.edit("src/a.rs")).contains("commit"));
+    assert!(refused(&two.shell("PreToolUse", "git commit -am two")).contains("agentcoord commit -m"));
+
+    let shell = two.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", "two");
+    assert_eq!(shell.run(&["commit", "-m", "two"]).exit, 0);
+    assert_eq!(shell.git(&["show", "--name-only", "--format="]).trim(), "src/b.rs");
+}
+
+#[test]
 fn subagents_keep_their_own_files_in_another_workspace() {
     let repository = Repository::init();
     let [parent, other] = start_two_agents(&repository);
@@ -181,11 +197,18 @@ fn held_files_cannot_be_erased_during_an_outage() {
         &format!("namespace = 'shop'\nredis_url = '{}'", redis.url()),
     );
     one.write("src/a.rs", "fn one() {}\n");
+    repository.write("docs/guide.md", "");
 
     drop(redis);
 
-    assert!(refused(&two.shell("PreToolUse", "git reset --hard")).contains("src/a.rs was locked by claude-"));
-    for (agent, command) in [(&one, "git reset --hard"), (&two, "git clean -fX")] {
+    for command in ["git reset --hard", "cd src && git clean -f"] {
+        assert!(refused(&two.shell("PreToolUse", command)).contains("src/a.rs was locked by claude-"));
+    }
+    for (agent, command) in [
+        (&one, "git reset --hard"),
+        (&two, "git clean -fX"),
+        (&two, "cd docs && git clean -f"),
+    ] {
         let response = agent.shell("PreToolUse", command);
         assert!(
             response["hookSpecificOutput"]["permissionDecision"].is_null(),

@@ -77,12 +77,24 @@ pub(crate) struct CheckoutChanges {
 }
 
 impl CheckoutChanges {
-    /// Whether the event could change this file, going by its name alone.
-    pub(crate) fn may_affect(&self, file: &LockPath) -> bool {
-        let mut extents = self.tree_wide_commands.iter().map(|command| command.extent);
-        extents.any(|extent| !matches!(extent, Extent::NewBranch | Extent::IgnoredFiles))
-            || self.paths.iter().any(|path| path.overlaps(file))
+    /// Whether the event could change this file of the checkout at `root`, going by its name alone.
+    pub(crate) fn may_affect(&self, root: &Path, file: &LockPath) -> bool {
+        let reaches_file = |command: &TreeWideCommand| {
+            !matches!(command.extent, Extent::NewBranch | Extent::IgnoredFiles)
+                && find_subdirectory(root, command).is_none_or(|directory| directory.overlaps(file))
+        };
+        self.tree_wide_commands.iter().any(reaches_file) || self.paths.iter().any(|path| path.overlaps(file))
     }
+}
+
+/// Returns the directory that a command is limited to, unless that's the whole checkout.
+pub(crate) fn find_subdirectory(root: &Path, tree_wide: &TreeWideCommand) -> Option<LockPath> {
+    if !matches!(tree_wide.extent, Extent::Directory | Extent::IgnoredFiles) {
+        return None;
+    }
+    // If the directory can't be resolved, assume the worst.
+    let dir = real(&tree_wide.dir).ok().filter(|dir| dir != root)?;
+    to_lock_path(root, &dir)
 }
 
 /// Splits an event's changes by repository. There's always at least one entry. `home` is the conversation's workspace.

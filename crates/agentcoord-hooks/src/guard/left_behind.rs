@@ -69,9 +69,10 @@ pub(crate) async fn follow_workspace(locker: &Locker<'_>, commits: &[RepoCommand
         let is_endangered = |file: &HeldFile| {
             // A subagent may change the files of its main agent.
             let is_parents = file.is_in_own_conversation && !file.record.is_by_subagent;
-            !is_parents && (is_committed || changes.is_some_and(|changes| changes.may_affect(&file.path)))
+            !is_parents && (is_committed || changes.is_some_and(|changes| changes.may_affect(root, &file.path)))
         };
-        objection = objection.or_else(|| others.into_iter().find(is_endangered).map(object_to_change));
+        let endangered = others.into_iter().find(is_endangered);
+        objection = objection.or_else(|| endangered.map(|file| object_to_change(file, is_committed)));
     }
     Ok(objection)
 }
@@ -129,15 +130,19 @@ fn mark_left_behind(old_state_dir: &Path, new_state_dir: &Path, checkout: &Id) {
     }
 }
 
-fn object_to_change(HeldFile { path, record, .. }: HeldFile) -> Objection {
+fn object_to_change(HeldFile { path, record, .. }: HeldFile, is_committed: bool) -> Objection {
+    let advice = if is_committed {
+        "Commit only your own changes instead: agentcoord commit -m MESSAGE"
+    } else {
+        "Work on something else for now."
+    };
     Objection {
         problem: format!(
             "This could affect {}, which {} locked before the settings selected another workspace.",
             mention(&path),
             mention(&record.agent_name)
         ),
-        advice: "Work on something else for now. To commit only your own changes: agentcoord commit -m MESSAGE"
-            .to_owned(),
+        advice: advice.to_owned(),
         cause: Refusal {
             paths: vec![path.to_string()],
             holder: record.agent_name,

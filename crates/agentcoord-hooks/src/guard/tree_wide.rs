@@ -4,12 +4,10 @@
 
 use std::path::Path;
 
-use agentcoord::core::lock::LockPath;
 use agentcoord::monitoring::outcome::Refusal;
 use agentcoord_commit::EndangeredFile;
 use agentcoord_git::{Git, RepoPath};
 use agentcoord_shell::{Doubt, Extent, TreeWideCommand};
-use agentcoord_system::files::real;
 use agentcoord_util::escape::mention;
 use agentcoord_util::text::summarize;
 
@@ -18,6 +16,7 @@ use super::objection::Objection;
 use crate::context::Checkouts;
 use crate::context::agent::Agent;
 use crate::context::error::Result;
+use crate::event::targets::find_subdirectory;
 
 pub(super) const MAX_LISTED_FILES: usize = 5;
 
@@ -95,16 +94,6 @@ fn check_command(
             command: None,
         },
     })
-}
-
-/// Returns the directory that a command is limited to, unless that's the whole checkout.
-fn find_subdirectory(root: &Path, tree_wide: &TreeWideCommand) -> Option<LockPath> {
-    if !matches!(tree_wide.extent, Extent::Directory | Extent::IgnoredFiles) {
-        return None;
-    }
-    // If the directory can't be resolved, assume the worst.
-    let dir = real(&tree_wide.dir).ok().filter(|dir| dir != root)?;
-    agentcoord::internal::lock_path(root, root, dir.to_str()?).ok()
 }
 
 /// Drops the files that git doesn't ignore. If it can't tell, as for a path in a submodule, they all stay.

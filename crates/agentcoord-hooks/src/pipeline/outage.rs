@@ -177,7 +177,7 @@ fn find_lock_in_state_files(checkouts: Checkouts<'_>, state: &StateFile) -> Opti
 
         let (own, others): (Vec<_>, Vec<_>) = list_held_files(checkouts.state_dir, state, &checkout)
             .into_iter()
-            .filter(|file| changes.may_affect(&file.path))
+            .filter(|file| changes.may_affect(root, &file.path))
             .partition(|file| file.is_in_own_conversation);
 
         // An agent can have more than one state file.
