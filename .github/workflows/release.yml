@@ -47,7 +47,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The Python image is Debian 12, with the oldest supported versions of both Python (3.10) and Node (18).
+        # The Python image is Debian 12, with the oldest supported version of Python.
         image: ["alpine:3", "fedora:latest", "python:3.10-slim-bookworm"]
     runs-on: ubuntu-latest
     container: ${{ matrix.image }}
