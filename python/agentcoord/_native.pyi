@@ -3,10 +3,9 @@
 import builtins
 from collections.abc import Mapping
 from datetime import datetime
-from typing import Generic, NoReturn, TypedDict, TypeVar, type_check_only
+from typing import Any, Generic, NoReturn, TypedDict, TypeVar, type_check_only
 
 from . import records
-from ._workflow.unawaited import WatchedCalls
 
 T = TypeVar("T")
 
@@ -106,7 +105,8 @@ class _Notes(TypedDict, total=False):
     """The process ID and the session of the worker that runs the task."""
     enqueued: str
     """A definition that the handler has enqueued outside a step."""
-    calls: WatchedCalls
+    calls: Any
+    """An asyncio handler's `WatchedCalls`."""
 
 class Task:
     @property

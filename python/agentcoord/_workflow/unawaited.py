@@ -50,7 +50,8 @@ class WatchedCalls:
 
 
 def get_calls(task: Task) -> WatchedCalls:
-    return task.notes.get("calls") or task.notes.setdefault("calls", WatchedCalls())
+    calls: WatchedCalls = task.notes.get("calls") or task.notes.setdefault("calls", WatchedCalls())
+    return calls
 
 
 def record_used(task: Task, name: str) -> None:
