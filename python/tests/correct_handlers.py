@@ -413,7 +413,8 @@ async def reacts_to_a_denial_among_gathered_approvals(task):
     try:
         await asyncio.gather(task.approval("deny-finance", "Refund it"), task.approval("legal", "Refund it"))
     except Denied:
-        return await task.step("apologize", act, "apologize")
+        # This takes long enough for the second approval to get its turn.
+        return await task.step("apologize", act_slowly, "apologize", 0.3)
     return await task.step("pay", act, "pay")
 
 

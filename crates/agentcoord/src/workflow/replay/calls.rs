@@ -267,9 +267,7 @@ impl Replay {
             // If the handler drops a wait now, as `try_join!` does, it's because of this failure and not a race.
             if call.delivery == Delivery::Due {
                 self.waits.blocked.clear();
-                self.waits
-                    .excused
-                    .extend(self.open.waits().map(|(wait, _)| wait.clone()));
+                self.excuse_open_waits();
             }
         } else if call.method == Method::Step {
             self.history.record_reaction(name, &call);

@@ -39,6 +39,8 @@ impl Replay {
                 }
                 if status != ApprovalStatus::Approved {
                     self.waits.unsuccessful.insert(id.to_owned(), name.to_owned());
+                    // Python's `gather` leaves the approvals behind this one open while the handler deals with it.
+                    self.excuse_open_waits();
                 }
             }
             Event::Answered(number) => {
@@ -147,6 +149,12 @@ impl Replay {
         if is_next && self.open.has_steps() && !self.waits.excused.contains(name) {
             self.waits.blocked.insert(name.to_owned());
         }
+    }
+
+    /// Lets the handler carry on without the waits that are open now.
+    pub(super) fn excuse_open_waits(&mut self) {
+        let names = self.open.waits().map(|(name, _)| name.clone());
+        self.waits.excused.extend(names);
     }
 
     /// Refuses a wait that steps have kept from beginning. Call this once the handler has carried on without it, because

@@ -51,7 +51,7 @@ pub(super) struct Waits {
     pub(super) open_receive: Option<String>,
     /// Those that are behind running steps, or that were when the handler dropped them.
     pub(super) blocked: BTreeSet<String>,
-    /// Those that were open when a step failed, which is a reason to drop them.
+    /// Those that were open when a step failed or an approval was denied, which is a reason to drop them.
     pub(super) excused: HashSet<String>,
 }
 
