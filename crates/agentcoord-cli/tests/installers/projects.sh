@@ -59,7 +59,8 @@ use_yarn_classic() {
     lock() { yarn install; }
 }
 use_yarn() {
-    put .yarnrc.yml "nodeLinker: $1" 'enableTelemetry: false' 'enableNetwork: false'
+    # Without inline builds, Yarn can crash on a busy machine, by starting a script before its log file is open.
+    put .yarnrc.yml "nodeLinker: $1" 'enableTelemetry: false' 'enableNetwork: false' 'enableInlineBuilds: true'
     touch yarn.lock
     lock() { yarn install; }
 }
