@@ -103,9 +103,9 @@ impl StatusEntry {
 }
 
 impl Git {
-    /// Lists the tracked files that match a pathspec, including deleted ones, relative to the directory git runs in.
-    pub fn match_tracked_files(&self, pathspec: &str) -> Result<Vec<RepoPath>> {
-        self.command(["ls-files", "-z", "--", pathspec]).list_paths()
+    /// Lists the tracked files that match pathspecs, including deleted ones, relative to the directory git runs in.
+    pub fn match_tracked_files(&self, pathspecs: &[&str]) -> Result<Vec<RepoPath>> {
+        self.command(["ls-files", "-z", "--"]).args(pathspecs).list_paths()
     }
 
     /// Lists the submodules in the index, with their commits.

@@ -253,6 +253,6 @@ fn identify_removal(lock: &Lock, record: Option<&FileRecord>, root: &Path, path:
 
     // No hook has seen a file that was only locked explicitly. If git has it, it was there.
     let pathspec = RepoPath::new(path.as_str()).pathspec();
-    let tracked = Git::at(root).match_tracked_files(pathspec.to_str()?).ok()?;
+    let tracked = Git::at(root).match_tracked_files(&[pathspec.to_str()?]).ok()?;
     (!tracked.is_empty()).then_some(lock.number.0)
 }

@@ -172,6 +172,42 @@ fn files_of_other_checkouts_are_held_there() {
 }
 
 #[test]
+fn exclusions_in_pathspecs_reach_as_far_as_they_do_in_git() {
+    let scene = Scene::new();
+    let holder = scene.agent("claude-code", "holder", ".");
+    let other = scene.agent("claude-code", "other", ".");
+    other.run("mkdir docs && touch docs/a.md docs/b.md && git add docs && git commit -qm docs");
+    holder.write("src/a.rs", "work\n");
+    holder.write("src/new.rs", "work\n");
+
+    for (command, file) in [
+        ("cd docs && git restore ':!a.md'", "src/a.rs"),
+        ("cd docs && git checkout HEAD -- ':^a.md'", "src/a.rs"),
+        ("cd docs && git stash push -- ':(exclude)a.md'", "src/a.rs"),
+        ("cd docs && git stash push -u -- ':!../src/a.rs'", "src/new.rs"),
+        ("git stash push -u -- '*/new.rs'", "src/new.rs"),
+        ("git restore . ':!docs'", "src/a.rs"),
+        ("git clean -f ':!docs'", "src/new.rs"),
+    ] {
+        let response = other.shell("PreToolUse", command);
+        assert!(refused(&response).contains(file), "{command}: {response}");
+    }
+    for command in [
+        "git restore ':!src'",
+        "git restore . ':!src'",
+        "cd docs && git restore . ':!a.md'",
+        "cd docs && git clean -f ':!a.md'",
+        "cd docs && git rm -r ':!a.md'",
+    ] {
+        let response = other.shell("PreToolUse", command);
+        assert!(
+            response["hookSpecificOutput"]["permissionDecision"].is_null(),
+            "{command}: {response}"
+        );
+    }
+}
+
+#[test]
 fn pattern_protects_however_many_files_it_matches() {
     let scene = Scene::new();
     for number in 0..700 {

@@ -90,7 +90,7 @@ impl<'a> GitCall<'a> {
     /// Returns whether an operand names a file, possibly a deleted one, rather than a revision.
     pub(super) fn is_path(&self, operand: &str) -> bool {
         let path = self.scope.resolve_target(operand);
-        path.is_some_and(|path| path.exists() || !self.repository.tracked_files(operand).is_empty())
+        path.is_some_and(|path| path.exists() || !self.repository.tracked_files(&[operand]).is_empty())
     }
 
     /// Splits the operands of `git stash` into its action and the rest. Without an action, it pushes.
@@ -135,6 +135,10 @@ impl<'a> GitCall<'a> {
 
     /// Lists the files that pathspecs match. Returns `None` if they match every file.
     pub(super) fn match_pathspecs(&self, pathspecs: &[&str]) -> Option<Vec<String>> {
+        // An exclusion only has a meaning together with the other pathspecs.
+        if pathspecs.iter().copied().any(is_exclusion) && !pathspecs.iter().any(|pathspec| pathspec.contains(UNKNOWN)) {
+            return Some(self.list_matches(&self.complete_pathspecs(pathspecs)));
+        }
         if pathspecs.iter().any(|pathspec| MATCH_ALL_PATHSPECS.contains(pathspec)) {
             return None;
         }
@@ -146,12 +150,33 @@ impl<'a> GitCall<'a> {
 
         for &pathspec in pathspecs {
             if is_pattern(pathspec) && self.scope.resolve_path(pathspec).is_some_and(|path| !path.exists()) {
-                files.extend(self.repository.tracked_files(pathspec));
+                files.extend(self.list_matches(&[pathspec]));
             } else {
                 files.push(pathspec.to_owned());
             }
         }
         Some(files)
+    }
+
+    fn list_matches(&self, pathspecs: &[&str]) -> Vec<String> {
+        let mut files = self.repository.tracked_files(pathspecs);
+        if self.subcommand == "stash" && self.arguments.has("-u --include-untracked -a --all") {
+            let untracked = self.repository.untracked_paths(&["--exclude-standard"], pathspecs);
+            files.extend(untracked.iter().map(|path| path.display().to_string()));
+        }
+        files
+    }
+
+    /// Adds what the pathspecs are subtracted from, if they're all exclusions. For most commands that's the whole
+    /// checkout, whereas `git ls-files` would only look below its directory.
+    pub(super) fn complete_pathspecs<'p>(&self, pathspecs: &[&'p str]) -> Vec<&'p str> {
+        let base = if matches!(self.subcommand, "clean" | "rm") {
+            "."
+        } else {
+            ":/"
+        };
+        let base = pathspecs.iter().copied().all(is_exclusion).then_some(base);
+        base.into_iter().chain(pathspecs.iter().copied()).collect()
     }
 
     /// Describes the call by its subcommand and, optionally, the argument that makes it notable.
@@ -172,11 +197,20 @@ impl<'a> GitCall<'a> {
 pub(super) fn find_extent(pathspecs: &[&str]) -> Extent {
     if pathspecs
         .iter()
-        .all(|pathspec| CURRENT_DIR_PATHSPECS.contains(pathspec))
+        .all(|pathspec| CURRENT_DIR_PATHSPECS.contains(pathspec) || is_exclusion(pathspec))
     {
         Extent::Directory
     } else {
         Extent::Checkout
+    }
+}
+
+fn is_exclusion(pathspec: &str) -> bool {
+    match pathspec.strip_prefix(":(").and_then(|rest| rest.split_once(')')) {
+        Some((magic, _)) => magic.split(',').any(|word| word == "exclude"),
+        None => pathspec
+            .strip_prefix(':')
+            .is_some_and(|rest| rest.trim_start_matches('/').starts_with(['!', '^'])),
     }
 }
 

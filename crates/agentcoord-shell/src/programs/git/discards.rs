@@ -51,7 +51,7 @@ pub(super) fn add_discards(call: &GitCall<'_>, effects: &mut Effects) {
 fn to_discard(call: &GitCall<'_>, loss: Loss, pathspecs: &[&str]) -> Discard {
     // Something like `$(git diff --name-only)` may stand for any file.
     let is_known = !pathspecs.is_empty() && !pathspecs.iter().any(|pathspec| pathspec.contains(UNKNOWN));
-    let pathspecs = if is_known { pathspecs } else { EVERYTHING };
+    let pathspecs = call.complete_pathspecs(if is_known { pathspecs } else { EVERYTHING });
     Discard {
         dir: call.repository.dir.clone(),
         command: call.describe(None).command,

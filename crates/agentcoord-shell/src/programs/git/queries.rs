@@ -20,9 +20,9 @@ pub(super) struct Repository<'a> {
 }
 
 impl Repository<'_> {
-    /// Lists the tracked files that match a pathspec, including deleted ones.
-    pub(super) fn tracked_files(&self, pathspec: &str) -> Vec<String> {
-        let files = self.query(|git| git.match_tracked_files(pathspec));
+    /// Lists the tracked files that match pathspecs, including deleted ones.
+    pub(super) fn tracked_files(&self, pathspecs: &[&str]) -> Vec<String> {
+        let files = self.query(|git| git.match_tracked_files(pathspecs));
         files.iter().map(ToString::to_string).collect()
     }
 
