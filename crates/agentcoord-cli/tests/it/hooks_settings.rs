@@ -196,17 +196,30 @@ fn held_files_cannot_be_erased_during_an_outage() {
         &repository,
         &format!("namespace = 'shop'\nredis_url = '{}'", redis.url()),
     );
-    one.write("src/a.rs", "fn one() {}\n");
+    repository.write("src/a.rs", "");
     repository.write("docs/guide.md", "");
+    repository.terminal().git(&["add", "src", "docs"]);
+    one.write("src/a.rs", "fn one() {}\n");
 
     drop(redis);
 
-    for command in ["git reset --hard", "cd src && git clean -f"] {
-        assert!(refused(&two.shell("PreToolUse", command)).contains("src/a.rs was locked by claude-"));
+    for command in [
+        "git reset --hard",
+        "cd src && git clean -f",
+        "git restore $(git diff --name-only)",
+        "git add -A && git commit -m two",
+    ] {
+        let response = two.shell("PreToolUse", command);
+        assert!(
+            refused(&response).contains("src/a.rs was locked by claude-"),
+            "{command}"
+        );
     }
     for (agent, command) in [
         (&one, "git reset --hard"),
+        (&one, "git commit -am one"),
         (&two, "git clean -fX"),
+        (&two, "cd docs && git restore ."),
         (&two, "cd docs && git clean -f"),
     ] {
         let response = agent.shell("PreToolUse", command);

@@ -159,7 +159,7 @@ fn describe<'a>(changes: impl IntoIterator<Item = &'a LostChange>) -> String {
 }
 
 /// Lists the files in which a command would lose changes, with their authors.
-fn list_changes(root: &Path, discard: &Discard) -> Result<Vec<(RepoPath, Option<Author>)>, GitError> {
+pub(crate) fn list_changes(root: &Path, discard: &Discard) -> Result<Vec<(RepoPath, Option<Author>)>, GitError> {
     let git = Git::at(&discard.dir);
     let list = |command: &str, options: &[String]| {
         git.command(command.split(' '))

@@ -4,21 +4,26 @@
 //! and with `hooks.on_error = "closed"` all edits are refused. They're also refused if the settings are at fault,
 //! because that doesn't pass by itself, and is quick to fix.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::path::{Path, PathBuf};
 
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::internal::Workspace;
 use agentcoord::settings::{HookMode, REPOSITORY_FILE, Settings, SettingsError};
 use agentcoord_caller::nearest_coding_agent;
 use agentcoord_caller::{Conversation, is_team_worktree};
+use agentcoord_git::{RepoPath, find_root};
+use agentcoord_system::files::real;
 use agentcoord_util::escape::{excerpt, mention};
 
 use crate::context::error::{HookError, Result};
+use crate::context::is_in_other_checkout;
 use crate::context::options::HookOptions;
-use crate::context::{Checkouts, is_in_other_checkout};
 use crate::dispatch::EventHandler;
 use crate::event::Event;
 use crate::event::targets::RepoChanges;
+use crate::guard::discarding::list_changes;
 use crate::guard::held_files::{HeldFile, list_held_files};
 use crate::integrations::{EventKind, HookCall, Reply};
 use crate::state::call_log::{CallLog, CallSource};
@@ -91,7 +96,7 @@ pub(super) fn reply_to_failure(handler: &EventHandler, failure: HookFailure) -> 
     if handler.event.kind == EventKind::PreToolUse && error.is_outage() && !is_warn_mode {
         let cause = error.full_message();
 
-        if let Some(lock) = known_lock.or_else(|| find_lock_in_state_files(handler.checkouts(), &handler.state)) {
+        if let Some(lock) = known_lock.or_else(|| find_lock_in_state_files(handler)) {
             return Some(Reply::BlockTool(format!(
                 "{lock} ({cause}). Nothing was changed. Work on something else for now."
             )));
@@ -170,14 +175,44 @@ async fn find_lock_in_backend(handler: &EventHandler) -> Result<Option<KnownLock
     Ok(None)
 }
 
-fn find_lock_in_state_files(checkouts: Checkouts<'_>, state: &StateFile) -> Option<KnownLock> {
-    checkouts.changed.iter().find_map(|(root, changes)| {
+fn find_lock_in_state_files(handler: &EventHandler) -> Option<KnownLock> {
+    let (checkouts, changes) = (handler.checkouts(), &handler.changes);
+    let to_root = |dir: &Path| Some(find_root(&real(dir).ok()?)?.to_owned());
+
+    // Git's pre-commit hook can't check any locks now, so a commit could include every held file.
+    let commits = changes.commits.iter().filter(|commit| commit.command == "git commit");
+    let committed = BTreeSet::from_iter(commits.filter_map(|commit| to_root(&commit.dir)));
+
+    let mut discarded: BTreeMap<PathBuf, BTreeSet<RepoPath>> = BTreeMap::new();
+    for discard in &changes.discards {
+        if let Some(root) = to_root(&discard.dir)
+            && let Ok(lost) = list_changes(&root, discard)
+        {
+            discarded
+                .entry(root)
+                .or_default()
+                .extend(lost.into_iter().map(|(path, _)| path));
+        }
+    }
+
+    let roots = BTreeSet::from_iter(checkouts.changed.keys().chain(&committed).chain(discarded.keys()));
+    roots.into_iter().find_map(|root| {
         // Nothing can have been recorded about a checkout that has no id.
         let checkout = checkouts.id(root).ok()?;
+        let is_endangered = |path: &LockPath| {
+            committed.contains(root)
+                || discarded
+                    .get(root)
+                    .is_some_and(|lost| lost.contains(&RepoPath::new(path.as_str())))
+                || checkouts
+                    .changed
+                    .get(root)
+                    .is_some_and(|changes| changes.may_affect(root, path))
+        };
 
-        let (own, others): (Vec<_>, Vec<_>) = list_held_files(checkouts.state_dir, state, &checkout)
+        let (own, others): (Vec<_>, Vec<_>) = list_held_files(checkouts.state_dir, &handler.state, &checkout)
             .into_iter()
-            .filter(|file| changes.may_affect(root, &file.path))
+            .filter(|file| is_endangered(&file.path))
             .partition(|file| file.is_in_own_conversation);
 
         // An agent can have more than one state file.
