@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
 use agentcoord::internal::Workspace;
@@ -14,9 +15,11 @@ use agentcoord::settings::{HookMode, REPOSITORY_FILE, Settings, SettingsError};
 use agentcoord_caller::nearest_coding_agent;
 use agentcoord_caller::{Conversation, is_team_worktree};
 use agentcoord_git::{RepoPath, find_root};
+use agentcoord_shell::Discard;
 use agentcoord_system::files::real;
 use agentcoord_util::escape::{excerpt, mention};
 
+use super::watchdog::Watchdog;
 use crate::context::error::{HookError, Result};
 use crate::context::is_in_other_checkout;
 use crate::context::options::HookOptions;
@@ -29,6 +32,9 @@ use crate::integrations::{EventKind, HookCall, Reply};
 use crate::state::call_log::{CallLog, CallSource};
 use crate::state::conversation::{StateFile, Topic};
 use crate::state::daemon::DAEMON_ADVICE;
+
+/// How long git gets to list what a command discards. It may be why the hook has failed, and little time is left.
+const LATE_QUERY_TIMEOUT: Duration = Duration::from_millis(900);
 
 /// An event that couldn't be handled.
 #[derive(Debug)]
@@ -176,53 +182,60 @@ async fn find_lock_in_backend(handler: &EventHandler) -> Result<Option<KnownLock
 }
 
 fn find_lock_in_state_files(handler: &EventHandler) -> Option<KnownLock> {
-    let (checkouts, changes) = (handler.checkouts(), &handler.changes);
-    let to_root = |dir: &Path| Some(find_root(&real(dir).ok()?)?.to_owned());
+    let changes = &handler.changes;
+    let mut checkouts = changes.checkouts.iter();
+    let mut commits = changes.commits.iter().filter(|commit| commit.command == "git commit");
 
-    // Git's pre-commit hook can't check any locks now, so a commit could include every held file.
-    let commits = changes.commits.iter().filter(|commit| commit.command == "git commit");
-    let committed = BTreeSet::from_iter(commits.filter_map(|commit| to_root(&commit.dir)));
+    checkouts
+        .find_map(|(root, changes)| find_held_file(handler, root, |path| changes.may_affect(root, path)))
+        // Git's pre-commit hook can't check any locks now, so a commit could include every held file.
+        .or_else(|| commits.find_map(|commit| find_held_file(handler, &find_real_root(&commit.dir)?, |_| true)))
+        .or_else(|| {
+            let discards = changes.discards.clone();
+            let discarded = Watchdog::spawn(move || list_discarded_paths(&discards)).wait(LATE_QUERY_TIMEOUT)?;
+            discarded.iter().find_map(|(root, lost)| {
+                find_held_file(handler, root, |path| lost.contains(&RepoPath::new(path.as_str())))
+            })
+        })
+}
 
-    let mut discarded: BTreeMap<PathBuf, BTreeSet<RepoPath>> = BTreeMap::new();
-    for discard in &changes.discards {
-        if let Some(root) = to_root(&discard.dir)
+fn find_held_file(handler: &EventHandler, root: &Path, is_endangered: impl Fn(&LockPath) -> bool) -> Option<KnownLock> {
+    let checkouts = handler.checkouts();
+    // Nothing can have been recorded about a checkout that has no id.
+    let checkout = checkouts.id(root).ok()?;
+
+    let (own, others): (Vec<_>, Vec<_>) = list_held_files(checkouts.state_dir, &handler.state, &checkout)
+        .into_iter()
+        .filter(|file| is_endangered(&file.path))
+        .partition(|file| file.is_in_own_conversation);
+
+    // An agent can have more than one state file.
+    let is_own = |file: &HeldFile| own.iter().any(|own| own.record.agent_name == file.record.agent_name);
+    let HeldFile { path, record, .. } = others.into_iter().find(|file| !is_own(file))?;
+    Some(KnownLock::InStateFile {
+        path,
+        holder: record.agent_name,
+    })
+}
+
+/// Asks git which files lose changes, by the root of their checkout.
+fn list_discarded_paths(discards: &[Discard]) -> BTreeMap<PathBuf, BTreeSet<RepoPath>> {
+    let mut paths: BTreeMap<PathBuf, BTreeSet<RepoPath>> = BTreeMap::new();
+    for discard in discards {
+        if let Some(root) = find_real_root(&discard.dir)
             && let Ok(lost) = list_changes(&root, discard)
         {
-            discarded
+            paths
                 .entry(root)
                 .or_default()
                 .extend(lost.into_iter().map(|(path, _)| path));
         }
     }
+    paths
+}
 
-    let roots = BTreeSet::from_iter(checkouts.changed.keys().chain(&committed).chain(discarded.keys()));
-    roots.into_iter().find_map(|root| {
-        // Nothing can have been recorded about a checkout that has no id.
-        let checkout = checkouts.id(root).ok()?;
-        let is_endangered = |path: &LockPath| {
-            committed.contains(root)
-                || discarded
-                    .get(root)
-                    .is_some_and(|lost| lost.contains(&RepoPath::new(path.as_str())))
-                || checkouts
-                    .changed
-                    .get(root)
-                    .is_some_and(|changes| changes.may_affect(root, path))
-        };
-
-        let (own, others): (Vec<_>, Vec<_>) = list_held_files(checkouts.state_dir, &handler.state, &checkout)
-            .into_iter()
-            .filter(|file| is_endangered(&file.path))
-            .partition(|file| file.is_in_own_conversation);
-
-        // An agent can have more than one state file.
-        let is_own = |file: &HeldFile| own.iter().any(|own| own.record.agent_name == file.record.agent_name);
-        let HeldFile { path, record, .. } = others.into_iter().find(|file| !is_own(file))?;
-        Some(KnownLock::InStateFile {
-            path,
-            holder: record.agent_name,
-        })
-    })
+fn find_real_root(directory: &Path) -> Option<PathBuf> {
+    find_root(&real(directory).ok()?).map(Path::to_owned)
 }
 
 /// Replies to an event in a directory whose settings or repository can't be used.
