@@ -267,6 +267,8 @@ fn action_after_a_restart_says_to_sign_in_again() {
     let address = server.address.clone();
     drop(server);
     let _server = Server::run(&terminal, &["serve", "--address", &address]);
+    // The banner moves the button.
+    browser.find("//*[@id='lost'][not(@hidden)]");
     press(&browser, "//button[.='add task']");
 
     browser.find("//*[@id='said'][not(*)][contains(., 'signed out')]");
