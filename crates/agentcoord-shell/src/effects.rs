@@ -70,6 +70,14 @@ pub struct RepoCommand {
     pub command: String,
 }
 
+impl RepoCommand {
+    /// Returns whether this is `git commit`, which takes changes from the working tree, unlike `git merge` and the like.
+    #[must_use]
+    pub fn is_git_commit(&self) -> bool {
+        self.command == "git commit"
+    }
+}
+
 /// A command that acts on a checkout without naming any files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TreeWideCommand {

@@ -57,13 +57,12 @@ impl Losses {
         let mut owners: Vec<(Author, Option<Owner>)> = Vec::new();
 
         for discard in discards {
-            let dir = real(&discard.dir).ok();
             // In a team, the worktree and everything in it belong to the task.
-            let is_shared = |root: &&Path| !(agent.is_in_team() && *root == checkouts.own_root);
-            let Some(root) = dir.as_deref().and_then(find_root).filter(is_shared) else {
+            let is_shared = |root: &PathBuf| !(agent.is_in_team() && *root == checkouts.own_root);
+            let Some(root) = find_real_root(&discard.dir).filter(is_shared) else {
                 continue;
             };
-            let changes = list_changes(root, discard).unwrap_or_else(|error| {
+            let changes = list_changes(&root, discard).unwrap_or_else(|error| {
                 warnings.push(format!(
                     "AgentCoord couldn't check whose changes `{}` discards: {error}",
                     discard.command
@@ -72,7 +71,7 @@ impl Losses {
             });
 
             for (path, author) in changes {
-                losses.files.insert((root.to_owned(), path.clone()));
+                losses.files.insert((root.clone(), path.clone()));
                 let Some(author) = author else { continue };
 
                 let owner = if let Some((_, owner)) = owners.iter().find(|(known, _)| *known == author) {
@@ -85,7 +84,7 @@ impl Losses {
                 if let Some(owner) = owner {
                     losses
                         .of_others
-                        .entry(root.to_owned())
+                        .entry(root.clone())
                         .or_default()
                         .insert(LostChange { path, owner });
                 }
@@ -158,8 +157,29 @@ fn describe<'a>(changes: impl IntoIterator<Item = &'a LostChange>) -> String {
     summarize(changes.into_iter().map(name), MAX_LISTED_FILES)
 }
 
+/// Asks git which files lose changes, by the root of their checkout.
+pub(crate) fn list_discarded_paths(discards: &[Discard]) -> BTreeMap<PathBuf, BTreeSet<RepoPath>> {
+    let mut paths: BTreeMap<PathBuf, BTreeSet<RepoPath>> = BTreeMap::new();
+    for discard in discards {
+        if let Some(root) = find_real_root(&discard.dir)
+            && let Ok(lost) = list_changes(&root, discard)
+        {
+            paths
+                .entry(root)
+                .or_default()
+                .extend(lost.into_iter().map(|(path, _)| path));
+        }
+    }
+    paths
+}
+
+/// Returns the root of the checkout that a command runs in.
+pub(crate) fn find_real_root(directory: &Path) -> Option<PathBuf> {
+    find_root(&real(directory).ok()?).map(Path::to_owned)
+}
+
 /// Lists the files in which a command would lose changes, with their authors.
-pub(crate) fn list_changes(root: &Path, discard: &Discard) -> Result<Vec<(RepoPath, Option<Author>)>, GitError> {
+fn list_changes(root: &Path, discard: &Discard) -> Result<Vec<(RepoPath, Option<Author>)>, GitError> {
     let git = Git::at(&discard.dir);
     let list = |command: &str, options: &[String]| {
         git.command(command.split(' '))

@@ -64,7 +64,7 @@ pub(crate) async fn follow_workspace(locker: &Locker<'_>, commits: &[RepoCommand
         locker.lock_after_change(root, &own_paths).await?;
 
         // Git's pre-commit hook only knows about the current workspace's locks.
-        let is_committed = root == checkouts.own_root && commits.iter().any(|commit| commit.command == "git commit");
+        let is_committed = root == checkouts.own_root && commits.iter().any(RepoCommand::is_git_commit);
         let changes = checkouts.changed.get(root);
         let is_endangered = |file: &HeldFile| {
             // A subagent may change the files of its main agent.

@@ -19,8 +19,7 @@ use crate::install::{lacks_lock_check, restore_git_hooks};
 
 /// Lists the checkouts in which one of `commits` would run without the lock check.
 pub(crate) fn find_unchecked_commits(commits: &[RepoCommand]) -> Vec<Workspace> {
-    // The other commands that make commits, such as `git merge`, don't take changes from the working tree.
-    let commits = commits.iter().filter(|commit| commit.command == "git commit");
+    let commits = commits.iter().filter(|commit| commit.is_git_commit());
     let workspaces = commits.filter_map(|commit| find_workspace(&commit.dir));
     workspaces.filter(lacks_lock_check).collect()
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use agentcoord::monitoring::activity::Activity;
 use agentcoord_commit::CommitCredits;
 use agentcoord_git::{CommitId, Git, LogEntry, find_root, read_head};
+use agentcoord_shell::RepoCommand;
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration::now_millis;
 use agentcoord_util::escape::quote_excerpt;
@@ -120,7 +121,7 @@ impl RunningCommands<'_> {
         let Some((shell, start)) = self.event.change.as_shell().zip(call.command.as_ref()) else {
             return;
         };
-        let runs_git_commit = self.changes.commits.iter().any(|call| call.command == "git commit");
+        let runs_git_commit = self.changes.commits.iter().any(RepoCommand::is_git_commit);
         if !runs_git_commit && start.head == self.read_head() {
             return;
         }

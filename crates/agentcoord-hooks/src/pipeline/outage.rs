@@ -4,9 +4,8 @@
 //! and with `hooks.on_error = "closed"` all edits are refused. They're also refused if the settings are at fault,
 //! because that doesn't pass by itself, and is quick to fix.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use agentcoord::core::lock::{Lock, LockMode, LockPath};
@@ -14,9 +13,7 @@ use agentcoord::internal::Workspace;
 use agentcoord::settings::{HookMode, REPOSITORY_FILE, Settings, SettingsError};
 use agentcoord_caller::nearest_coding_agent;
 use agentcoord_caller::{Conversation, is_team_worktree};
-use agentcoord_git::{RepoPath, find_root};
-use agentcoord_shell::Discard;
-use agentcoord_system::files::real;
+use agentcoord_git::RepoPath;
 use agentcoord_util::escape::{excerpt, mention};
 
 use super::watchdog::Watchdog;
@@ -26,7 +23,7 @@ use crate::context::options::HookOptions;
 use crate::dispatch::EventHandler;
 use crate::event::Event;
 use crate::event::targets::RepoChanges;
-use crate::guard::discarding::list_changes;
+use crate::guard::discarding::{find_real_root, list_discarded_paths};
 use crate::guard::held_files::{HeldFile, list_held_files};
 use crate::integrations::{EventKind, HookCall, Reply};
 use crate::state::call_log::{CallLog, CallSource};
@@ -182,21 +179,27 @@ async fn find_lock_in_backend(handler: &EventHandler) -> Result<Option<KnownLock
 }
 
 fn find_lock_in_state_files(handler: &EventHandler) -> Option<KnownLock> {
-    let changes = &handler.changes;
-    let mut checkouts = changes.checkouts.iter();
-    let mut commits = changes.commits.iter().filter(|commit| commit.command == "git commit");
+    for (root, changes) in &handler.changes.checkouts {
+        if let Some(lock) = find_held_file(handler, root, |path| changes.may_affect(root, path)) {
+            return Some(lock);
+        }
+    }
 
-    checkouts
-        .find_map(|(root, changes)| find_held_file(handler, root, |path| changes.may_affect(root, path)))
-        // Git's pre-commit hook can't check any locks now, so a commit could include every held file.
-        .or_else(|| commits.find_map(|commit| find_held_file(handler, &find_real_root(&commit.dir)?, |_| true)))
-        .or_else(|| {
-            let discards = changes.discards.clone();
-            let discarded = Watchdog::spawn(move || list_discarded_paths(&discards)).wait(LATE_QUERY_TIMEOUT)?;
-            discarded.iter().find_map(|(root, lost)| {
-                find_held_file(handler, root, |path| lost.contains(&RepoPath::new(path.as_str())))
-            })
-        })
+    // Git's pre-commit hook can't check any locks now, so a commit could include every held file.
+    for commit in handler.changes.commits.iter().filter(|commit| commit.is_git_commit()) {
+        if let Some(root) = find_real_root(&commit.dir)
+            && let Some(lock) = find_held_file(handler, &root, |_| true)
+        {
+            return Some(lock);
+        }
+    }
+
+    // This comes last, so that waiting for git can't delay another refusal.
+    let discards = handler.changes.discards.clone();
+    let discarded = Watchdog::spawn(move || list_discarded_paths(&discards)).wait(LATE_QUERY_TIMEOUT)?;
+    discarded
+        .iter()
+        .find_map(|(root, lost)| find_held_file(handler, root, |path| lost.contains(&RepoPath::new(path.as_str()))))
 }
 
 fn find_held_file(handler: &EventHandler, root: &Path, is_endangered: impl Fn(&LockPath) -> bool) -> Option<KnownLock> {
@@ -216,26 +219,6 @@ fn find_held_file(handler: &EventHandler, root: &Path, is_endangered: impl Fn(&L
         path,
         holder: record.agent_name,
     })
-}
-
-/// Asks git which files lose changes, by the root of their checkout.
-fn list_discarded_paths(discards: &[Discard]) -> BTreeMap<PathBuf, BTreeSet<RepoPath>> {
-    let mut paths: BTreeMap<PathBuf, BTreeSet<RepoPath>> = BTreeMap::new();
-    for discard in discards {
-        if let Some(root) = find_real_root(&discard.dir)
-            && let Ok(lost) = list_changes(&root, discard)
-        {
-            paths
-                .entry(root)
-                .or_default()
-                .extend(lost.into_iter().map(|(path, _)| path));
-        }
-    }
-    paths
-}
-
-fn find_real_root(directory: &Path) -> Option<PathBuf> {
-    find_root(&real(directory).ok()?).map(Path::to_owned)
 }
 
 /// Replies to an event in a directory whose settings or repository can't be used.
