@@ -355,6 +355,16 @@ fn root_of_the_checkout_is_known() {
 }
 
 #[test]
+fn exclusion_does_not_hide_a_tree_wide_command_if_git_cannot_be_asked() {
+    let project = Project::new(Dialect::Sh);
+    let env = ShellEnv::new(project.root(), &|_| None).literal_only();
+
+    let predicted = effects("git stash push -- . ':!docs'", Dialect::Sh, &env);
+
+    assert_eq!(predicted.tree_wide.len(), 1);
+}
+
+#[test]
 fn literal_prediction_expands_nothing() {
     let project = Project::new(Dialect::Sh);
     let env = ShellEnv::new(project.root(), &|_| None).literal_only();

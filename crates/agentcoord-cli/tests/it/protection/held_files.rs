@@ -179,6 +179,8 @@ fn exclusions_in_pathspecs_reach_as_far_as_they_do_in_git() {
     other.run("mkdir docs && touch docs/a.md docs/b.md && git add docs && git commit -qm docs");
     holder.write("src/a.rs", "work\n");
     holder.write("src/new.rs", "work\n");
+    other.run("echo '*.log' >> .git/info/exclude");
+    holder.write("run.log", "work\n");
 
     for (command, file) in [
         ("cd docs && git restore ':!a.md'", "src/a.rs"),
@@ -186,6 +188,7 @@ fn exclusions_in_pathspecs_reach_as_far_as_they_do_in_git() {
         ("cd docs && git stash push -- ':(exclude)a.md'", "src/a.rs"),
         ("cd docs && git stash push -u -- ':!../src/a.rs'", "src/new.rs"),
         ("git stash push -u -- '*/new.rs'", "src/new.rs"),
+        ("git stash push --all -- . ':!src'", "run.log"),
         ("git restore . ':!docs'", "src/a.rs"),
         ("git clean -f ':!docs'", "src/new.rs"),
     ] {

@@ -137,7 +137,11 @@ impl<'a> GitCall<'a> {
     pub(super) fn match_pathspecs(&self, pathspecs: &[&str]) -> Option<Vec<String>> {
         // An exclusion only has a meaning together with the other pathspecs.
         if pathspecs.iter().copied().any(is_exclusion) && !pathspecs.iter().any(|pathspec| pathspec.contains(UNKNOWN)) {
-            return Some(self.list_matches(&self.complete_pathspecs(pathspecs)));
+            let files = self.list_matches(&self.complete_pathspecs(pathspecs));
+            // An empty list may only mean that git couldn't be asked.
+            if !files.is_empty() {
+                return Some(files);
+            }
         }
         if pathspecs.iter().any(|pathspec| MATCH_ALL_PATHSPECS.contains(pathspec)) {
             return None;
@@ -158,12 +162,17 @@ impl<'a> GitCall<'a> {
         Some(files)
     }
 
+    /// Asks git which files the pathspecs match. A stash can take untracked ones too.
     fn list_matches(&self, pathspecs: &[&str]) -> Vec<String> {
         let mut files = self.repository.tracked_files(pathspecs);
-        if self.subcommand == "stash" && self.arguments.has("-u --include-untracked -a --all") {
-            let untracked = self.repository.untracked_paths(&["--exclude-standard"], pathspecs);
-            files.extend(untracked.iter().map(|path| path.display().to_string()));
-        }
+        let option = match self.subcommand {
+            // This keeps a directory of dependencies from being listed file by file.
+            "stash" if self.arguments.has("-a --all") => "--directory",
+            "stash" if self.arguments.has("-u --include-untracked") => "--exclude-standard",
+            _ => return files,
+        };
+        let untracked = self.repository.untracked_paths(&[option], pathspecs);
+        files.extend(untracked.iter().map(|path| path.display().to_string()));
         files
     }
 
