@@ -8,7 +8,7 @@ use crate::effects::{Doubt, Effects};
 /// The most files of one directory that are listed individually. Beyond that, the directory stands in for them.
 const MAX_FILES_PER_DIR: usize = 512;
 
-const MAX_FILES: usize = 2_048;
+pub(crate) const MAX_FILES: usize = 2_048;
 
 /// The most git commands of each kind. The hook may have to query git about each one.
 const MAX_GIT_COMMANDS: usize = 32;

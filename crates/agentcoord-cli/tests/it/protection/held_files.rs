@@ -211,6 +211,21 @@ fn exclusions_in_pathspecs_reach_as_far_as_they_do_in_git() {
 }
 
 #[test]
+fn exclusion_does_not_let_a_stash_take_held_files_in_a_large_checkout() {
+    let scene = Scene::new();
+    for number in 0..2_100 {
+        let directory = scene.path(&format!("data/{}", number % 10));
+        std::fs::create_dir_all(&directory).unwrap();
+        std::fs::write(directory.join(number.to_string()), "").unwrap();
+    }
+    let holder = scene.agent("claude-code", "holder", ".");
+    let other = scene.agent("claude-code", "other", ".");
+    holder.write("src/a.rs", "work\n");
+
+    assert!(refused(&other.shell("PreToolUse", "git stash push -u -- . ':!docs'")).contains("src/a.rs"));
+}
+
+#[test]
 fn pattern_protects_however_many_files_it_matches() {
     let scene = Scene::new();
     for number in 0..700 {

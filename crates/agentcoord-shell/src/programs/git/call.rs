@@ -6,6 +6,7 @@ use super::queries::Repository;
 use crate::effects::{Doubt, Extent, RepoCommand};
 use crate::expansion::Scope;
 use crate::programs::options::{Arguments, Syntax};
+use crate::summary::MAX_FILES;
 use crate::syntax::word::UNKNOWN;
 
 /// The options before the subcommand.
@@ -138,8 +139,8 @@ impl<'a> GitCall<'a> {
         // An exclusion only has a meaning together with the other pathspecs.
         if pathspecs.iter().copied().any(is_exclusion) && !pathspecs.iter().any(|pathspec| pathspec.contains(UNKNOWN)) {
             let files = self.list_matches(&self.complete_pathspecs(pathspecs));
-            // An empty list may only mean that git couldn't be asked.
-            if !files.is_empty() {
+            // An empty list may only mean that git couldn't be asked, and a long one would be cut short.
+            if (1..=MAX_FILES).contains(&files.len()) {
                 return Some(files);
             }
         }
