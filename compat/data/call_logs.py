@@ -111,7 +111,7 @@ async def main() -> None:
         [request] = await coord.approvals.list()
         await coord.approvals.vote(request.id, "reject", by="ada", note="too much")
         await coord.work(reopen, "reopen", limit=1)
-        await coord.retry_task(ids[reopen])
+        await coord.retry_task(ids[reopen], resume=True)
         await coord.work(reopen, "reopen", limit=1)
 
 

@@ -66,7 +66,7 @@ def start(coord: CoordinationClient) -> None:
     add(coord, "pending-cleanup")
     retried = add(coord, "retried")
     coord.work(run_handler, "index", limit=2)
-    coord.retry_task(retried)
+    coord.retry_task(retried, resume=True)
 
     coord.create_task(index.new(Document("replaced"), key="replaced", group="manual", replace=True))
     coord.create_task(index.new(Document("replacement"), key="replacement", group="manual", replace=True))

@@ -35,6 +35,8 @@ def interrupted(task: Task) -> None:
             # Wait until both values have been stored.
             list(islice(task.client.stream(task.id), 2))
             task.client.cancel_task(task.id)
+            # A step that returns soon after a cancellation is saved.
+            raise InterruptedError
 
     task.step("draft", write_until_cancelled)
 

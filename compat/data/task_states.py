@@ -147,8 +147,6 @@ def add_held_tasks(coord: CoordinationClient) -> None:
 def add_lookalikes(coord: CoordinationClient) -> None:
     coord.create_task("with a user's key and tags", key="import/2026-01", tags=["follow-up", "onto:main", "plan:pro"])
 
-    coord.create_task("with a reserved key and tag", key="saved-step/0123abcd/x", tags="in-group:x")
-
     noted = coord.create_task("with a user's note")
     run("--as", "heron", "tasks", "claim", noted, "--ttl", "8h")
     run("--as", "heron", "tasks", "progress", noted, "--note", "my branch is in the merge queue for main")

@@ -222,6 +222,8 @@ save() {
     # The scratch worktrees for checks are caches. The empty files in sessions/ stay: they show that a process has died.
     rm -rf "$out"/git/agentcoord/scratch
     find "$out" -type f \( -name '*-wal' -o -name '*-shm' -o -name '*.lock' \) -delete
+    # This cache names the shells around this script, which would keep their locks for as long as they're running.
+    rm -f "$out/git/agentcoord/script-locks"
     find "$out" -type d -empty -delete
     # Keep the state directory's id, but not the machine and inode that follow it.
     cut -d ' ' -f 1 .git/agentcoord/host >"$out/git/agentcoord/host"

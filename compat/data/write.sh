@@ -152,6 +152,8 @@ keep_state() {
     find "$from" -name agentcoord.db -exec sqlite3 {} 'PRAGMA wal_checkpoint(TRUNCATE)' \; >/dev/null
     cp -r "$from" "$to"
     find "$to" \( -name '*-wal' -o -name '*-shm' -o -name '*.lock' -o -size 0 \) -delete
+    # This cache names the shells around this script, which would keep their locks for as long as they're running.
+    rm -f "$to/script-locks"
     find "$to" -type d -empty -delete
     # The id of the state directory, without the place where it was written.
     if [ -f "$from/host" ]; then cut -d ' ' -f 1 "$from/host" >"$to/host"; fi
@@ -173,7 +175,7 @@ export AGENTCOORD_REDIS_URL="unix://$work/redis.sock"
 AGENTCOORD_BACKEND=redis store shared
 keep_redis shared
 redis-cli -s "$work/redis.sock" FLUSHALL >/dev/null
-store fallback
+AGENTCOORD_BACKEND=fallback store fallback
 keep_redis fallback
 keep_state fallback
 

@@ -13,27 +13,33 @@ from clients import PATIENCE
 
 COMPAT = Path(__file__).parents[2] / "compat"
 BACKENDS = ["sqlite", "redis"]
-RELEASES = ["6c188831", "16cd14c2", "0e3c8a75", "6d425f0a"]
+RELEASES = ["6c188831", "16cd14c2", "0e3c8a75", "6d425f0a", "dc82d086"]
 # These also have `typed-workflows`, `flow-control` and `agents`. The first release only has `workflows`.
 RELEASES_SINCE_FLOW_CONTROL = RELEASES[1:]
-# These have every sample except `states`.
+# These also have `definitions`, `shapes`, `groups`, `streams`, `sections` and `agent-outputs`.
 RELEASES_SINCE_DEFINITIONS = RELEASES[2:]
 RELEASES_SINCE_STATES = RELEASES[3:]
+# These have every sample.
+RELEASES_SINCE_PARKING = RELEASES[4:]
 
 
 @contextmanager
 def restore(release, sample, backend, home, monkeypatch):
     """Makes a copy of a sample the current workspace, and yields a session in it."""
     recorded = COMPAT / "data" / release / sample
+    choose_workspace(backend, home, monkeypatch)
+
+    serve = restore_sqlite(recorded, home) if backend == "sqlite" else restore_redis(recorded / "dump.rdb", monkeypatch)
+    with serve, CoordinationClient.session("reviewer") as coord:
+        yield coord
+
+
+def choose_workspace(backend, home, monkeypatch):
     monkeypatch.setenv("AGENTCOORD_BACKEND", backend)
     monkeypatch.setenv("AGENTCOORD_NAMESPACE", "shop")
     monkeypatch.setenv("AGENTCOORD_STATE_DIR", str(home / "state"))
     # The recording will outlive the default retention.
     monkeypatch.setenv("AGENTCOORD_RETENTION", "3650d")
-
-    serve = restore_sqlite(recorded, home) if backend == "sqlite" else restore_redis(recorded, monkeypatch)
-    with serve, CoordinationClient.session("reviewer") as coord:
-        yield coord
 
 
 @contextmanager
@@ -49,11 +55,11 @@ def restore_sqlite(recorded, home):
 
 
 @contextmanager
-def restore_redis(recorded, monkeypatch):
+def restore_redis(snapshot, monkeypatch):
     """The other tests' server has an append-only file, and would ignore a snapshot, so this starts another."""
     # A test's own directory may be too long for a socket's path.
     with tempfile.TemporaryDirectory() as directory:
-        shutil.copy(recorded / "dump.rdb", directory)
+        shutil.copy(snapshot, f"{directory}/dump.rdb")
         monkeypatch.setenv("AGENTCOORD_REDIS_URL", f"unix://{directory}/redis.sock")
         command = ["redis-server", "--port", "0", "--unixsocket", f"{directory}/redis.sock", "--dir", directory]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:

@@ -79,11 +79,14 @@ def test_tasks_keep_their_parents_groups_and_tags(tasks):
     assert tasks["with a user's key and tags"].tags == ["follow-up", "onto:main", "plan:pro"]
 
 
-def test_a_task_with_a_key_or_tag_like_ours_can_be_completed(restored, tasks):
+def test_a_task_with_a_key_or_tag_like_ours_can_be_completed(restored, release, tasks):
     assert restored.tasks.find("import/2026-01") == tasks["with a user's key and tags"].id
 
-    for title in ("with a user's key and tags", "with a reserved key and tag"):
-        restored.claim_task_by_id(tasks[title].id).complete()
+    restored.claim_task_by_id(tasks["with a user's key and tags"].id).complete()
+
+    # Later releases refuse to create this task.
+    if release == "6d425f0a":
+        restored.claim_task_by_id(tasks["with a reserved key and tag"].id).complete()
 
 
 def test_ending_a_wait_or_a_hold_ends_its_state(restored, tasks, agentcoord):

@@ -40,4 +40,6 @@ def test_changed_agents_return_their_saved_outputs_with_their_shapes(release, ba
         assert llm.requests == []
         for task in tasks:
             assert coord.wait_task(task.id, timeout=0).is_completed
-            assert any("returned its saved result" in warning for warning in coord.tasks.get(task.id).warnings)
+            # A later release's finished run isn't replayed at all.
+            has_warning = any("returned its saved result" in warning for warning in coord.tasks.get(task.id).warnings)
+            assert has_warning == (release in ("0e3c8a75", "6d425f0a"))

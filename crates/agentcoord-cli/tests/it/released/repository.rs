@@ -13,13 +13,14 @@ use super::stored::{advance_epoch, copy_dir, fixture_dir, restore_state_dir};
 use crate::conversation::{Conversation, refused, told};
 use crate::terminal::{Repository, Running, Said, Terminal, configure};
 
-const RELEASES: [&str; 9] = [
+const RELEASES: [&str; 10] = [
     "45eb191e", "a40972fd", "27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a",
+    "dc82d086",
 ];
 
 /// The releases that have `land --no-wait`.
-const RELEASES_WITH_BACKGROUND_LANDINGS: [&str; 8] = [
-    "a40972fd", "27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a",
+const RELEASES_WITH_BACKGROUND_LANDINGS: [&str; 9] = [
+    "a40972fd", "27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a", "dc82d086",
 ];
 
 /// The directory that held the main checkout and the linked worktrees when they were recorded.

@@ -13,7 +13,7 @@ use super::team::extends;
 use crate::conversation::Conversation;
 use crate::terminal::Repository;
 
-const RELEASES: [&str; 2] = ["0e3c8a75", "6d425f0a"];
+const RELEASES: [&str; 3] = ["0e3c8a75", "6d425f0a", "dc82d086"];
 
 fn restore_repository(release: &str) -> Repository {
     let fixture = fixture_dir(release, "snapshots");

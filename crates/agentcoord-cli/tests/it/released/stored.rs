@@ -13,13 +13,13 @@ use serde_json::Value;
 use crate::terminal::{Repository, Terminal};
 
 /// The commit of each release.
-const RELEASES: [&str; 11] = [
+const RELEASES: [&str; 12] = [
     "9d94254", "1863788", "45eb191e", "a40972fd", "27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2",
-    "0e3c8a75", "6d425f0a",
+    "0e3c8a75", "6d425f0a", "dc82d086",
 ];
 
 /// The releases that have groups and pauses.
-const RELEASES_WITH_HELD_TASKS: [&str; 3] = ["16cd14c2", "0e3c8a75", "6d425f0a"];
+const RELEASES_WITH_HELD_TASKS: [&str; 4] = ["16cd14c2", "0e3c8a75", "6d425f0a", "dc82d086"];
 
 /// Fields that are computed rather than stored. The times come from the lease clock, which stands still while no program
 /// runs. An agent's branch is read from its checkout, which no longer exists.
@@ -291,7 +291,9 @@ fn sqlite_fallback_of_every_release_takes_over_when_redis_is_down() {
 
 #[test]
 fn unnamed_workspace_outside_git_stays_where_it_is() {
-    for release in ["868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a"] {
+    for release in [
+        "868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a", "dc82d086",
+    ] {
         open_unnamed_workspace(release);
     }
 }

@@ -11,7 +11,7 @@ use super::stored::{advance_epoch, fixture_dir, redis_terminal, restore_state_di
 use crate::terminal::{Repository, Terminal};
 
 /// The first and the last release with these fields.
-const RELEASES: [&str; 2] = ["45eb191e", "6d425f0a"];
+const RELEASES: [&str; 2] = ["45eb191e", "dc82d086"];
 
 /// Runs a test on each stored workspace: SQLite, a shared Redis, and Redis with SQLite as its fallback.
 fn on_every_backend(test: impl Fn(&Terminal)) {

@@ -11,8 +11,8 @@ use super::repository::{RECORDED_DIR, RECORDED_ROOT, relocate_state, restore_his
 use super::stored::{advance_epoch, fixture_dir, restore_state_dir};
 use crate::terminal::{Repository, Terminal};
 
-const RELEASES: [&str; 7] = [
-    "27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a",
+const RELEASES: [&str; 8] = [
+    "27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a", "dc82d086",
 ];
 
 /// Appends a line to the task's file, so that the file shows whether saved work was lost or a task was done twice.
@@ -168,13 +168,15 @@ fn a_landed_task_is_not_repeated_after_it_has_been_pruned() {
 
 #[test]
 fn a_task_that_was_waiting_for_another_continues_after_it() {
-    let run = Run::restore_fixture("6d425f0a", "team-waiting");
+    for release in ["6d425f0a", "dc82d086"] {
+        let run = Run::restore_fixture(release, "team-waiting");
 
-    run.resume(0);
+        run.resume(0);
 
-    assert!(run.read("turns").starts_with("search\n"));
-    assert_eq!(run.read("turns").lines().count(), 3);
-    assert_eq!(run.read_landed("cart"), "half\nwhole\n");
+        assert!(run.read("turns").starts_with("search\n"));
+        assert_eq!(run.read("turns").lines().count(), 3);
+        assert_eq!(run.read_landed("cart"), "half\nwhole\n");
+    }
 }
 
 /// Returns whether `new` has every field of `old`, with the same value.
@@ -227,6 +229,10 @@ fn a_report_has_everything_that_the_release_reported() {
         ("6d425f0a", "team-finished"),
         ("6d425f0a", "team-reviewed"),
         ("6d425f0a", "team-waiting"),
+        ("dc82d086", "team"),
+        ("dc82d086", "team-finished"),
+        ("dc82d086", "team-reviewed"),
+        ("dc82d086", "team-waiting"),
     ] {
         let run = Run::restore_fixture(release, name);
         let old = read_released_report(&run, release, name);
@@ -239,7 +245,9 @@ fn a_report_has_everything_that_the_release_reported() {
 
 #[test]
 fn a_finished_run_can_still_be_landed() {
-    for release in ["868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a"] {
+    for release in [
+        "868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a", "dc82d086",
+    ] {
         let run = Run::restore_fixture(release, "team-finished");
 
         run.terminal.data(&["land", "team/plan"]);
@@ -256,7 +264,7 @@ fn a_finished_run_can_still_be_landed() {
 
 #[test]
 fn a_waiting_follow_up_is_done_and_a_dropped_task_stays_dropped() {
-    for release in ["5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a"] {
+    for release in ["5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a", "dc82d086"] {
         resume_reviewed_run(release);
     }
 }

@@ -257,7 +257,7 @@ mod tests {
     #[test]
     fn released_call_logs_are_read_and_written_whole() {
         let data = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat/data");
-        for release in ["16cd14c2", "0e3c8a75", "6d425f0a"] {
+        for release in ["16cd14c2", "0e3c8a75", "6d425f0a", "dc82d086"] {
             let sample = std::fs::read_to_string(format!("{data}/{release}/call-logs.json")).expect("the sample");
             let logs: Vec<Value> = serde_json::from_str(&sample).expect("a list of logs");
 

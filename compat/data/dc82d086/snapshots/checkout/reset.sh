@@ -1,0 +1,1 @@
+git checkout --quiet cart.txt
