@@ -10,11 +10,7 @@ import previous
 import pytest
 
 # Each key is a quotation from an upgrade step in CHANGELOG.md, and its value is the replacement that the step asks for.
-UPGRADE_STEPS = {
-    "Call `redrive_task`": ("redrive_task", "retry_task"),
-    "Call `create_task_specs`": ("create_task_specs", "create_tasks"),
-    "Count on a library's task to stop after three attempts": ("--tag reply", "--tag reply --max-attempts 3"),
-}
+UPGRADE_STEPS = {}
 
 # The crates that the manual's Rust programs depend on.
 CRATES = ["agentcoord", "anyhow", "axum", "serde", "serde_json", "tempfile", "tokio"]
@@ -35,13 +31,6 @@ def manual(tmp_path_factory):
             for old, new in UPGRADE_STEPS.values():
                 text = text.replace(old, new)
             path.write_text(text)
-
-    # The release's tests cast a person's votes from the process that made the request, which is now refused.
-    shutil.copy(previous.ROOT / "python/tests/terminal.py", root / "python/tests")
-    conftest = root / "python/tests/conftest.py"
-    old_call = 'subprocess.run(["agentcoord", *arguments], capture_output=True, text=True)'
-    text = conftest.read_text().replace(old_call, 'run_agentcoord(["agentcoord", *arguments])')
-    conftest.write_text(text + "\n\nfrom terminal import run_agentcoord\n")
 
     # The tutorials' runner compares each command's output with the page, after passing both through this function.
     with open(root / "python/tests/test_tutorial.py", "a") as runner:

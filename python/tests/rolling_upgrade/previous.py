@@ -10,7 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-COMMIT = "6d425f0a"
+COMMIT = "dc82d086"
 
 ROOT = Path(__file__).parents[3]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")

@@ -27,25 +27,24 @@ PYTHON_RUNNERS = {
     "examples/support": "",
     "python/tests/test_closing.py": "guides",
     "python/tests/test_definitions.py": "guides",
-    # The test of a small tenant expects its own untagged worker to claim a definition's task, which it now skips.
-    "python/tests/test_groups.py": "guides or conversation_stays or chat_is_retried",
+    "python/tests/test_groups.py": "guides or conversation_stays or small_tenant or chat_is_retried",
     "python/tests/test_guide.py": "",
     "python/tests/test_limiter.py": "guides or tool_loop",
+    "python/tests/test_long_service.py": "guide_restores",
     "python/tests/test_quick_start.py": "basic_usage_runs",
     "python/tests/test_readme.py": "",
-    "python/tests/test_recipes.py": "guide_prints or complete_programs or example_survives",
+    "python/tests/test_recipes.py": "example_survives",
     "python/tests/test_refunds.py": "guides",
     "python/tests/test_reruns.py": "guides",
     "python/tests/test_support_example.py": "",
-    "python/tests/test_tutorial.py": "python_tutorial",
-    "python/tests/test_workflows_guide.py": "not semaphore",
+    "python/tests/test_tutorial.py": "readmes_workflow or python_tutorial",
+    "python/tests/test_workflows_guide.py": "",
     "python/tests/frameworks/test_adapters.py": "test_the_guide",
     "python/tests/frameworks/test_examples.py": "",
     "python/tests/frameworks/test_langgraph.py": "",
-    # `test_pydantic_ai.py` expects a late reader to see a rejected reply, which is now reset.
-    # `test_closing.py` runs the FastAPI recipe without needing a browser. The test of Flask's recipe expects a stopping
-    # worker to finish its task, which it now hands over.
-    "python/tests/web/test_web_guide.py": "django",
+    "python/tests/web/test_django_runs.py": "guides",
+    # `test_closing.py` runs the FastAPI recipe without needing a browser.
+    "python/tests/web/test_web_guide.py": "not browser",
 }
 
 GUIDES = sorted(path.relative_to(previous.SOURCE) for path in (previous.SOURCE / "docs/guides").glob("*.md"))
