@@ -30,4 +30,4 @@ with CoordinationClient.session("worker") as session:
     if PHASE == "start":
         session.send_to_task(session.create_task("chat"), "Hello")
 
-    assert session.work(chat, limit=1, strict=True).failed == 0
+    assert session.work(chat, limit=1).failed == 0

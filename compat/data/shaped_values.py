@@ -77,4 +77,4 @@ with CoordinationClient.session("worker") as session:
         [audit] = session.tasks.list(tags="audit")
         check("result", session.wait_task(audit.id).result_as(Statement))
 
-    assert session.work(review, "review", limit=1, strict=True).failed == 0
+    assert session.work(review, "review", limit=1).failed == 0

@@ -54,4 +54,4 @@ with CoordinationClient.session("worker") as session:
         session.work(handle, "chat", limit=len(WORKFLOWS))
         session.create_task("cursors", payload={name: next(session.stream(ids[name])).cursor for name in ids})
     else:
-        assert session.work(handle, "chat", until_done=True, strict=True).failed == 0
+        assert session.work(handle, "chat", until_done=True).failed == 0

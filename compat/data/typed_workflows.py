@@ -191,5 +191,5 @@ with CoordinationClient.session("worker") as session:
         session.send_to_task(ids["messages"], {"order": 42}, key="order-42")
         session.send_to_task(ids["messages"], INVOICE)
 
-    # A strict worker fails a task whose exception can't be rebuilt, instead of repeating the step.
-    assert session.work(handle, limit=len(WORKFLOWS), strict=True).failed == 0
+    # A worker fails a task whose exception can't be rebuilt, instead of repeating the step.
+    assert session.work(handle, limit=len(WORKFLOWS)).failed == 0

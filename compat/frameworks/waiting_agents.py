@@ -72,7 +72,7 @@ async def main() -> None:
             for name in RUNS:
                 await coord.create_task(name, max_attempts=1)
 
-        worked = await coord.work(handle, limit=len(RUNS), strict=True)
+        worked = await coord.work(handle, limit=len(RUNS))
         assert worked.failed == 0
 
 

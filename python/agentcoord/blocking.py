@@ -560,7 +560,6 @@ class CoordinationClient:
         limit: int | None = None,
         grace: Timeout = math.inf,
         lease: Duration | None = None,
-        strict: bool = True,
         around: Around[Task] | None = None,
     ) -> Worked:
         """Claims tasks and calls your handler for each one. If you pass `tags`, a task must have at least one of them.
@@ -581,8 +580,6 @@ class CoordinationClient:
 
         `lease` is how long each claim lasts unless the handler calls `task.extend`. A lease that expires counts as a
         crash, so to limit a handler's time, give its definition a `timeout` instead.
-
-        `strict` has no effect, because every worker stops a workflow whose replay could give a wrong result.
 
         `around` takes a task and returns a context manager, which surrounds each run and each cleanup in the handler's
         own thread or asyncio task. When a workflow stops to wait, the context manager exits normally. It can't suppress

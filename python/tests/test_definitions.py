@@ -54,7 +54,7 @@ def test_one_worker_serves_many_definitions_and_leaves_other_tasks_alone(coord):
         return sum(lint.result(outcome).problems for outcome in linted)
 
     task_id = coord.create_task(review.new(["a1", "b22"], tags="urgent"))
-    assert coord.work([review, lint], until_empty=True, strict=True).completed == 3
+    assert coord.work([review, lint], until_empty=True).completed == 3
 
     task = coord.tasks.get(task_id)
     assert (task.title, task.tags, task.priority) == ("review", ["review", "urgent"], 5)

@@ -211,12 +211,12 @@ def work(client: str = "blocking", hang_at: str | None = None, **options: object
 
     async def work_with_asyncio() -> None:
         async with aio.CoordinationClient.session(f"{RELEASE}-asyncio") as session:
-            await session.work(ASYNCIO_DEFINITIONS, strict=True, **options)
+            await session.work(ASYNCIO_DEFINITIONS, **options)
 
     if client == "asyncio":
         asyncio.run(work_with_asyncio())
     else:
-        coord.work([one for one in DEFINITIONS.values() if one not in ASYNCIO_DEFINITIONS], strict=True, **options)
+        coord.work([one for one in DEFINITIONS.values() if one not in ASYNCIO_DEFINITIONS], **options)
 
 
 def claim_title(tag: str) -> str | None:

@@ -204,12 +204,6 @@ impl Worker {
         self
     }
 
-    /// Does nothing, because every worker is strict: a replay that could give a wrong result stops before it acts.
-    #[doc(hidden)]
-    pub fn strict(self) -> Self {
-        self
-    }
-
     /// Sets a callback that learns what became of each claim, once that has been recorded.
     #[doc(hidden)]
     pub fn on_fate(mut self, callback: impl Fn(&Task, &Fate) + Send + Sync + 'static) -> Self {
