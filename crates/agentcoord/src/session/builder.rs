@@ -80,12 +80,6 @@ impl SessionBuilder {
         }
     }
 
-    /// Does nothing, because every session follows the settings.
-    #[doc(hidden)]
-    pub fn use_settings(self) -> Self {
-        self
-    }
-
     /// Ignores the settings files. Variables still apply.
     #[doc(hidden)]
     pub fn without_settings_files(mut self) -> Self {
