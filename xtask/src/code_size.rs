@@ -17,7 +17,7 @@ const PROGRAM: &str = "examples/worker.rs";
 const MAX_IR_LINES: usize = 80_000;
 
 pub(crate) fn check() -> Result<()> {
-    let build = ["test", "--workspace", "--no-run", "--message-format=json"];
+    let build = ["test", "--workspace", "--tests", "--no-run", "--message-format=json"];
     let messages = command::output(&mut command::cargo(&build))?;
     let artifacts = command::parse_artifacts(&messages);
     let ir = command::target_dir()?.join("worker.ll");

@@ -16,7 +16,7 @@ pub(crate) fn check() -> Result<()> {
     let options = find_demo_options(&config).context("expected `demo = \"run ... -- demo\"` in .cargo/config.toml")?;
 
     let demo = run_without_warnings(&format!("build {options} {JSON}"))?;
-    let tests = run_without_warnings(&format!("test --workspace --no-run {JSON}"))?;
+    let tests = run_without_warnings(&format!("test --workspace --tests --no-run {JSON}"))?;
     // nextest resolves the dependencies with every feature turned on.
     run_without_warnings("tree --workspace --all-features --depth=0")?;
 

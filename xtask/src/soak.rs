@@ -18,8 +18,9 @@ struct Soak {
 }
 
 enum Tests {
-    /// Packages and tests that run one after another: one per backend, or just one if the test doesn't need a backend.
-    Named(&'static [(&'static str, &'static str)]),
+    /// The name of a test binary, and the packages and tests that run one after another: one per backend, or just one
+    /// if the test doesn't need a backend.
+    Named(&'static str, &'static [(&'static str, &'static str)]),
     /// Parts of the names of tests that run side by side.
     Matching(&'static [&'static str]),
 }
@@ -41,10 +42,13 @@ const SOAKS: [Soak; 8] = [
         name: "differential",
         options: &[("--operations", "AGENTCOORD_DIFFERENTIAL_OPERATIONS", 1_000_000)],
         seed_variable: "AGENTCOORD_DIFFERENTIAL_SEED",
-        tests: Tests::Named(&[
-            ("agentcoord-fs", "conformance::sqlite_matches_the_in_memory_backend"),
-            ("agentcoord-redis", "conformance::scripts_agree_with_the_state_machine"),
-        ]),
+        tests: Tests::Named(
+            "it",
+            &[
+                ("agentcoord-fs", "conformance::sqlite_matches_the_in_memory_backend"),
+                ("agentcoord-redis", "conformance::scripts_agree_with_the_state_machine"),
+            ],
+        ),
     },
     Soak {
         name: "locks",
@@ -53,10 +57,13 @@ const SOAKS: [Soak; 8] = [
             ("--processes", "AGENTCOORD_SOAK_PROCESSES", 16),
         ],
         seed_variable: "AGENTCOORD_SOAK_SEED",
-        tests: Tests::Named(&[
-            ("agentcoord", "races::locks::locks_survive_races_and_kills_on_files"),
-            ("agentcoord", "races::locks::locks_survive_races_and_kills_on_redis"),
-        ]),
+        tests: Tests::Named(
+            "slow",
+            &[
+                ("agentcoord", "races::locks::locks_survive_races_and_kills_on_files"),
+                ("agentcoord", "races::locks::locks_survive_races_and_kills_on_redis"),
+            ],
+        ),
     },
     Soak {
         name: "tasks",
@@ -65,16 +72,19 @@ const SOAKS: [Soak; 8] = [
             ("--processes", "AGENTCOORD_SOAK_PROCESSES", 32),
         ],
         seed_variable: "AGENTCOORD_SOAK_SEED",
-        tests: Tests::Named(&[
-            (
-                "agentcoord",
-                "races::tasks::every_task_is_completed_once_when_processes_are_killed_on_files",
-            ),
-            (
-                "agentcoord",
-                "races::tasks::every_task_is_completed_once_when_processes_are_killed_on_redis",
-            ),
-        ]),
+        tests: Tests::Named(
+            "slow",
+            &[
+                (
+                    "agentcoord",
+                    "races::tasks::every_task_is_completed_once_when_processes_are_killed_on_files",
+                ),
+                (
+                    "agentcoord",
+                    "races::tasks::every_task_is_completed_once_when_processes_are_killed_on_redis",
+                ),
+            ],
+        ),
     },
     Soak {
         name: "failover",
@@ -83,39 +93,48 @@ const SOAKS: [Soak; 8] = [
             ("--agents", "AGENTCOORD_SOAK_PROCESSES", 8),
         ],
         seed_variable: "AGENTCOORD_SOAK_SEED",
-        tests: Tests::Named(&[
-            ("agentcoord", "races::locks::locks_survive_redis_outages"),
-            (
-                "agentcoord",
-                "races::tasks::every_task_is_completed_once_when_redis_fails",
-            ),
-            (
-                "agentcoord",
-                "races::locks::locks_of_several_hosts_survive_outages_of_redis",
-            ),
-            (
-                "agentcoord",
-                "races::tasks::every_task_of_several_hosts_is_completed_once_when_redis_fails",
-            ),
-        ]),
+        tests: Tests::Named(
+            "slow",
+            &[
+                ("agentcoord", "races::locks::locks_survive_redis_outages"),
+                (
+                    "agentcoord",
+                    "races::tasks::every_task_is_completed_once_when_redis_fails",
+                ),
+                (
+                    "agentcoord",
+                    "races::locks::locks_of_several_hosts_survive_outages_of_redis",
+                ),
+                (
+                    "agentcoord",
+                    "races::tasks::every_task_of_several_hosts_is_completed_once_when_redis_fails",
+                ),
+            ],
+        ),
     },
     Soak {
         name: "model",
         options: &[("--states", "AGENTCOORD_SOAK_STATES", 10_000_000)],
         seed_variable: "AGENTCOORD_SOAK_SEED",
-        tests: Tests::Named(&[(
-            "agentcoord-testkit",
-            "failover_model::scenarios::properties_hold_in_a_sample_of_large_scenarios",
-        )]),
+        tests: Tests::Named(
+            "slow",
+            &[(
+                "agentcoord-testkit",
+                "failover_model::scenarios::properties_hold_in_a_sample_of_large_scenarios",
+            )],
+        ),
     },
     Soak {
         name: "lock-model",
         options: &[("--states", "AGENTCOORD_SOAK_STATES", 1_000_000)],
         seed_variable: "AGENTCOORD_SOAK_SEED",
-        tests: Tests::Named(&[(
-            "agentcoord-testkit",
-            "lock_model::rules_hold_in_a_sample_of_a_large_scenario",
-        )]),
+        tests: Tests::Named(
+            "slow",
+            &[(
+                "agentcoord-testkit",
+                "lock_model::rules_hold_in_a_sample_of_a_large_scenario",
+            )],
+        ),
     },
 ];
 
@@ -143,16 +162,16 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
         .map(|(_, variable, value)| (*variable, value.to_string()))
         .collect();
     let result = match soak.tests {
-        Tests::Named(tests) => run_named(tests, &variables),
+        Tests::Named(binary, tests) => run_named(binary, tests, &variables),
         Tests::Matching(tests) => test::with_seeds(tests, &variables),
     };
     result.with_context(|| format!("the soak failed (repeat it with `{replay}`)"))
 }
 
-fn run_named(tests: &[(&str, &str)], variables: &[(&str, String)]) -> Result<()> {
+fn run_named(binary: &str, tests: &[(&str, &str)], variables: &[(&str, String)]) -> Result<()> {
     for (package, test) in tests {
         report::stage(test);
-        let mut cargo = command::cargo(&["test", "--quiet", "--package", package, "--test", "it"]);
+        let mut cargo = command::cargo(&["test", "--quiet", "--package", package, "--test", binary]);
         cargo.args(test::OPTIMIZED).args(["--", test, "--exact", "--nocapture"]);
         command::run(cargo.envs([test::FULL_SIZE]).envs(variables.iter().cloned()))?;
     }
@@ -211,21 +230,19 @@ mod tests {
     #[test]
     fn tests_and_variables_of_the_soaks_exist() {
         let tree = Tree::read().expect("the repository");
-        let has = |text: &str| {
-            tree.rust()
-                .any(|f| !f.path.starts_with("xtask/") && f.text.contains(text))
-        };
+        let has = |folder: &str, text: &str| tree.rust().any(|f| f.path.starts_with(folder) && f.text.contains(text));
         for soak in SOAKS {
-            let named = match soak.tests {
-                Tests::Named(tests) => tests,
-                Tests::Matching(_) => &[],
-            };
-            for (_, test) in named {
-                let name = test.rsplit("::").next().expect("a name");
-                assert!(has(&format!("fn {name}()")), "no {test}");
+            if let Tests::Named(binary, tests) = soak.tests {
+                for (package, test) in tests {
+                    let name = test.rsplit("::").next().expect("a name");
+                    assert!(
+                        has(&format!("crates/{package}/tests/{binary}/"), &format!("fn {name}()")),
+                        "no {test}"
+                    );
+                }
             }
             for (_, variable, _) in soak.settings(&[]).expect("the defaults") {
-                assert!(has(&format!("\"{variable}\"")), "nobody reads {variable}");
+                assert!(has("crates/", &format!("\"{variable}\"")), "nobody reads {variable}");
             }
         }
     }

@@ -33,7 +33,7 @@ pub(crate) const FUZZERS: [&str; 7] = [
     "random_work::",
     "tenants::random_trouble",
     "ticking::only_the_marks",
-    "workflows::oracle::",
+    "workflow_oracle::",
 ];
 
 /// The tests that take the CLI through generated commits, landings and runs. They also use `size::seeds`.
@@ -67,26 +67,14 @@ const SIZED: [&str; 17] = [
 
 const CLI: &str = "agentcoord-cli";
 
-/// The CLI's end-to-end tests that the first tier runs: the documentation's commands, and a journey through each feature
-/// that those leave out.
-const JOURNEYS: [&str; 2] = ["readme::", "::journey_"];
-
-/// The other kinds of test that it leaves to the check tier, along with the [`FUZZERS`] and the [`SIZED`] tests.
-const SLOW: [&str; 11] = [
-    // Searches for rare failures.
+/// The other kinds of test that the first tier leaves to the check tier, along with the [`FUZZERS`] and the [`SIZED`]
+/// tests. These are too few in their crates to pay for a `slow` binary.
+const SLOW: [&str; 6] = [
     "_model",
-    "differential::",
-    "oracle::",
-    // Failing processes and servers.
-    "crashes::",
-    "deployments::",
-    "failover::",
-    // Forged votes and audit entries.
-    "key_types::",
-    "signatures::",
-    "tampering::",
-    // Budgets, and the house rules.
     "costs::",
+    "differential::",
+    "failover::",
+    "oracle::",
     "tidy::",
 ];
 
@@ -155,16 +143,14 @@ const HOOKS: Filter<'_> = Filter::only(&["hooks::", "hooks_events::", "protectio
 const OPEN_FILES: u64 = 10_240;
 
 pub(crate) fn build() -> Result<()> {
-    command::run(&mut command::cargo(&["test", "--workspace", "--no-run"]))
+    command::run(&mut command::cargo(&["test", "--workspace", "--tests", "--no-run"]))
 }
 
 /// Runs the first tier's tests, at the quick size unless the environment selects another.
 pub(crate) fn quick() -> Result<()> {
     let slow = list_slow();
-    let mut tests = runner(&[
-        Filter::ALL.except(&slow).outside(CLI),
-        Filter::only(&JOURNEYS).within(CLI),
-    ])?;
+    let filters = [Filter::ALL.except(&slow).outside(CLI), Filter::ALL.within(CLI)];
+    let mut tests = runner(&filters)?.without_slow_binaries();
     if command::installed(setup::SERVER) && setup::require_redis().is_err() {
         // With a server that's too old, many tests would wait for their deadlines. Without one, they fail at once.
         tests = tests.env("PATH", servers::put_on_path("false")?);
@@ -174,10 +160,10 @@ pub(crate) fn quick() -> Result<()> {
 
 /// Runs the rest, apart from the [`MODEL_GUARDS`] and most of [`LAND_AND_TEAM`].
 pub(crate) fn slow() -> Result<()> {
-    let elsewhere = [&JOURNEYS[..], &LAND_AND_TEAM].concat();
     run_end_to_end(&[
         Filter::only(&list_slow()).except(&MODEL_GUARDS).outside(CLI),
-        Filter::ALL.except(&elsewhere).within(CLI),
+        Filter::ALL.except(&MODEL_GUARDS).in_binary("slow"),
+        Filter::ALL.except(&LAND_AND_TEAM).within(CLI).in_binary("it"),
         LAND_AND_TEAM_SAMPLE,
     ])
 }

@@ -4,6 +4,8 @@
 //! event loop can await. The user-facing names, defaults and documentation are in the Python files.
 //! Read [`interpreter`] before you add anything that touches a Python object.
 
+// The tests are in Python. `cargo test --lib` still builds this crate, but has no interpreter to link it with.
+#![cfg(not(test))]
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 mod approval;

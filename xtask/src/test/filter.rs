@@ -5,15 +5,17 @@ use std::path::Path;
 /// Selects tests by their binary, and by parts of their names.
 #[derive(Clone, Copy)]
 pub(super) struct Filter<'a> {
-    binaries: Binaries<'a>,
+    packages: Packages<'a>,
+    /// The name of a folder in `tests/`.
+    binary: Option<&'a str>,
     /// If this is empty, every test matches.
     only: &'a [&'a str],
     except: &'a [&'a str],
 }
 
-/// The test binaries that a filter applies to. A package's name stands for its integration tests, in `tests/it`.
+/// The packages that a filter applies to. A package's name stands for its integration tests, in `tests/`.
 #[derive(Clone, Copy)]
-enum Binaries<'a> {
+enum Packages<'a> {
     All,
     Only(&'a str),
     AllBut(&'a str),
@@ -24,7 +26,8 @@ impl<'a> Filter<'a> {
 
     pub(super) const fn only(only: &'a [&'a str]) -> Self {
         Self {
-            binaries: Binaries::All,
+            packages: Packages::All,
+            binary: None,
             only,
             except: &[],
         }
@@ -36,35 +39,44 @@ impl<'a> Filter<'a> {
 
     /// Keeps only a package's integration tests.
     pub(super) const fn within(self, package: &'a str) -> Self {
-        let binaries = Binaries::Only(package);
-        Self { binaries, ..self }
+        let packages = Packages::Only(package);
+        Self { packages, ..self }
     }
 
     /// Leaves out a package's integration tests.
     pub(super) const fn outside(self, package: &'a str) -> Self {
-        let binaries = Binaries::AllBut(package);
-        Self { binaries, ..self }
+        let packages = Packages::AllBut(package);
+        Self { packages, ..self }
+    }
+
+    /// Keeps only the integration tests in binaries with this name.
+    pub(super) const fn in_binary(self, name: &'a str) -> Self {
+        let binary = Some(name);
+        Self { binary, ..self }
     }
 
     /// Returns the arguments for the binary that's built from `source`, unless none of its tests are wanted.
     pub(super) fn for_libtest(self, source: &Path) -> Option<Vec<&'a str>> {
-        let is_from = |package: &str| source.ends_with(format!("{package}/tests/it/main.rs"));
-        let applies = match self.binaries {
-            Binaries::All => true,
-            Binaries::Only(package) => is_from(package),
-            Binaries::AllBut(package) => !is_from(package),
+        let folder = source.parent()?;
+        let is_from = |package: &str| folder.with_file_name("").ends_with(format!("{package}/tests"));
+        let has_package = match self.packages {
+            Packages::All => true,
+            Packages::Only(package) => is_from(package),
+            Packages::AllBut(package) => !is_from(package),
         };
+        let has_binary = self.binary.is_none_or(|name| folder.ends_with(format!("tests/{name}")));
 
         let skipped = self.except.iter().flat_map(|part| ["--skip", part]);
-        applies.then(|| self.only.iter().copied().chain(skipped).collect())
+        (has_package && has_binary).then(|| self.only.iter().copied().chain(skipped).collect())
     }
 
     pub(super) fn for_nextest(self) -> String {
-        let mut terms = vec![match self.binaries {
-            Binaries::All => "all()".to_owned(),
-            Binaries::Only(package) => format!("binary_id(={package}::it)"),
-            Binaries::AllBut(package) => format!("not binary_id(={package}::it)"),
+        let mut terms = vec![match self.packages {
+            Packages::All => "all()".to_owned(),
+            Packages::Only(package) => format!("package(={package}) and kind(test)"),
+            Packages::AllBut(package) => format!("not (package(={package}) and kind(test))"),
         }];
+        terms.extend(self.binary.map(|name| format!("binary(={name})")));
         terms.extend(self.except.iter().map(|part| format!("not test({part})")));
         if !self.only.is_empty() {
             terms.push(format!("test(/{}/)", self.only.join("|")));
@@ -83,14 +95,28 @@ mod tests {
         let names = "not test(c) and test(/a::|b/)";
         let sources = [
             "crates/x/tests/it/main.rs",
+            "crates/x/tests/slow/main.rs",
             "crates/x/src/lib.rs",
             "crates/box/tests/it/main.rs",
         ];
 
         for (filter, binaries, applies) in [
-            (filter, "all()", [true, true, true]),
-            (filter.within("x"), "binary_id(=x::it)", [true, false, false]),
-            (filter.outside("x"), "not binary_id(=x::it)", [false, true, true]),
+            (filter, "all()", [true, true, true, true]),
+            (
+                filter.within("x"),
+                "package(=x) and kind(test)",
+                [true, true, false, false],
+            ),
+            (
+                filter.outside("x"),
+                "not (package(=x) and kind(test))",
+                [false, false, true, true],
+            ),
+            (
+                filter.in_binary("it"),
+                "all() and binary(=it)",
+                [true, false, false, true],
+            ),
         ] {
             let expected = applies.map(|applies| applies.then(|| vec!["a::", "b", "--skip", "c"]));
             assert_eq!(sources.map(|source| filter.for_libtest(Path::new(source))), expected);

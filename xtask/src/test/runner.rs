@@ -13,10 +13,25 @@ use serde_json::Value;
 use super::filter::Filter;
 use crate::{command, report};
 
+/// Selects the test binaries that `cargo test` runs by default. Without this, it would also build every example.
+const QUICK_BINARIES: &str = "--tests";
+
+/// Also selects the slow ones, which have `test = false`: the CLI's `it`, and those named `slow`. Cargo would ignore
+/// their names beside `--tests`, so this has to list the others too.
+const ALL_BINARIES: [&str; 6] = [
+    "--lib",
+    "--bins",
+    "--test=everywhere",
+    "--test=it",
+    "--test=journeys",
+    "--test=slow",
+];
+
 /// Which tests to run, and how.
 pub(super) struct Runner<'a> {
     /// A test runs if any of these selects it.
     filters: Vec<Filter<'a>>,
+    targets: &'a [&'a str],
     build_options: &'a [&'a str],
     variables: Vec<(&'static str, OsString)>,
 }
@@ -25,9 +40,15 @@ impl<'a> Runner<'a> {
     pub(super) fn new(filters: &[Filter<'a>]) -> Self {
         Self {
             filters: filters.to_vec(),
+            targets: &ALL_BINARIES,
             build_options: &[],
             variables: Vec::new(),
         }
+    }
+
+    pub(super) fn without_slow_binaries(self) -> Self {
+        let targets = &[QUICK_BINARIES];
+        Self { targets, ..self }
     }
 
     pub(super) fn built_with(self, build_options: &'a [&'a str]) -> Self {
@@ -58,7 +79,7 @@ impl<'a> Runner<'a> {
         for filter in &self.filters {
             nextest.args(["-E", &filter.for_nextest()]);
         }
-        command::run(nextest.args(self.build_options).envs(self.variables))
+        command::run(nextest.args(self.targets).args(self.build_options).envs(self.variables))
     }
 
     fn run_each_binary(self) -> Result<()> {
@@ -68,7 +89,8 @@ impl<'a> Runner<'a> {
             "--no-run",
             "--message-format=json-render-diagnostics",
         ]);
-        let artifacts = command::parse_artifacts(&command::output(build.args(self.build_options))?);
+        build.args(self.targets).args(self.build_options);
+        let artifacts = command::parse_artifacts(&command::output(&mut build)?);
         let binaries: Vec<&Value> = artifacts
             .iter()
             .filter(|artifact| artifact["profile"]["test"] == true)

@@ -6,11 +6,11 @@ mod actions;
 mod charts;
 mod chromium;
 mod finding;
-#[path = "../it/http.rs"]
+#[path = "../support/http.rs"]
 #[allow(dead_code)]
 mod http;
 mod pictures;
-#[path = "../it/land/fixture.rs"]
+#[path = "../support/project.rs"]
 #[allow(dead_code)]
 mod project;
 #[path = "../it/recorder.rs"]
@@ -22,7 +22,7 @@ mod steering;
 mod story;
 mod task_page;
 mod tasks;
-#[path = "../it/terminal.rs"]
+#[path = "../support/terminal.rs"]
 #[allow(dead_code)]
 mod terminal;
 

@@ -3,7 +3,7 @@
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Terminal, Transcript};
+use crate::support::terminal::{Repository, Terminal, Transcript};
 
 fn request_approval(agent: &Terminal, args: &[&str]) -> String {
     let output = agent.run(&[&["--json", "approvals", "request"], args].concat());

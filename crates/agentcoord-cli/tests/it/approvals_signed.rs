@@ -4,97 +4,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use agentcoord_testkit::wait;
-use serde_json::json;
 
-use crate::terminal::{Repository, Terminal, configure};
-
-/// A project with a list of approvers, whose keys are in their own home directories.
-pub(crate) struct Project {
-    pub(crate) repository: Repository,
-    pub(crate) terminal: Terminal,
-}
-
-impl Project {
-    pub(crate) fn new() -> Self {
-        let repository = Repository::new();
-        let terminal = repository
-            .terminal()
-            .variable("AGENTCOORD_APPROVERS", "allowed_signers");
-        std::fs::write(repository.root().join("allowed_signers"), "# nobody yet\n").unwrap();
-        Self { repository, terminal }
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.repository.root().join(name)
-    }
-
-    fn home(&self, name: &str) -> String {
-        self.path(&format!("homes/{name}")).display().to_string()
-    }
-
-    /// Adds an approver with a key in `ssh-keygen`'s default location, and returns their terminal.
-    pub(crate) fn person(&self, name: &str) -> Terminal {
-        let ssh = self.path(&format!("homes/{name}/.ssh"));
-        std::fs::create_dir_all(&ssh).unwrap();
-        ssh_keygen(&[
-            "-q",
-            "-t",
-            "ed25519",
-            "-N",
-            "",
-            "-C",
-            name,
-            "-f",
-            path_str(&ssh.join("id_ed25519")),
-        ]);
-
-        self.add_approver(name, &ssh.join("id_ed25519.pub"));
-        self.stranger(name)
-    }
-
-    /// Returns the terminal of a person without keys.
-    fn stranger(&self, name: &str) -> Terminal {
-        self.terminal
-            .clone()
-            .variable("HOME", &self.home(name))
-            .variable("LOGNAME", name)
-    }
-
-    fn add_approver(&self, name: &str, public_key: &Path) {
-        let key = std::fs::read_to_string(public_key).unwrap();
-        let list = self.path("allowed_signers");
-        let lines = std::fs::read_to_string(&list).unwrap();
-        std::fs::write(list, format!("{lines}{name} {key}")).unwrap();
-    }
-
-    fn request_approval(&self, args: &[&str]) -> String {
-        let args = [&["-o", "id", "approvals", "request", "deploy", "v2"], args].concat();
-        let output = self.terminal.agent("ann").run(&args);
-        assert_eq!(output.exit, 6, "{}", output.stderr);
-        output.stdout.trim().to_owned()
-    }
-
-    /// Returns the exit code of `approvals wait`, without waiting.
-    fn poll_approval(&self, id: &str) -> i32 {
-        self.terminal
-            .agent("ann")
-            .run(&["approvals", "wait", id, "--wait", "0"])
-            .exit
-    }
-}
-
-fn path_str(path: &Path) -> &str {
-    path.to_str().unwrap()
-}
-
-fn ssh_keygen(args: &[&str]) {
-    let status = Command::new("ssh-keygen")
-        .args(args)
-        .stdout(Stdio::null())
-        .status()
-        .unwrap();
-    assert!(status.success(), "ssh-keygen {args:?}");
-}
+use crate::support::approvers::{Project, path_str, ssh_keygen};
+use crate::support::terminal::configure;
 
 /// A real `ssh-agent`, which is killed on drop.
 struct SshAgent {
@@ -159,38 +71,6 @@ fn top_lets_ssh_keygen_ask_for_a_passphrase() {
 
     screen.press("q");
     assert_eq!(running.finish().exit, 0);
-}
-
-#[test]
-fn journey_two_of_three_approvers_decide_with_key_files() {
-    let project = Project::new();
-    let ada = project.person("ada");
-    let bob = project.person("bob");
-    let eve = project.person("eve");
-    let id = project.request_approval(&["--quorum", "2"]);
-
-    let first = ada.data(&["approve", &id]);
-    assert_eq!(first["items"][0]["votes"][0]["by"], "human:ada");
-    assert_eq!(
-        (&first["items"][0]["votes"][0]["signed"], &first["items"][0]["status"]),
-        (&json!(true), &json!("pending"))
-    );
-    assert_eq!(project.poll_approval(&id), 6);
-    assert_eq!(ada.run(&["approve", &id]).exit, 5, "ada has voted");
-
-    let shown = eve.run(&["approvals", "show", &id]).stdout;
-    assert!(
-        shown.contains("1 of 2") && shown.contains("yes from human:ada, just now, signed"),
-        "{shown}"
-    );
-
-    bob.data(&["approve", &id]);
-    assert_eq!(project.poll_approval(&id), 0);
-    assert_eq!(project.poll_approval(&id), 5, "each approval is for one action");
-
-    let other = project.request_approval(&[]);
-    eve.data(&["reject", &other, "-m", "not on a Friday"]);
-    assert_eq!(project.poll_approval(&other), 5);
 }
 
 #[test]

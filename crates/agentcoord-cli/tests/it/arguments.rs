@@ -3,7 +3,7 @@
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 fn create_file(repository: &Repository, path: &str) {
     let path = repository.root().join(path);

@@ -9,7 +9,7 @@ use agentcoord::core::limits::SEAL_RUN;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::terminal::{Repository, Terminal, Transcript};
+use crate::support::terminal::{Repository, Terminal, Transcript};
 
 fn add_entries(terminal: &Terminal, count: usize) {
     for n in 1..=count {

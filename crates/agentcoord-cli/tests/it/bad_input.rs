@@ -1,6 +1,6 @@
 //! Bad input is refused with a clear message and the documented exit code, and changes nothing.
 
-use crate::terminal::{Repository, Transcript};
+use crate::support::terminal::{Repository, Transcript};
 
 #[test]
 fn bad_input_is_refused_and_nothing_is_written() {

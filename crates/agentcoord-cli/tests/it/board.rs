@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::terminal::{Repository, Transcript};
+use crate::support::terminal::{Repository, Transcript};
 
 #[test]
 fn threads_are_posted_answered_and_resolved() {

@@ -8,7 +8,7 @@ use std::process::Stdio;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Running, Terminal, hook};
+use crate::support::terminal::{Repository, Running, Terminal, hook};
 
 /// The user's config, which sets the number of slots of each kind.
 const USER_CONFIG: &str = "[machine]\nbuild = 1\nport = 2\n";

@@ -1,37 +1,6 @@
 //! Where settings come from, and what happens when they're invalid.
 
-use crate::terminal::{Repository, Transcript, configure};
-
-#[test]
-fn journey_flag_beats_environment_beats_project_beats_default() {
-    let repository = Repository::new();
-    configure(
-        &repository.root(),
-        "backend = 'sqlite'\nnamespace = 'from-file'\nretained = 500\nretention = '12h'\nstate_dir = 'state'\n",
-    );
-    assert_eq!(repository.bare().typing("y", &["trust"]).exit, 0);
-
-    let mut transcript = Transcript::new(&repository);
-    let wide = repository.bare().variable("COLUMNS", "400");
-    let in_subdirectory = wide.directory("src").variable("REDIS_URL", "redis://u:s3cret@there:1");
-    transcript.run("", &in_subdirectory, &["config"]);
-
-    let with_variables = in_subdirectory
-        .clone()
-        .variable("AGENTCOORD_NAMESPACE", "from-environment")
-        .variable("AGENTCOORD_RETENTION", "30d");
-    transcript.run("", &with_variables, &["config"]);
-    transcript.run("", &with_variables, &["--namespace", "from-flag", "config"]);
-
-    assert_eq!(in_subdirectory.data(&["locks"])["items"], serde_json::json!([]));
-    assert!(
-        repository.root().join("state").is_dir(),
-        "a path in the file is relative to the project"
-    );
-
-    // The widths of the columns depend on the length of the repository's path.
-    insta::with_settings!({ filters => [("  +", "  ")] }, { transcript.check("configuration") });
-}
+use crate::support::terminal::{Repository, Transcript, configure};
 
 #[test]
 fn invalid_values_are_errors_that_name_the_file() {

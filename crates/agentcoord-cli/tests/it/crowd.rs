@@ -6,7 +6,7 @@ use agentcoord::core::ids::Id;
 use agentcoord::core::lock::{AcquireLock, LockPath};
 use agentcoord::core::op::Actor;
 
-use crate::terminal::{Repository, Transcript};
+use crate::support::terminal::{Repository, Transcript};
 
 const AREAS: [&str; 5] = [
     "auth",

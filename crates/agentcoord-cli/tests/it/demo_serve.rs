@@ -9,8 +9,8 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use walkdir::WalkDir;
 
-use crate::http::Server;
-use crate::terminal::{Repository, Terminal, named_pipe};
+use crate::support::http::Server;
+use crate::support::terminal::{Repository, Terminal, named_pipe};
 
 const WAITING: &str = "is waiting for you";
 const OVER: &str = "The demo is over";

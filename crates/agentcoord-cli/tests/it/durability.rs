@@ -1,6 +1,6 @@
 //! The `durability` setting reaches SQLite. A preloaded library reports each sync.
 
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 const BUILD_SPY: &str = r#"cc -shared -fPIC -o "$TOP/spy.so" -x c - <<'END'
 #include <stdio.h>

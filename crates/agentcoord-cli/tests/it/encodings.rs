@@ -1,6 +1,6 @@
 //! Text from stdin or a file is UTF-8, or has a byte order mark. Anything else is refused.
 
-use crate::terminal::{Repository, run_with_input};
+use crate::support::terminal::{Repository, run_with_input};
 
 const GREETING: &str = "Привет всем";
 const IN_WINDOWS_1251: &[u8] = b"\xcf\xf0\xe8\xe2\xe5\xf2 \xe2\xf1\xe5\xec";

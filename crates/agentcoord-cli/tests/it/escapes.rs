@@ -2,7 +2,7 @@
 
 use agentcoord::core::invisible::is_invisible;
 
-use crate::terminal::{Repository, Said, Terminal};
+use crate::support::terminal::{Repository, Said, Terminal};
 
 /// A new window title, a cleared screen, a fake error line, right-to-left text, and an 8-bit escape.
 const EVIL: &str = "\u{1b}]0;owned\u{7}\u{1b}[2Jinnocent\nerror: fake\r\u{202e}txt\u{200b}\u{9b}31m\u{e0041}";

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Transcript};
+use crate::support::terminal::{Repository, Transcript};
 
 /// Every command with its own output type, and its exit code. The arguments work after `ann` has acquired `a`.
 const COMMANDS: &[(&[&str], i32)] = &[

@@ -6,25 +6,12 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use agentcoord_testkit::released;
-use agentcoord_testkit::wait;
+use agentcoord_testkit::{released, wait};
 use serde_json::{Value, json};
 use walkdir::WalkDir;
 
-use crate::conversation::{Conversation, refused, told};
-use crate::terminal::{Repository, Said, configure, hook};
-
-/// The working directory in the recorded events.
-pub(crate) const PLACE: &str = "/w/shop";
-
-/// Returns a recorded event.
-pub(crate) fn recorded(name: &str) -> Value {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../compat/events")
-        .join(name)
-        .with_extension("json");
-    serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
-}
+use crate::support::conversation::{Conversation, PLACE, recorded, refused, told};
+use crate::support::terminal::{Repository, Said, configure, hook};
 
 /// Adds a linked worktree to a repository.
 fn add_worktree(repository: &Repository) -> PathBuf {
@@ -244,35 +231,6 @@ fn agent_has_one_name_in_its_hooks_and_shells() {
     let shell = one.terminal.clone().variable("CLAUDE_CODE_SESSION_ID", "one");
     assert_eq!(shell.data(&["me"])["locks"]["items"][0]["path"], "src/a.rs");
     assert!(told(&one.fire("SessionStart")).starts_with(&format!("You are {} in AgentCoord", one.name())));
-}
-
-#[test]
-fn journey_subagents_exclude_each_other_and_release_their_locks_when_they_stop() {
-    let repository = Repository::new();
-    let main = Conversation::new(&repository, "claude-code", "one");
-    let first = main.subagent("a1");
-    let second = main.subagent("b2");
-
-    assert_eq!(main.edit("src/a.rs"), Value::Null);
-
-    let name = told(&first.fire("SubagentStart")).split(' ').nth(2).unwrap().to_owned();
-    assert!(name.starts_with("explore-"), "{name}");
-    assert_eq!(
-        first.edit("src/a.rs"),
-        Value::Null,
-        "its parent's lock does not block it"
-    );
-    assert!(refused(&second.edit("src/a.rs")).contains(&format!("src/a.rs is locked by {name}")));
-
-    assert_eq!(first.fire("SubagentStop"), Value::Null);
-    assert_eq!(second.edit("src/a.rs"), Value::Null);
-
-    main.fire("SessionEnd");
-    assert_eq!(
-        main.terminal.data(&["agents"])["items"],
-        json!([]),
-        "ending the session deregisters all of them"
-    );
 }
 
 #[test]

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::conversation::{Conversation, refused, told};
-use crate::terminal::Repository;
+use crate::support::conversation::{Conversation, refused, told};
+use crate::support::terminal::Repository;
 
 #[test]
 fn interrupted_or_failed_turn_leaves_the_agent_idle_with_its_locks() {

@@ -3,8 +3,8 @@
 use agentcoord_testkit::wait;
 use serde_json::Value;
 
-use crate::conversation::{Conversation, told};
-use crate::protection::Scene;
+use crate::support::conversation::{Conversation, told};
+use crate::support::scene::Scene;
 
 const TEXT: &str = "1\n2\n3\n4\n5\n6\n7\n8\n9\n";
 

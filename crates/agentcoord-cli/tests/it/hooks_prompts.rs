@@ -8,10 +8,10 @@ use agentcoord_testkit::redis_server::RedisServer;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
 
-use crate::approvals_signed::Project;
-use crate::hooks::{PLACE, recorded};
 use crate::secrets::files_containing;
-use crate::terminal::{Repository, Running, Said, Terminal, configure, hook};
+use crate::support::approvers::Project;
+use crate::support::conversation::{PLACE, recorded};
+use crate::support::terminal::{Repository, Running, Said, Terminal, configure, hook};
 
 const PROMPTS_VARIABLE: &str = "AGENTCOORD_HOOKS_PERMISSION_PROMPTS";
 const EDIT: &str = "claude-PermissionRequest-Edit";

@@ -3,9 +3,8 @@
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::Value;
 
-use crate::conversation::{Conversation, refused};
-use crate::terminal::{Repository, configure};
-use crate::untrusted::not_trusted;
+use crate::support::conversation::{Conversation, refused, start_two_agents};
+use crate::support::terminal::{Repository, configure};
 
 const SETTINGS_FILE: &str = ".agentcoord/config.toml";
 
@@ -28,40 +27,9 @@ fn assert_only_harmless_commands_run(agent: &Conversation) {
     }
 }
 
-fn start_two_agents(repository: &Repository) -> [Conversation; 2] {
-    ["one", "two"].map(|session| {
-        let mut agent = Conversation::new(repository, "claude-code", session);
-        agent.terminal = agent.terminal.variable("AGENTCOORD_BACKEND", "");
-        agent
-    })
-}
-
 fn approve(repository: &Repository, settings: &str) {
     configure(&repository.root(), settings);
     assert_eq!(repository.terminal().typing("y", &["trust"]).exit, 0);
-}
-
-#[test]
-fn journey_files_stay_locked_after_a_pull_changes_the_settings() {
-    let repository = Repository::init();
-    let terminal = repository.terminal();
-    let [one, two] = start_two_agents(&repository);
-    one.write("src/a.rs", "fn one() {}\n");
-
-    repository.write(".agentcoord/approvers", "# ada\n");
-    configure(
-        &repository.root(),
-        "approvers = '.agentcoord/approvers'\nretention = '0s'\n[team]\nprompt = 'Be brief'\n",
-    );
-    not_trusted(&terminal.run(&["tasks"]));
-
-    assert!(refused(&two.edit("src/a.rs")).contains("src/a.rs is locked by claude-"));
-    two.write("src/b.rs", "fn two() {}\n");
-    assert!(refused(&one.edit("src/b.rs")).contains("src/b.rs is locked by claude-"));
-
-    terminal.git(&["add", "src/a.rs"]);
-    let shell = terminal.variable("CLAUDE_CODE_SESSION_ID", "two");
-    shell.run(&["commit", "--check"]).assert_exit(4, "src/a.rs");
 }
 
 #[test]

@@ -1,70 +1,10 @@
 //! The inbox lists exactly the agents that need a person.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::conversation::Conversation;
-use crate::hooks::PLACE;
-use crate::terminal::{Repository, Terminal};
-
-/// Returns the kind, the agent or ID, and the text of each item in the inbox.
-fn inbox_rows(terminal: &Terminal) -> Vec<[String; 3]> {
-    let inbox = terminal.data(&["inbox"])["items"].take();
-    let text = |item: &Value, field: &str| item[field].as_str().unwrap_or_default().to_owned();
-    let to_row = |item: &Value| {
-        let agent = text(item, "agent");
-        [
-            text(item, "kind"),
-            if agent.is_empty() { text(item, "id") } else { agent },
-            text(item, "what"),
-        ]
-    };
-
-    inbox.as_array().unwrap().iter().map(to_row).collect()
-}
-
-#[test]
-fn journey_question_to_a_person_waits_until_a_person_answers() {
-    let repository = Repository::new();
-    let person = repository.terminal();
-    let finch = repository.terminal().agent("finch");
-
-    let post = [
-        "board",
-        "post",
-        "Keys",
-        "Keep the old key for 7 or 30 days?",
-        "--to",
-        "@human",
-    ];
-    let thread = finch.data(&post)["thread"]["id"].as_str().unwrap().to_owned();
-    let question = |text: &str| ["question", "finch", text].map(str::to_owned);
-    assert_eq!(
-        inbox_rows(&person),
-        [question("Keys: Keep the old key for 7 or 30 days?")]
-    );
-
-    let status = person.run(&["status"]).stdout;
-    assert!(
-        status.contains("\n\nTo answer: agentcoord board reply ID TEXT"),
-        "{status}"
-    );
-
-    finch.data(&["board", "reply", &thread, "It matters for the audit."]);
-    assert_eq!(
-        inbox_rows(&person),
-        [question("Keys: It matters for the audit.")],
-        "the agent's own reply isn't an answer"
-    );
-
-    person.data(&["board", "reply", &thread, "30 days"]);
-    assert!(inbox_rows(&person).is_empty());
-
-    finch.data(&["board", "reply", &thread, "And the new one?", "--to", "human:ada"]);
-    assert_eq!(inbox_rows(&person)[0][2], "Keys: And the new one?");
-
-    finch.data(&["board", "resolve", &thread]);
-    assert!(inbox_rows(&person).is_empty());
-}
+use crate::support::conversation::{Conversation, PLACE};
+use crate::support::inbox::inbox_rows;
+use crate::support::terminal::Repository;
 
 #[test]
 fn inbox_lists_agents_that_wait_for_input_but_not_working_ones() {

@@ -7,10 +7,8 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Said, Terminal, Transcript};
-
-const CLAUDE_SETTINGS: &str = ".claude/settings.json";
-const CODEX_HOOKS: &str = ".codex/hooks.json";
+use crate::support::init::{CLAUDE_SETTINGS, CODEX_HOOKS, read_file};
+use crate::support::terminal::{Repository, Said, Terminal};
 
 const CODING_AGENTS: [&str; 10] = [
     "claude-code",
@@ -57,10 +55,6 @@ fn hook_command(root: &Path, file: &str) -> String {
         .to_owned()
 }
 
-fn read_file(root: &Path, file: &str) -> String {
-    std::fs::read_to_string(root.join(file)).unwrap()
-}
-
 fn write_with_mode(path: &Path, text: &str, mode: u32) {
     std::fs::write(path, text).unwrap();
     std::fs::set_permissions(path, PermissionsExt::from_mode(mode)).unwrap();
@@ -70,45 +64,6 @@ fn write_with_mode(path: &Path, text: &str, mode: u32) {
 fn assert_output(output: &Said, exit: i32, text: &str) {
     assert_eq!(output.exit, exit, "{}{}", output.stdout, output.stderr);
     assert!(output.stdout.contains(text), "{}", output.stdout);
-}
-
-#[test]
-fn journey_init_installs_hooks_for_the_coding_agents_it_finds() {
-    let repository = Repository::new();
-    let root = repository.root();
-    let terminal = repository.bare().variable("PATH", "/nowhere");
-    let mut transcript = Transcript::new(&repository);
-
-    transcript.run("", &terminal, &["init"]);
-
-    std::fs::create_dir(root.join(".codex")).unwrap();
-    std::fs::create_dir(repository.root().with_file_name("home").join(".claude")).unwrap();
-    transcript.run("", &terminal, &["init"]);
-    transcript.run("", &terminal, &["init", "--dry-run"]);
-    assert!(!root.join(CLAUDE_SETTINGS).exists() && !root.join(CODEX_HOOKS).exists());
-
-    transcript.run("", &terminal, &["init", "--yes"]);
-    let written = [CLAUDE_SETTINGS, CODEX_HOOKS].map(|file| read_file(&root, file));
-    transcript.run("", &terminal, &["init", "--yes"]);
-    assert_eq!(
-        [CLAUDE_SETTINGS, CODEX_HOOKS].map(|file| read_file(&root, file)),
-        written,
-        "a second run changes nothing"
-    );
-
-    transcript.run("", &terminal, &["init", "--remove", "--yes"]);
-    assert!(
-        !root.join(".claude").exists() && !root.join(CODEX_HOOKS).exists(),
-        "nothing is left"
-    );
-
-    transcript.run("", &terminal, &["init", "--host", "emacs"]);
-    transcript.check("init");
-
-    // If this text changes, Codex skips the hooks until each user trusts them again.
-    insta::with_settings!({prepend_module_to_snapshot => false, omit_expression => true}, {
-        insta::assert_snapshot!("hooks_of_codex", written[1]);
-    });
 }
 
 #[test]

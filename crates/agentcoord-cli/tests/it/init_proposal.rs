@@ -1,6 +1,6 @@
 //! A person edits and tries the commands that `init` proposes.
 
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 #[test]
 fn person_can_edit_and_try_the_proposal_before_anything_is_written() {

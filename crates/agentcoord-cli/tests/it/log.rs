@@ -2,9 +2,8 @@
 
 use serde_json::json;
 
-use crate::conversation::Conversation;
-use crate::hooks::PLACE;
-use crate::terminal::{Repository, configure};
+use crate::support::conversation::{Conversation, PLACE};
+use crate::support::terminal::{Repository, configure};
 
 #[test]
 fn log_of_a_file_names_its_agents_and_commits() {

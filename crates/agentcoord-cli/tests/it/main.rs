@@ -1,7 +1,7 @@
 //! Tests of the real binary, called as people and agents call it.
 //!
-//! `cargo xtask test` runs `readme` and the tests named `journey_*`. The `land-and-team` stage runs the tests of
-//! those two commands, and `slow-tests` runs the others.
+//! The `land-and-team` stage runs the tests of those two commands, and `slow-tests` runs the others. The ones that
+//! `cargo xtask test` runs are in `journeys`.
 #![allow(clippy::unwrap_used)]
 
 mod agents;
@@ -14,7 +14,6 @@ mod board;
 mod build_queue;
 mod commits;
 mod configuration;
-mod conversation;
 mod cooperation;
 mod crowd;
 mod demo;
@@ -30,7 +29,6 @@ mod hooks_events;
 mod hooks_merge_warnings;
 mod hooks_prompts;
 mod hooks_settings;
-mod http;
 mod inbox;
 mod init;
 mod init_proposal;
@@ -42,20 +40,19 @@ mod mcp;
 mod notify;
 mod outcomes;
 mod protection;
-mod readme;
 mod recorder;
 mod reference;
 mod released;
 mod report;
 mod run;
-mod screen;
 mod secrets;
 mod serve;
 mod status_backlog;
 mod store;
+#[path = "../support/mod.rs"]
+mod support;
 mod tasks;
 mod team;
-mod terminal;
 mod top;
 mod trust;
 mod untrusted;

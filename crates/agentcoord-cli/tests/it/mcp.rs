@@ -1,72 +1,11 @@
 //! `mcp --http` with large arguments, both HTTP servers with many idle connections, and the MCP tool reference.
 
-use std::io::{BufRead, BufReader};
-use std::net::TcpStream;
-use std::process::ChildStderr;
-
 use agentcoord::core::limits;
 use serde_json::{Value, json};
 
-use crate::http::{self, JSON, TOKEN, bearer};
-use crate::terminal::{Repository, Running, Terminal};
-
-const MCP_COMMAND: &str = "mcp --http 127.0.0.1:0";
-
-/// A server that may only open a limited number of files.
-struct Server {
-    _process: Running,
-    _stderr: BufReader<ChildStderr>,
-    address: String,
-}
-
-impl Server {
-    fn start(terminal: &Terminal, command: &str, max_files: usize) -> Self {
-        let script = format!("ulimit -n {max_files}; exec \"$0\" {command}");
-        let mut shell = terminal.program("/bin/sh");
-        shell.args(["-c", &script, env!("CARGO_BIN_EXE_agentcoord")]);
-        shell.envs([("AGENTCOORD_MCP_TOKEN", TOKEN), ("AGENTCOORD_SERVE_TOKEN", TOKEN)]);
-        let mut process = Running::spawn(&mut shell);
-
-        let mut stderr = BufReader::new(process.child().stderr.take().unwrap());
-        let mut line = String::new();
-        stderr.read_line(&mut line).unwrap();
-        let address = line.split('/').nth(2).expect(&line).to_owned();
-
-        Self {
-            _process: process,
-            _stderr: stderr,
-            address,
-        }
-    }
-
-    fn send(&self, line: &str, body: &str) -> http::Reply {
-        let host = format!("Host: {}", self.address);
-        let accept = "Accept: application/json, text/event-stream";
-        http::send(&self.address, line, &[&host, &bearer(), JSON, accept], body)
-    }
-
-    /// Calls a tool, and returns its text as an error if it failed.
-    fn call(&self, tool: &str, arguments: &Value) -> Result<String, String> {
-        let params = json!({"name": tool, "arguments": arguments});
-        let request = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params});
-        let reply = self.send("POST /amber", &request.to_string());
-
-        let result = &serde_json::from_str::<Value>(&reply.body).expect(&reply.body)["result"];
-        let text = result["content"][0]["text"].as_str().expect(&reply.body).to_owned();
-        if result["isError"] == true { Err(text) } else { Ok(text) }
-    }
-
-    fn list_tools(&self) -> Vec<Value> {
-        let request = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/list"});
-        let reply = self.send("POST /amber", &request.to_string());
-        let response: Value = serde_json::from_str(&reply.body).expect(&reply.body);
-        response["result"]["tools"].as_array().expect(&reply.body).clone()
-    }
-
-    fn open_idle_connections(&self, count: usize) -> Vec<TcpStream> {
-        (0..count).map(|_| TcpStream::connect(&self.address).unwrap()).collect()
-    }
-}
+use crate::support::http::{self};
+use crate::support::mcp::{MCP_COMMAND, Server};
+use crate::support::terminal::Repository;
 
 #[test]
 fn results_keep_their_digits_and_text_stays_text() {
@@ -154,29 +93,6 @@ fn argument_of_any_size_reaches_its_command() {
     let id = terminal.data(&["tasks"])["items"][0]["id"].take();
     let task = terminal.data(&["tasks", "show", id.as_str().unwrap()]);
     assert!(task["task"]["description"] == description);
-}
-
-#[test]
-fn journey_landing_that_is_not_waited_for_is_reported_by_a_later_call() {
-    let repository = Repository::init();
-    repository.commit("start");
-    repository.git(&["switch", "--create", "work"]);
-    repository.write("new", "");
-    repository.commit("new");
-
-    let terminal = repository.terminal().variable("AGENTCOORD_CHECK", "true");
-    let server = Server::start(&terminal, MCP_COMMAND, 256);
-
-    let queued = server.call("land", &json!({"no_wait": true})).unwrap();
-    assert!(queued.starts_with("queued work"), "{queued}");
-    for branch in std::fs::read_dir(repository.root().join(".git/agentcoord/land/branches")).unwrap() {
-        let worker_lock = std::fs::File::open(branch.unwrap().path().join("worker.lock")).unwrap();
-        worker_lock.lock_shared().unwrap();
-    }
-
-    let status = || server.call("status", &json!({})).unwrap();
-    let replies = [queued, status(), status()].concat();
-    assert_eq!(replies.matches("work has landed").count(), 1, "{replies}");
 }
 
 #[test]

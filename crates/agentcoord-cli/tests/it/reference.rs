@@ -1,6 +1,6 @@
 //! The reference pages in the docs match the output of `agentcoord help`.
 
-use crate::terminal::Repository;
+use crate::support::terminal::Repository;
 
 #[test]
 fn reference_pages_are_up_to_date() {

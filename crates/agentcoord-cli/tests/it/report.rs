@@ -3,100 +3,21 @@
 use agentcoord::CoordinationClient;
 use agentcoord::backend::BackendChoice;
 use agentcoord::core::op::Actor;
-use agentcoord::monitoring::outcome::{self, Landing, LandingResult, Outcome, Refusal};
+use agentcoord::monitoring::outcome::{self, Outcome};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::size;
 use pulldown_cmark::{Event, Options, Parser, Tag};
 use serde_json::{Value, json};
 
-use crate::conversation::Conversation;
-use crate::terminal::{Repository, Terminal, Transcript};
+use crate::support::conversation::Conversation;
+use crate::support::report::{column, record_outcomes, start_task};
+use crate::support::terminal::{Repository, Terminal};
 
 const HOSTILE: &str = "\u{1b}[2J\u{202e}| <img src=x> [a](http://b) `c` **d**\n# e";
 
 fn finish_task(agent: &Terminal, title: &str) {
     let id = start_task(agent, title);
     agent.data(&["tasks", "done", &id]);
-}
-
-fn start_task(agent: &Terminal, title: &str) -> String {
-    let id = agent.run(&["tasks", "add", title, "-o", "id"]).stdout.trim().to_owned();
-    agent.data(&["tasks", "claim", &id]);
-    id
-}
-
-fn column<'a>(list: &'a Value, field: &str) -> Vec<&'a str> {
-    let items = list.as_array().unwrap().iter();
-    items.map(|item| item[field].as_str().unwrap()).collect()
-}
-
-/// Records one outcome of every kind, with `text` in every field.
-async fn record_outcomes(repository: &Repository, who: &str, task: &str, text: impl Fn(&str) -> String) {
-    let session = CoordinationClient::session("recorder")
-        .isolated()
-        .dir(repository.root())
-        .backend(BackendChoice::Sqlite)
-        .await
-        .unwrap();
-
-    let landing = |branch, task: Option<&str>, result| Outcome::LandingFinished {
-        landing: Landing {
-            branch: text(branch),
-            target: text("main"),
-            task: task.map(str::to_owned),
-        },
-        result,
-        millis: 0,
-        evidence: agentcoord::monitoring::outcome::Evidence::default(),
-    };
-    let refusal = Outcome::Refused(Refusal {
-        paths: vec![text("src/a.rs")],
-        holder: text("ben"),
-        lock: None,
-        command: Some(text("git stash")),
-    });
-    let paths = vec![text("src/a.rs"), text("src/b.rs")];
-    let commit = text("abcdefabcdef");
-    let reason = text("make exited with 2");
-
-    for outcome in [
-        refusal.clone(),
-        refusal,
-        landing("parse", Some(task), LandingResult::Conflict { paths }),
-        landing("parse", Some(task), LandingResult::Landed { commit }),
-        landing("docs", None, LandingResult::CheckFailed { reason }),
-    ] {
-        outcome::record(session.connection(), &Actor::System, who, outcome).await;
-    }
-    session.close().await.unwrap();
-}
-
-#[tokio::test]
-async fn journey_report_is_available_as_text_markdown_and_json() {
-    let repository = Repository::new();
-    let person = repository.terminal();
-    let ada = person.agent("ada");
-    let task = start_task(&ada, "Parse dates");
-    record_outcomes(&repository, "agent:ada", &task, str::to_owned).await;
-    ada.data(&["tasks", "done", &task]);
-
-    let mut settings = insta::Settings::clone_current();
-    settings.add_filter(r"\b\d+s\b", "0s");
-    let _guard = settings.bind_to_scope();
-    let mut transcript = Transcript::new(&repository);
-    transcript.run("", &person, &["report"]);
-    transcript.run("", &person, &["report", "--since", "8h", "--markdown"]);
-    transcript.check("report");
-
-    let report = person.data(&["report"]);
-    assert_eq!(column(&report["failures"], "kind"), ["conflict", "check_failed"]);
-    assert_eq!(report["landed"][0]["task"], json!({"id": task, "title": "Parse dates"}));
-    assert_eq!(report["collisions"][0]["attempts"], 2);
-    assert_eq!(report["agents"][0]["working_ms"], report["finished"][0]["duration_ms"]);
-    assert_eq!(
-        report["contested_files"][0],
-        json!({"path": "src/a.rs", "refusals": 1, "waits": 0, "conflicts": 1})
-    );
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::terminal::Repository;
+use crate::support::terminal::Repository;
 
 #[test]
 fn run_returns_the_exit_code_of_its_command() {
@@ -32,31 +32,6 @@ fn run_returns_the_exit_code_of_its_command() {
         }
     }
 
-    assert_eq!(terminal.data(&["locks"])["items"], json!([]));
-    assert_eq!(terminal.data(&["agents"])["items"], json!([]));
-}
-
-#[test]
-fn journey_run_releases_everything_on_sigterm() {
-    let repository = Repository::new();
-    // Flags also apply to the command.
-    let terminal = repository.bare().flag("--backend").flag("sqlite");
-    let binary = env!("CARGO_BIN_EXE_agentcoord");
-    let script = format!("{binary} locks acquire src/a.rs && exec sleep 600");
-
-    let mut running = terminal.start(&["run", "--name", "worker", "--", "sh", "-c", &script]);
-    let mut lines = BufReader::new(running.child().stdout.take().unwrap()).lines();
-    assert!(lines.next().unwrap().unwrap().starts_with("locked src/a.rs"));
-
-    let lock = terminal.data(&["locks"])["items"][0].take();
-    assert_eq!(
-        lock["holder"]["name"], "worker",
-        "a shell under `run` shares its session"
-    );
-    assert_eq!(terminal.data(&["agents"])["items"].as_array().unwrap().len(), 1);
-
-    running.signal(Signal::TERM);
-    assert_eq!(running.finish().exit, 143);
     assert_eq!(terminal.data(&["locks"])["items"], json!([]));
     assert_eq!(terminal.data(&["agents"])["items"], json!([]));
 }

@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use crate::conversation::{Conversation, told};
-use crate::hooks::PLACE;
-use crate::terminal::Repository;
+use crate::support::conversation::{Conversation, PLACE, told};
+use crate::support::terminal::Repository;
 
 const SECRET: &str = "hunter2";
 

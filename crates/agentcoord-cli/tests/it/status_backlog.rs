@@ -7,7 +7,7 @@ use agentcoord::{CoordinationClient, Failure, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::Traffic;
 
-use crate::terminal::Repository;
+use crate::support::terminal::Repository;
 
 const TASKS: usize = 450;
 

@@ -4,35 +4,14 @@ use agentcoord_testkit::redis_server::RedisServer;
 use rustix::process::Signal;
 
 use crate::crowd::crowd;
-use crate::screen::Screen;
-use crate::terminal::{Repository, Running, Terminal, check_snapshot};
+use crate::support::terminal::{Repository, Terminal, check_snapshot};
+use crate::support::top::{SMALL, quit, start_top_with_request};
 
-const SMALL: (u16, u16) = (80, 24);
 const LARGE: (u16, u16) = (160, 50);
-
-/// Starts an agent that waits for approval, and then `top`.
-fn start_top_with_request() -> (Repository, Running, Running, Screen) {
-    let repository = Repository::new();
-    let terminal = repository.terminal();
-    let agent = terminal
-        .agent("ann")
-        .start(&["approvals", "request", "deploy", "v2", "--wait", "10m"]);
-
-    let (top, mut screen) = terminal.on_screen(SMALL, &["top"]);
-    screen.shows("deploy: v2");
-    (repository, agent, top, screen)
-}
 
 fn request_approval(terminal: &Terminal, agent: &str, args: &[&str]) {
     let args = [&["approvals", "request"], args].concat();
     assert_eq!(terminal.agent(agent).run(&args).exit, 6);
-}
-
-fn quit(top: Running, mut screen: Screen) {
-    screen.press("q");
-    screen.drain();
-    assert!(screen.is_restored());
-    assert_eq!(top.finish().exit, 0);
 }
 
 #[test]
@@ -89,25 +68,6 @@ fn two_hundred_agents_fit_the_screen_and_can_be_searched() {
         screen.shows("module_499");
         quit(top, screen);
     }
-}
-
-#[test]
-fn journey_approve_key_unblocks_the_waiting_agent() {
-    let (_repository, agent, top, mut screen) = start_top_with_request();
-
-    screen.press("a");
-    let confirmation = screen.shows("enter run it");
-    assert!(
-        confirmation.contains("votes  ")
-            && confirmation.contains("agentcoord approve ")
-            && confirmation.contains("--digest=")
-    );
-
-    screen.press("\r");
-    screen.shows("done: agentcoord approve");
-    assert_eq!(agent.finish().exit, 0);
-    screen.shows("1 Status  2 Inbox  3 Agents");
-    quit(top, screen);
 }
 
 #[test]

@@ -2,43 +2,8 @@
 
 use agentcoord_testkit::git::git;
 
-use crate::terminal::{Repository, Terminal, configure};
-use crate::untrusted::not_trusted;
-
-/// Confirms the prompt of `trust`, and returns what it displayed.
-fn approve_settings(terminal: &Terminal) -> String {
-    let output = terminal.typing("y", &["trust"]);
-    assert_eq!(output.exit, 0, "{}", output.stderr);
-    output.stderr
-}
-
-#[test]
-fn journey_changing_a_setting_or_a_file_it_refers_to_revokes_trust() {
-    let repository = Repository::new();
-    let root = repository.root();
-    let terminal = repository.terminal();
-    let settings = "approvers = '.agentcoord/approvers'\nnamespace = 'shop'\n";
-    configure(&root, settings);
-    repository.write(".agentcoord/approvers", "# ada\n");
-
-    assert_eq!(terminal.typing("n", &["trust"]).exit, 5);
-    not_trusted(&terminal.run(&["tasks"]));
-
-    let text = approve_settings(&terminal);
-    for part in ["# ada", "namespace = shop", "[y/N]"] {
-        assert!(text.contains(part), "{part}: {text}");
-    }
-    terminal.data(&["tasks", "add", "Sell"]);
-    assert!(root.join(".git/agentcoord/namespaces/shop").is_dir());
-
-    repository.write(".agentcoord/approvers", "# ada and mallory\n");
-    not_trusted(&terminal.run(&["tasks"]));
-    approve_settings(&terminal);
-    terminal.data(&["tasks"]);
-
-    configure(&root, &settings.replace("shop", "shop2"));
-    not_trusted(&terminal.run(&["tasks"]));
-}
+use crate::support::terminal::{Repository, configure};
+use crate::support::trust::{approve_settings, not_trusted};
 
 #[test]
 fn approval_does_not_cover_unknown_keys() {

@@ -5,19 +5,8 @@ use std::process::Command;
 
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::terminal::{Repository, Said, Terminal, configure, named_pipe};
-
-/// Checks that a command was refused because no person has approved the configuration.
-#[track_caller]
-pub(crate) fn not_trusted(output: &Said) {
-    assert!(
-        output.exit == 5 && output.stderr.contains("agentcoord trust"),
-        "{} {}",
-        output.exit,
-        output.stderr
-    );
-    assert_eq!(output.stdout, "");
-}
+use crate::support::terminal::{Repository, Terminal, configure, named_pipe};
+use crate::support::trust::not_trusted;
 
 fn count_connections(server: &RedisServer) -> u64 {
     let info = Command::new("redis-cli")

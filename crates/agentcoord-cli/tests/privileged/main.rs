@@ -7,6 +7,6 @@ mod foreign_disks;
 mod full_disk;
 mod other_hosts;
 mod other_users;
-#[path = "../it/terminal.rs"]
+#[path = "../support/terminal.rs"]
 #[allow(dead_code)]
 mod terminal;

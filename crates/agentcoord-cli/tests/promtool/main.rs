@@ -1,10 +1,10 @@
 //! Checks `/metrics` with Prometheus's own linter. `cargo xtask ci promtool` installs it and runs this.
 #![allow(clippy::unwrap_used)]
 
-#[path = "../it/http.rs"]
+#[path = "../support/http.rs"]
 #[allow(dead_code)]
 mod http;
-#[path = "../it/terminal.rs"]
+#[path = "../support/terminal.rs"]
 #[allow(dead_code)]
 mod terminal;
 

@@ -6,7 +6,7 @@ use agentcoord::approval::{Ballot, Decision};
 use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     restarted_requester_reattaches_by_id,

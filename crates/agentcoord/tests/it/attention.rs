@@ -12,7 +12,7 @@ use agentcoord::monitoring::attention::{self, Backlog, BlockedTask, HungAgent, N
 use agentcoord::{CoordinationClient, Error, Failure, NewTask};
 use agentcoord_testkit::wait;
 
-use crate::test_env::{SHARED, TestEnv};
+use crate::support::test_env::{SHARED, TestEnv};
 
 /// A threshold that no agent reaches during a test.
 const NEVER: Duration = Duration::from_secs(3600);

@@ -11,7 +11,7 @@ use agentcoord::core::task::{NewTask, TaskQueue};
 use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 async fn active_backend(client: &CoordinationClient) -> EngineKind {
     client.connection().opened().await.unwrap().serving.engine

@@ -9,8 +9,8 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 use futures_util::StreamExt;
 
+use crate::support::test_env::TestEnv;
 use crate::support::without_timers;
-use crate::test_env::TestEnv;
 
 async fn open_sessions(env: &TestEnv) -> (CoordinationClient, CoordinationClient) {
     (env.session("ada").await.unwrap(), env.session("bob").await.unwrap())

@@ -10,7 +10,7 @@ use agentcoord_core::op::Actor;
 use agentcoord_core::task::CancelTasks;
 use agentcoord_testkit::wait;
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     cancelling_a_busy_group_starts_none_of_its_backlog,

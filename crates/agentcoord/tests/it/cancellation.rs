@@ -14,7 +14,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use futures_util::FutureExt;
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     approval_is_consumed_exactly_once,

@@ -8,7 +8,7 @@ use agentcoord::CoordinationClient;
 use agentcoord::backend::BackendChoice;
 use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 const NAME_VAR: &str = "AGENTCOORD_TEST_CHILD";
 const STATE_VAR: &str = "AGENTCOORD_TEST_STATE";

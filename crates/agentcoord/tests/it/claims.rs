@@ -5,7 +5,7 @@ use agentcoord::core::task::{Backoff, NewTask};
 use agentcoord::{CoordinationClient, Failure, Task};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(claim_returns_the_stored_task, waiting_claim_returns_the_stored_task);
 

@@ -7,7 +7,7 @@ use agentcoord::{Error, Failure, NewTask, Noun, Result};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
 use crate::support::cloning;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     closing_a_session_ends_its_waits,

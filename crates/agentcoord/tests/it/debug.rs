@@ -16,7 +16,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use walkdir::{DirEntry, WalkDir};
 
 use crate::support::start_workflow;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 const PASSWORD: &str = "hunter2-correct-horse";
 const MAX_BYTES: usize = 1_000;

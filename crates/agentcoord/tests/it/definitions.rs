@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use crate::support::show_task;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     a_newer_push_replaces_a_running_review_once_that_is_cleaned_up,

@@ -9,7 +9,7 @@ use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use futures_util::FutureExt;
 
 use crate::support::show_task;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     an_early_return_is_retried,

@@ -11,7 +11,7 @@ use agentcoord::{CoordinationClient, Failure, NewTask, Task};
 use anyhow::Context;
 use tracing::Instrument;
 
-use crate::log::Log;
+use crate::support::log::Log;
 use crate::support::{WORKFLOW, start_workflow};
 
 async fn open_session() -> CoordinationClient {

@@ -2,7 +2,7 @@
 
 use agentcoord::NewTask;
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 #[tokio::test]
 async fn concurrent_edits_of_different_fields_all_take_effect() {

@@ -10,8 +10,8 @@ use agentcoord::core::op::{Actor, Op};
 use agentcoord::messaging::{EventStream, StreamItem};
 use agentcoord_testkit::redis_server::RedisServer;
 
+use crate::support::test_env::TestEnv;
 use crate::support::without_timers;
-use crate::test_env::TestEnv;
 
 async fn next_item(stream: &mut EventStream) -> StreamItem {
     without_timers(stream.next()).await.unwrap()

@@ -20,7 +20,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 const ROLE: &str = "AGENTCOORD_TEST_ROLE";
 const SUMMARY: &str = "Revenue grew by a tenth. Costs were flat. We had one outage. The mobile app shipped. Support got \

@@ -6,8 +6,8 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::Traffic;
 use agentcoord_testkit::wait;
 
-use crate::task_waits::{add_task, complete, create_chain, outcome_names, start_waiting};
-use crate::test_env::TestEnv;
+use crate::support::task_waits::{add_task, complete, create_chain, outcome_names, start_waiting};
+use crate::support::test_env::TestEnv;
 
 fn query<T: redis::FromRedisValue>(server: &RedisServer, command: &str, arguments: &[&str]) -> T {
     let mut connection = redis::Client::open(server.url()).unwrap().get_connection().unwrap();

@@ -11,7 +11,7 @@ use rustix::process::Signal;
 
 use crate::child::Process;
 use crate::support::cloning;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 const THRESHOLD: Duration = Duration::from_millis(1_500);
 const HOUR: Duration = Duration::from_secs(3_600);

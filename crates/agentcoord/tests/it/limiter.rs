@@ -13,7 +13,7 @@ use futures_util::future::try_join_all;
 use futures_util::poll;
 
 use crate::support::cloning;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 

@@ -16,7 +16,7 @@ use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use rustix::process::Signal;
 
 use crate::child::Process;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 /// Far longer than any test waits, so that no session expires.
 const LONG_TTL: Duration = Duration::from_secs(3_600);

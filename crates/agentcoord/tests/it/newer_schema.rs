@@ -10,8 +10,7 @@ use agentcoord_fs::{ModeEngine, ModeLock, ModeRow, Namespace};
 use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::failover::open_namespace;
-use crate::test_env::TestEnv;
+use crate::support::test_env::{TestEnv, open_namespace};
 
 const NEWER_SCHEMA: u32 = SCHEMA_AFTER_FIRST + 1;
 

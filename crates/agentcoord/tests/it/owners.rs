@@ -11,8 +11,8 @@ use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use tokio::sync::Barrier;
 use tokio::task::JoinSet;
 
-use crate::log::Log;
-use crate::test_env::TestEnv;
+use crate::support::log::Log;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     two_tasks_of_one_client_exclude_each_other,

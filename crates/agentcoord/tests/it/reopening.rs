@@ -10,7 +10,7 @@ use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 async fn serve(mut coord: agentcoord::CoordinationClient) -> agentcoord::Result<()> {
     loop {

@@ -7,8 +7,8 @@ use agentcoord::core::json::JsonText;
 use agentcoord::{Error, Failure, NewTask};
 use futures_util::future::try_join_all;
 
+use crate::support::test_env::TestEnv;
 use crate::support::{WORKFLOW, start_workflow};
-use crate::test_env::TestEnv;
 
 const FIRST: &str = r#"{"items":{"tea":2,"mug":1},"notes":["a","b"]}"#;
 const REORDERED: &str = r#"{"notes":["a","b"],"items":{"mug":1,"tea":2}}"#;

@@ -9,7 +9,7 @@ use agentcoord::{CoordinationClient, Error};
 use agentcoord_testkit::wait;
 use tokio::task::JoinSet;
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     holders_never_outnumber_permits,

@@ -11,7 +11,7 @@ use agentcoord::core::task::NewTask;
 use agentcoord_testkit::TEST_TIMEOUT;
 use serde_json::json;
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     lock_passes_from_one_session_to_the_next,

@@ -10,7 +10,7 @@ use agentcoord_testkit::traffic::{Traffic, count_connections};
 use agentcoord_testkit::wait;
 use futures_util::future::join_all;
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(a_slow_watcher_misses_nothing_and_holds_up_no_other);
 

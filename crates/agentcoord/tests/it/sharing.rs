@@ -11,7 +11,7 @@ use agentcoord_testkit::{TEST_TIMEOUT, size};
 use futures_util::future::{join_all, try_join_all};
 use rustix::process::{Resource, Rlimit, setrlimit};
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 const IS_ALONE: &str = "AGENTCOORD_TEST_ALONE";
 

@@ -6,8 +6,8 @@ use agentcoord::core::op::Actor;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::size;
 
+use crate::support::test_env::TestEnv;
 use crate::support::without_timers;
-use crate::test_env::TestEnv;
 
 async fn take_messages(client: &CoordinationClient, limit: usize) -> Vec<String> {
     let page = client.inbox(limit).await.unwrap();

@@ -7,7 +7,7 @@ use agentcoord::core::task::{Backoff, NewTask, TaskFilter, TaskStatus};
 use agentcoord::{CoordinationClient, Error, Failure};
 use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     cancelling_a_task_notifies_its_holder,

@@ -3,16 +3,13 @@
 use std::time::{Duration, SystemTime};
 
 use agentcoord::backend::{Connection, ProcessLifetime};
-use agentcoord::core::history::PruneHistory;
-use agentcoord::core::op::Actor;
-use agentcoord::core::task::SettleTask;
-use agentcoord::core::task::{TaskDetail, TaskStatus};
-use agentcoord::task::{OutcomeKind, TaskOutcome};
-use agentcoord::{CoordinationClient, Error, Failure, NewTask};
+use agentcoord::core::task::{SettleTask, TaskDetail, TaskStatus};
+use agentcoord::task::OutcomeKind;
+use agentcoord::{Error, Failure, NewTask};
 use agentcoord_testkit::{TEST_TIMEOUT, size, wait};
-use tokio::task::JoinHandle;
 
-use crate::test_env::TestEnv;
+use crate::support::task_waits::{add_task, catch_up, complete, create_chain, outcome_names, prune, start_waiting};
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     outcomes_come_back_in_input_order_and_only_result_fails,
@@ -25,38 +22,6 @@ on_both_backends!(
     join_task_reads_its_inputs_in_creation_order,
     every_option_has_a_setter,
 );
-
-pub(crate) async fn add_task(coord: &CoordinationClient, task: impl Into<NewTask> + Send) -> String {
-    coord.create_task(task).await.unwrap().key
-}
-
-pub(crate) async fn complete(coord: &CoordinationClient, id: &str, result: impl serde::Serialize + Send) {
-    let task = coord.claim_task_by_id(id).await.unwrap();
-    task.complete(result).await.unwrap();
-}
-
-/// Starts a wait, and gives it the chance to start following the log. Its outcomes must be right either way.
-pub(crate) async fn start_waiting(coord: &CoordinationClient, ids: &[&String]) -> JoinHandle<Vec<TaskOutcome>> {
-    let wait = coord.wait_tasks(ids);
-    // A timeout of the wait itself would read the outcomes again, and hide a missed event.
-    let wait = tokio::spawn(async { tokio::time::timeout(TEST_TIMEOUT, wait).await.unwrap().unwrap() });
-    catch_up(coord).await;
-    wait
-}
-
-/// Returns once the connection's follower has handled everything that has happened so far.
-pub(crate) async fn catch_up(coord: &CoordinationClient) {
-    // Only the follower can tell that a task is unreachable before the timeout.
-    let lost = add_task(coord, "lost").await;
-    let blocked = add_task(coord, NewTask::titled("blocked").depends_on(&lost)).await;
-    coord.cancel_task(&lost, None).await.unwrap();
-    coord.wait_task(&blocked).await.unwrap();
-    coord.cancel_task(&blocked, None).await.unwrap();
-}
-
-pub(crate) fn outcome_names(outcomes: &[TaskOutcome]) -> Vec<&str> {
-    outcomes.iter().map(|outcome| outcome.kind.word()).collect()
-}
 
 async fn outcomes_come_back_in_input_order_and_only_result_fails(env: &TestEnv) {
     let coord = env.session("planner").await.unwrap();
@@ -139,15 +104,6 @@ async fn any_and_timeout_return_the_rest_as_unfinished(env: &TestEnv) {
     }
 }
 
-/// Creates tasks that each depend on the one before.
-pub(crate) async fn create_chain<const N: usize>(coord: &CoordinationClient) -> [String; N] {
-    let mut ids: Vec<String> = Vec::new();
-    for _ in 0..N {
-        ids.push(add_task(coord, NewTask::titled("link").depends_on_all(ids.last())).await);
-    }
-    ids.try_into().unwrap()
-}
-
 async fn lost_ancestor_makes_a_task_unreachable(env: &TestEnv) {
     let coord = env.session("planner").await.unwrap();
     let [first, second, _, last] = create_chain(&coord).await;
@@ -186,11 +142,6 @@ async fn settled_task_shields_its_dependents_from_its_ancestors(env: &TestEnv) {
     complete(&coord, &last, ()).await;
 
     assert_eq!(outcome_names(&wait.await.unwrap()), ["completed"]);
-}
-
-pub(crate) async fn prune(coord: &CoordinationClient) {
-    let everything = PruneHistory { older_than: 0, keep: 0 };
-    while coord.connection().run(&Actor::System, everything).await.unwrap().more {}
 }
 
 async fn pruned_results_are_never_null(env: &TestEnv) {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::support::find_task;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 const SLOTS: usize = 8;
 

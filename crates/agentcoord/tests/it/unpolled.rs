@@ -5,7 +5,7 @@ use agentcoord::core::limits;
 use agentcoord_testkit::wait;
 use futures_util::FutureExt;
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     first_calls_of_a_connection,

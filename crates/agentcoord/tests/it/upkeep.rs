@@ -5,7 +5,7 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::task::{CreateTasks, SettleTask};
 use agentcoord::{CoordinationClient, NewTask};
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 /// Completes three tasks through a connection that's configured to keep only one.
 async fn connect_with_history(env: &TestEnv) -> Connection {

@@ -14,8 +14,8 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use tokio::task::JoinSet;
 
+use crate::support::test_env::TestEnv;
 use crate::support::without_timers;
-use crate::test_env::TestEnv;
 
 on_both_backends!(
     long_wait_does_not_block_other_requests,

@@ -12,7 +12,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::net::TcpStream;
 use tokio::process::{Child, ChildStdout, Command};
 
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 const IS_SERVICE: &str = "AGENTCOORD_TEST_IS_SERVICE";
 

@@ -17,8 +17,8 @@ use serde_json::json;
 use tokio::sync::{Barrier, Notify, mpsc, oneshot};
 
 use crate::child::Process;
+use crate::support::test_env::TestEnv;
 use crate::support::{show_task, wait_for_claimant};
-use crate::test_env::TestEnv;
 
 on_both_backends!(
     worker_runs_new_tasks_and_stores_their_results,

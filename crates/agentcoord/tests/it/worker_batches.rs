@@ -17,7 +17,7 @@ use agentcoord_testkit::wait;
 use tokio::sync::Barrier;
 
 use crate::support::show_task;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 const SLOTS: usize = 6;
 

@@ -11,7 +11,7 @@ use agentcoord::{CoordinationClient, Failure, NewTask, Task};
 use tokio::sync::mpsc;
 
 use crate::support::show_task;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 use crate::worker::create_tasks;
 
 on_both_backends!(

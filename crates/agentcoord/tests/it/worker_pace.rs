@@ -13,9 +13,9 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 use tokio::sync::Barrier;
 
-use crate::log::Log;
+use crate::support::log::Log;
+use crate::support::test_env::TestEnv;
 use crate::support::{cloning, show_task, wait_for_claimant};
-use crate::test_env::TestEnv;
 use crate::worker::create_tasks;
 
 on_both_backends!(

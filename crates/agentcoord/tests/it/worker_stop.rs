@@ -9,7 +9,7 @@ use agentcoord_testkit::wait;
 use tokio::sync::{Notify, watch};
 
 use crate::support::cloning;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     a_worker_stops_while_its_future_is_not_polled,

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use rustix::process::Signal;
 
-use crate::terminal::{Repository, Running, Terminal};
+use crate::support::terminal::{Repository, Running, Terminal};
 
 #[test]
 fn only_a_person_can_evict_an_agent() {

@@ -11,9 +11,9 @@ use agentcoord_testkit::actor::registration;
 use agentcoord_testkit::wait;
 use serde_json::json;
 
-use crate::http::Server;
+use crate::support::http::Server;
+use crate::support::terminal::{Repository, Running, configure};
 use crate::tasks::work::{BINARY, add, work};
-use crate::terminal::{Repository, Running, configure};
 
 /// Registers a process that never sends a heartbeat, and waits until its session has expired.
 async fn expire(client: &CoordinationClient, name: &str, process: ProcessIdentity) {

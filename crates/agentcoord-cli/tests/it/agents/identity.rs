@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 /// Returns a shell inside a Claude Code conversation.
 fn conversation(repository: &Repository, id: &str) -> Terminal {

@@ -2,10 +2,8 @@
 
 use std::io::{BufRead, BufReader};
 
-use serde_json::json;
-
-use crate::conversation::{Conversation, told};
-use crate::terminal::Repository;
+use crate::support::conversation::{Conversation, told};
+use crate::support::terminal::Repository;
 
 #[test]
 fn reassigning_a_task_notifies_both_agents() {
@@ -73,34 +71,6 @@ fn coding_agent_gets_a_persons_message_with_its_next_prompt() {
     let response = agent.fire("UserPromptSubmit");
     assert!(told(&response).contains("Use the staging server."), "{response}");
     assert_eq!(person.run(&["agents", "tell", "nemo", "hello"]).exit, 3);
-}
-
-#[test]
-fn journey_evicting_an_agent_stops_its_process() {
-    let repository = Repository::new();
-    let person = repository.terminal();
-
-    for args in [
-        &["agents", "evict", "worker", "-m", "it hangs"][..],
-        &["agents", "evict", "worker", "--kill", "-m", "x"],
-    ] {
-        let mut running = person.start(&[
-            "run",
-            "--name",
-            "worker",
-            "--",
-            "sh",
-            "-c",
-            "echo begun; exec sleep 600",
-        ]);
-        let mut lines = BufReader::new(running.child().stdout.take().unwrap()).lines();
-        assert_eq!(lines.next().unwrap().unwrap(), "begun");
-
-        person.data(args);
-        assert_eq!(running.finish().exit, 143, "{args:?}");
-    }
-
-    assert_eq!(person.data(&["agents"])["items"], json!([]));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 /// Returns a repository with two files, and a terminal in which git hooks find `agentcoord`.
 pub(super) fn repository() -> (Repository, Terminal) {

@@ -1,8 +1,8 @@
 //! Our git hook, which stops a plain `git commit` of another agent's files.
 
 use super::fixture::{append, hook, repository};
-use crate::conversation::Conversation;
-use crate::terminal::{Repository, Terminal};
+use crate::support::conversation::Conversation;
+use crate::support::terminal::{Repository, Terminal};
 
 /// Commits a change of a file with git alone, and returns its messages, or none when it has committed.
 fn refused(repository: &Repository, terminal: &Terminal, file: &str) -> Option<String> {
@@ -143,7 +143,7 @@ fn agent_cannot_commit_with_git_if_the_check_cannot_be_put_back() {
     terminal.agent("amber").data(&["locks", "acquire", "a.rs"]);
     let response = agent.shell("PreToolUse", "git commit -am mine");
 
-    let reason = crate::conversation::refused(&response);
+    let reason = crate::support::conversation::refused(&response);
     assert!(
         reason.contains("amber") && reason.contains("agentcoord commit"),
         "{reason}"

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use super::fixture::append;
-use crate::terminal::{Repository, Said, Terminal, run_with_input};
+use crate::support::terminal::{Repository, Said, Terminal, run_with_input};
 
 const START: &str = "mkdir -p src @types
     for file in src/a src/b src/c @types/env top 'odd name'; do echo \"$file\" > \"$file\"; done

@@ -1,7 +1,7 @@
 //! How `commit` runs the user's git hooks while other agents keep editing.
 
 use super::fixture::{append, hook, repository};
-use crate::terminal::{Running, named_pipe};
+use crate::support::terminal::{Running, named_pipe};
 
 #[test]
 fn hooks_of_a_commit_change_no_file_that_others_edit() {

@@ -5,10 +5,9 @@ use std::process::{ChildStdout, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::conversation::{Conversation, told};
-use crate::hooks::PLACE;
-use crate::protection::Scene;
-use crate::terminal::{Running, Terminal};
+use crate::support::conversation::{Conversation, PLACE, told};
+use crate::support::scene::Scene;
+use crate::support::terminal::{Running, Terminal};
 
 /// The hooks that an earlier release installed for Claude Code.
 pub(super) const RELEASED_HOOKS: &str = include_str!("hooks-5c292506.json");

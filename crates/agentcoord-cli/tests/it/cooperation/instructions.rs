@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::fixture::{Server, assert_says, shell_of, start_claude};
-use crate::conversation::{refused, told};
-use crate::protection::Scene;
+use crate::support::conversation::{refused, told};
+use crate::support::scene::Scene;
 
 #[test]
 fn only_an_agent_without_hooks_is_told_to_lock_files() {

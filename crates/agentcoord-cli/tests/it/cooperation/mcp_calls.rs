@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::fixture::{Server, assert_says, post, shell_of, start_claude};
-use crate::conversation::Conversation;
-use crate::protection::Scene;
+use crate::support::conversation::Conversation;
+use crate::support::scene::Scene;
 
 /// Puts the person on a draft branch, and commits an agent's work in the linked worktree.
 fn prepare_branches() -> Scene {

@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::fixture::{assert_says, post, prompt, read_a_file, request_approval, shell_of, start_claude};
-use crate::hooks::PLACE;
-use crate::protection::Scene;
-use crate::terminal::Terminal;
+use crate::support::conversation::PLACE;
+use crate::support::scene::Scene;
+use crate::support::terminal::Terminal;
 
 fn count_unread(reader: &Terminal) -> usize {
     reader.data(&["board", "read", "--peek"])["items"]

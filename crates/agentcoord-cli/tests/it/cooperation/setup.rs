@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::fixture::{RELEASED_HOOKS, assert_says};
-use crate::terminal::Repository;
+use crate::support::terminal::Repository;
 
 const INIT: [&str; 3] = ["init", "--host", "claude-code"];
 const LOCAL_SETTINGS: &str = ".claude/settings.local.json";

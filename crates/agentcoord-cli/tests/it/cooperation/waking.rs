@@ -10,10 +10,9 @@ use serde_json::{Value, json};
 use super::fixture::{
     RELEASED_HOOKS, assert_says, post, prompt, read_a_file, request_approval, shell_of, start_claude,
 };
-use crate::conversation::{Conversation, refused};
-use crate::hooks::PLACE;
-use crate::protection::Scene;
-use crate::terminal::{Running, configure};
+use crate::support::conversation::{Conversation, PLACE, refused};
+use crate::support::scene::Scene;
+use crate::support::terminal::{Running, configure};
 
 const PERIOD: &str = "AGENTCOORD_HOOKS_WAKE";
 

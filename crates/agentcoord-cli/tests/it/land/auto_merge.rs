@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::fixture::Project;
+use crate::support::project::Project;
 
 /// A file's name, its original text with `@` where both sides add something, main's addition, and ann's.
 type Case = (&'static str, &'static str, &'static str, &'static str);

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::fixture::Project;
+use crate::support::project::Project;
 
 const CHECK: &str = "echo >> $TOP/checks; echo 3 skipped; test ! -e bad && test ! -e $TOP/outage";
 

@@ -1,6 +1,6 @@
 //! `try` and `commit` share the scratch worktree's rules: they test the agent's own changes and lose no commit.
 
-use super::fixture::Project;
+use crate::support::project::Project;
 
 #[test]
 fn commit_made_by_a_post_commit_hook_is_kept() {

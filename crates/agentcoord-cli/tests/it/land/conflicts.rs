@@ -1,6 +1,6 @@
 //! Git says what is conflicted, and the agent says what is resolved.
 
-use super::fixture::{Gate, Project, expect_exit};
+use crate::support::project::{Gate, Project, expect_exit};
 
 /// Main and ann both change the only line of `f`.
 const CONFLICT: &str = "branch ann; change f main; cd ../ann; put f ann; save ann";

@@ -5,8 +5,8 @@ use std::fs::File;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::fixture::{Gate, Output, Project, expect_exit};
 use super::waits::kill_worker;
+use crate::support::project::{Gate, Output, Project, expect_exit};
 
 const INTERRUPTED: i32 = 130;
 

@@ -2,7 +2,7 @@
 
 use agentcoord_system::files::clone_file;
 
-use super::fixture::{Gate, Project};
+use crate::support::project::{Gate, Project};
 
 /// A Python project in which main renames `lib.old` to `lib.new` after ann has branched off.
 const PYTHON_PROJECT: &str = "put .gitignore .venv __pycache__; put pyproject.toml '[project]' 'name = \"lib\"'

@@ -1,6 +1,6 @@
 //! A check only counts for those whose environment variables are equivalent to the ones that it ran with.
 
-use super::fixture::{Gate, Project, expect_exit};
+use crate::support::project::{Gate, Project, expect_exit};
 
 /// Logs each run, and fails on a file named `bad` unless the slow tests are skipped.
 const CHECK: &str = r#"echo >> "$TOP/runs"; [ -n "$SKIP_SLOW" ] || [ ! -e bad ]"#;

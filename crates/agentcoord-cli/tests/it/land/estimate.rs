@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::fixture::{Gate, Project};
+use crate::support::project::{Gate, Project};
 
 #[test]
 fn wait_is_estimated_once_a_check_has_passed() {

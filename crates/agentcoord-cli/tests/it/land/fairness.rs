@@ -1,6 +1,6 @@
 //! A branch that keeps conflicting gets its turn.
 
-use super::fixture::{Project, expect_exit};
+use crate::support::project::{Project, expect_exit};
 
 /// Ann has conflicted with Bob twice in `f`, and is resolving the second conflict.
 fn conflict_twice() -> Project {

@@ -1,6 +1,6 @@
 //! The user's git settings, umask and file names can't change a result.
 
-use super::fixture::Project;
+use crate::support::project::Project;
 
 /// Main and ann both change the only line of `f`.
 const CONFLICT: &str = "branch ann; change f main; cd ../ann; put f ann; save ann";

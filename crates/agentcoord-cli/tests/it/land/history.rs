@@ -1,6 +1,6 @@
 //! Every change lands exactly once, however branches are stacked, squashed, reverted or reused.
 
-use super::fixture::{Gate, Project, expect_exit};
+use crate::support::project::{Gate, Project, expect_exit};
 
 #[test]
 fn removal_committed_during_a_squashed_landing_lands_afterwards() {

@@ -1,6 +1,6 @@
 //! Landings and commits by the commands of `tasks work`.
 
-use super::fixture::Project;
+use crate::support::project::Project;
 
 /// Defines `work ACTION FLAG...`, which runs a worker whose command commits a file and then runs ACTION. The file is
 /// named after the task's title.

@@ -9,7 +9,7 @@ use agentcoord_git::Checkout;
 use agentcoord_land::{LandContext, LandingWorker, Options, Plan, Queue, Request, TaskChoice};
 use agentcoord_util::environment::Environment;
 
-use super::fixture::Project;
+use crate::support::project::Project;
 
 #[tokio::test]
 async fn branch_lands_and_completes_its_task_without_the_cli() {

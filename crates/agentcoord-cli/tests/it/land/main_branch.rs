@@ -1,6 +1,6 @@
 //! Git moves main, only forward, and never at the expense of a person who works on it.
 
-use super::fixture::{Gate, Project, expect_exit};
+use crate::support::project::{Gate, Project, expect_exit};
 
 /// Ann has a branch that adds `x`.
 const ANN: &str = "branch ann; (cd ../ann; change x x)";

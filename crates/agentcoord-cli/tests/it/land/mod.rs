@@ -9,7 +9,6 @@ mod dependencies;
 mod environments;
 mod estimate;
 mod fairness;
-pub(crate) mod fixture;
 mod git_settings;
 mod history;
 mod in_worker;

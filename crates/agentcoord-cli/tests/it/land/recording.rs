@@ -7,7 +7,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use super::fixture::{Gate, Project};
+use crate::support::project::{Gate, Project};
 
 const QUEUE_FILE: &str = "repo/.git/agentcoord/land/submissions.json";
 const SECRET: &str = concat!("ghp", "_0123456789abcdefXYZ0123456789abcdefX");

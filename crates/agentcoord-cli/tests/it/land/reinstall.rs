@@ -3,8 +3,8 @@
 use std::fs::File;
 use std::time::{Duration, SystemTime};
 
-use super::fixture::{Gate, Project};
-use crate::conversation::{Conversation, told};
+use crate::support::conversation::{Conversation, told};
+use crate::support::project::{Gate, Project};
 
 const NOTICE: &str = "Dependencies have changed";
 const START: &str = r#"put .gitignore node_modules; put package-lock.json {}; change package.json '{"version":"1"}'"#;

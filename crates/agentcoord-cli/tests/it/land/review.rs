@@ -1,6 +1,6 @@
 //! The setting `land.review` has a command approve each branch before it's checked.
 
-use super::fixture::{Gate, Project};
+use crate::support::project::{Gate, Project};
 
 fn with_reviewer(reviewer: &str) -> Project {
     Project::new("branch ann; branch bob")

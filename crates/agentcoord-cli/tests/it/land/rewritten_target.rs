@@ -1,6 +1,6 @@
 //! Commits that someone has taken off the target stay off. `land_histories/rewrites.rs` tries random combinations.
 
-use super::fixture::{Gate, Project, expect_exit};
+use crate::support::project::{Gate, Project, expect_exit};
 
 const AMEND: &str = "git rm -q secret; git commit -q --amend --no-edit";
 

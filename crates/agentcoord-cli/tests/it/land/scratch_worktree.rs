@@ -1,6 +1,6 @@
 //! The check sees the tree that lands, and nothing else.
 
-use super::fixture::{Gate, Project, expect_exit};
+use crate::support::project::{Gate, Project, expect_exit};
 
 #[test]
 fn submodules_are_checked_at_the_commits_that_land() {

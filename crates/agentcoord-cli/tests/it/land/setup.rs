@@ -1,6 +1,6 @@
 //! Where `check` and `setup` come from, when they run, and which passes count.
 
-use super::fixture::Project;
+use crate::support::project::Project;
 
 /// A project whose setup installs a copy of its lockfile, and counts its runs in `$TOP/setups`.
 fn create_project_with_setup() -> Project {

@@ -1,7 +1,7 @@
 //! Nothing changes the branch or the files of a checkout under another agent.
 
-use super::fixture::{Project, expect_exit};
-use crate::conversation::Conversation;
+use crate::support::conversation::Conversation;
+use crate::support::project::{Project, expect_exit};
 
 /// Starts a coding agent in main's checkout, and has it append a line to a file.
 fn edit_with_hooks(project: &Project, session: &'static str, file: &str) {

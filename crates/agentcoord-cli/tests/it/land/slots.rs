@@ -2,7 +2,7 @@
 
 use rustix::process::Signal;
 
-use super::fixture::{Gate, Project, expect_exit};
+use crate::support::project::{Gate, Project, expect_exit};
 
 /// The start of a command that runs in the only build slot.
 const IN_SLOT: &str = "agentcoord locks run @machine/build --wait $PATIENCE --";

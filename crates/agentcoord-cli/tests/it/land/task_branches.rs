@@ -1,6 +1,6 @@
 //! A task that's claimed with a branch is completed by that branch alone, and `switch` moves between such branches.
 
-use super::fixture::{Gate, Project};
+use crate::support::project::{Gate, Project};
 
 /// Defines `$ONE`, `$TWO` and `$THREE` for later scripts.
 fn with_tasks(check: &str) -> Project {

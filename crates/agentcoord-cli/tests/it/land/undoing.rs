@@ -1,6 +1,6 @@
 //! A branch that has main's new commit but its old files doesn't silently undo a landing.
 
-use super::fixture::Project;
+use crate::support::project::Project;
 
 /// Leaves `next` as `git switch --create next main` does if main moves between git's lookups.
 const STALE_START: &str = "git switch -qc next main; git read-tree -u --reset ann";

@@ -3,7 +3,7 @@
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use super::fixture::{Gate, Project, expect_exit};
+use crate::support::project::{Gate, Project, expect_exit};
 
 /// Ann has a branch that adds `x`.
 const ANN: &str = "branch ann; cd ../ann; change x x";

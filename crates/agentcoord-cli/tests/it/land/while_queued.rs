@@ -1,6 +1,6 @@
 //! The agent keeps working while its branch is in the queue.
 
-use super::fixture::{Gate, Project};
+use crate::support::project::{Gate, Project};
 
 /// Claims a task and locks `f`, then queues a change to `f`, whose check waits at the gate.
 fn queue_first_task(script: &str) -> (Project, Gate) {

@@ -23,7 +23,7 @@ use self::generator::{Focus, Step};
 use self::landing::Tally;
 use self::oracle::Verdict;
 use self::world::World;
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 /// How many more seeds a test may use if its share hasn't produced every kind of outcome.
 const SPARE_SEEDS: usize = 20;

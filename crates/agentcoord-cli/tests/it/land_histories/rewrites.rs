@@ -8,7 +8,7 @@ use agentcoord_testkit::random::Random;
 use agentcoord_testkit::size;
 
 use super::open_project;
-use crate::land::fixture::{Output, Project, expect_exit};
+use crate::support::project::{Output, Project, expect_exit};
 
 const AGENTS: [&str; 2] = ["ann", "bob"];
 const STEPS: usize = 12;

@@ -10,7 +10,7 @@ use agentcoord_testkit::size;
 use serde_json::Value;
 
 use super::open_project;
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 const AGENTS: [&str; 2] = ["ann", "bob"];
 const STEPS: usize = 12;

@@ -3,7 +3,7 @@
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 fn acquire_any<'a>(args: &[&'a str]) -> Vec<&'a str> {
     [&["locks", "acquire", "--any"], args].concat()

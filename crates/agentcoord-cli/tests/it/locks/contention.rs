@@ -6,7 +6,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::terminal::{Repository, Terminal, Transcript};
+use crate::support::terminal::{Repository, Terminal, Transcript};
 
 fn run_contention_scenario(repository: &Repository, terminal: &Terminal) -> Transcript {
     let ann = terminal.agent("ann");

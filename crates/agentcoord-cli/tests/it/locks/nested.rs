@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::terminal::{Repository, Running, Said, Terminal, named_pipe};
+use crate::support::terminal::{Repository, Running, Said, Terminal, named_pipe};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_agentcoord");
 

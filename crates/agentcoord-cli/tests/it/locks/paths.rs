@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 use agentcoord_testkit::git::git;
 use serde_json::json;
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 /// Returns a repository with a directory, a file and a link to each, and the terminals of two agents.
 fn create_two_agents() -> (Repository, Terminal, Terminal) {

@@ -1,7 +1,5 @@
 //! `notify`: messages to phones and webhooks.
 
-mod ntfy;
-
 use std::os::unix::fs::PermissionsExt;
 
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
@@ -9,45 +7,9 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use serde_json::{Value, json};
 
-use self::ntfy::{Ntfy, text_shown_on_phone};
-use crate::conversation::Conversation;
-use crate::terminal::{Repository, Running, Terminal};
-
-fn button_labels(message: &Value) -> Vec<&str> {
-    let buttons = message["actions"].as_array().unwrap();
-    buttons.iter().map(|button| button["label"].as_str().unwrap()).collect()
-}
-
-/// Starts an agent that waits for an approval.
-fn request_approval(terminal: &Terminal, summary: &str, flags: &[&str]) -> Running {
-    let args = ["approvals", "request", "deploy", summary, "--wait", "1h"];
-    terminal.agent("ann").start(&[&args[..], flags].concat())
-}
-
-#[test]
-fn journey_approval_is_decided_with_a_button_on_the_phone() {
-    let repository = Repository::new();
-    let ntfy = Ntfy::start("127.0.0.1:0");
-    let terminal = repository.terminal();
-    let _notify = terminal.start(&["notify", "--server", &ntfy.url()]);
-
-    let approved = request_approval(&terminal, "version 7", &[]);
-    let message = ntfy.message("version 7");
-    assert_eq!(
-        (&message["title"], button_labels(&message)),
-        (&"ann needs approval: deploy (repo)".into(), vec!["Approve", "Reject"])
-    );
-
-    ntfy.press(&message, "Approve");
-    assert_eq!(approved.finish().exit, 0);
-
-    ntfy.press(&message, "Reject");
-    ntfy.message("already been decided");
-
-    let rejected = request_approval(&terminal, "version 8", &[]);
-    ntfy.press(&ntfy.message("version 8"), "Reject");
-    assert_eq!(rejected.finish().exit, 5);
-}
+use crate::support::conversation::Conversation;
+use crate::support::ntfy::{Ntfy, button_labels, request_approval, text_shown_on_phone};
+use crate::support::terminal::Repository;
 
 #[test]
 fn question_is_sent_with_the_repository_name() {

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::fixture::{coding_agent, on_each_backend};
-use crate::conversation::refused;
-use crate::terminal::{Repository, Terminal};
+use crate::support::conversation::refused;
+use crate::support::terminal::{Repository, Terminal};
 
 fn blocker_of(terminal: &Terminal, name: &str) -> Value {
     terminal.data(&["agents", "show", name])["agent"]["blocked"]["by"].take()

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::fixture::{coding_agent, read_log, search_log};
-use crate::protection::Scene;
-use crate::terminal::{Repository, hook};
+use crate::support::scene::Scene;
+use crate::support::terminal::{Repository, hook};
 
 #[test]
 fn checks_are_logged_without_their_locks_and_sessions() {

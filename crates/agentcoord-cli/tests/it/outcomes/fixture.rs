@@ -3,8 +3,8 @@
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::Value;
 
-use crate::conversation::Conversation;
-use crate::terminal::{Repository, Terminal};
+use crate::support::conversation::Conversation;
+use crate::support::terminal::{Repository, Terminal};
 
 pub(super) fn on_each_backend(test: fn(&Repository, &Terminal)) {
     let repository = Repository::new();

@@ -5,10 +5,10 @@ use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::Value;
 
 use super::fixture::{coding_agent, on_each_backend, read_log, search_log};
-use crate::conversation::refused;
-use crate::protection::Scene;
 use crate::secrets::files_containing;
-use crate::terminal::Repository;
+use crate::support::conversation::refused;
+use crate::support::scene::Scene;
+use crate::support::terminal::Repository;
 
 #[test]
 fn repeated_refusals_fold_into_one_entry() {

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use serde_json::Value;
 
 use super::fixture::{coding_agent, on_each_backend, read_log, search_log};
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 /// Returns what `watch` prints from the start of the log, up to the line that contains `last`.
 fn watch_until(terminal: &Terminal, options: &[&str], last: &str) -> Vec<String> {

@@ -3,9 +3,9 @@
 use agentcoord_caller::mark_team_worktree;
 use serde_json::Value;
 
-use super::fixture::Scene;
-use crate::conversation::{refused, told};
 use crate::hooks::change;
+use crate::support::conversation::{refused, told};
+use crate::support::scene::Scene;
 
 const NESTED: &str = ".claude/worktrees/nested";
 

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::fixture::Scene;
-use crate::conversation::told;
-use crate::hooks::{PLACE, change};
+use crate::hooks::change;
+use crate::support::conversation::{PLACE, told};
+use crate::support::scene::Scene;
 
 /// What happens to a held file while another agent's command runs.
 #[test]

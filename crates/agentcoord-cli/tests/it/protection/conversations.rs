@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::fixture::{Scene, is_refused};
-use crate::hooks::PLACE;
-use crate::terminal::{hook, named_pipe};
+use crate::support::conversation::PLACE;
+use crate::support::scene::{Scene, is_refused};
+use crate::support::terminal::{hook, named_pipe};
 
 /// Events of a subagent that has a session of its own.
 #[test]

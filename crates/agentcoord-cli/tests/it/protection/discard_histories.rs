@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use agentcoord_testkit::random::Random;
 use agentcoord_testkit::size;
 
-use super::fixture::Scene;
 use super::program::{Program, script};
+use crate::support::scene::Scene;
 
 /// The last one isn't tracked.
 const FILES: [&str; 4] = ["a.rs", "b.rs", "src/a.rs", "src/new.rs"];

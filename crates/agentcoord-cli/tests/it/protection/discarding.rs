@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::fixture::{Scene, is_refused};
 use super::program::{Program, script};
-use crate::conversation::{refused, told};
+use crate::support::conversation::{refused, told};
+use crate::support::scene::{Scene, is_refused};
 
 fn read(scene: &Scene, file: &str) -> String {
     std::fs::read_to_string(scene.path(file)).unwrap()

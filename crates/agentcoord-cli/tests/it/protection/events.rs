@@ -5,9 +5,9 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 
-use super::fixture::Scene;
-use crate::hooks::PLACE;
-use crate::terminal::{Running, hook};
+use crate::support::conversation::PLACE;
+use crate::support::scene::Scene;
+use crate::support::terminal::{Running, hook};
 
 /// An event ends with its last brace, and the program may keep its pipe open.
 #[test]

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::fixture::{Scene, is_refused};
-use crate::conversation::{Conversation, told};
+use crate::support::conversation::{Conversation, told};
+use crate::support::scene::{Scene, is_refused};
 
 fn two_agents(scene: &Scene) -> [Conversation; 2] {
     ["holder", "other"].map(|session| scene.agent("claude-code", session, "."))

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::fixture::Scene;
 use super::program::Program;
-use crate::conversation::refused;
+use crate::support::conversation::refused;
+use crate::support::scene::Scene;
 
 #[test]
 fn commits_of_other_agents_are_not_replaced() {

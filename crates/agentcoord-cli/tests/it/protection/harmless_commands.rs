@@ -1,7 +1,7 @@
 //! Git commands that leave another agent's locked files alone may run beside it.
 
-use super::fixture::Scene;
 use super::program::Program;
+use crate::support::scene::Scene;
 
 #[test]
 fn commands_are_only_refused_if_they_can_reach_a_locked_file() {

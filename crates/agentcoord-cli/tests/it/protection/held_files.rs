@@ -3,9 +3,8 @@
 
 use serde_json::{Value, json};
 
-use super::fixture::{Scene, is_refused};
-use crate::conversation::{refused, told};
-use crate::hooks::PLACE;
+use crate::support::conversation::{PLACE, refused, told};
+use crate::support::scene::{Scene, is_refused};
 
 const PATCH: &str = "*** Begin Patch\n*** Update File: src/a.rs\n@@\n-old\n+new\n*** End Patch";
 

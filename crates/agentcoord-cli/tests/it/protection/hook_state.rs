@@ -6,9 +6,9 @@ use std::time::UNIX_EPOCH;
 
 use serde_json::{Value, json};
 
-use super::fixture::{Scene, is_refused};
-use crate::conversation::{Conversation, told};
 use crate::hooks::change;
+use crate::support::conversation::{Conversation, told};
+use crate::support::scene::{Scene, is_refused};
 
 fn status(scene: &Scene, agent: &Conversation) -> Value {
     let name = agent.name();

@@ -1,7 +1,7 @@
 //! A new session is warned about the files that change most often.
 
-use super::fixture::Scene;
-use crate::conversation::told;
+use crate::support::conversation::told;
+use crate::support::scene::Scene;
 
 #[test]
 fn session_learns_which_files_everybody_changes() {

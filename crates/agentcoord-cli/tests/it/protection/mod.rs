@@ -7,7 +7,6 @@ mod discard_histories;
 mod discarding;
 mod events;
 mod finished_work;
-mod fixture;
 mod git_state;
 mod harmless_commands;
 mod held_files;
@@ -15,5 +14,3 @@ mod hook_state;
 mod hotspots;
 mod program;
 mod restoring;
-
-pub(crate) use self::fixture::Scene;

@@ -6,9 +6,9 @@ use std::process::{ChildStdout, Stdio};
 use agentcoord_system::quote::shell_quote;
 use serde_json::{Value, json};
 
-use super::fixture::{Scene, is_refused};
-use crate::conversation::{refused, told};
-use crate::terminal::Running;
+use crate::support::conversation::{refused, told};
+use crate::support::scene::{Scene, is_refused};
+use crate::support::terminal::Running;
 
 pub(super) struct Program<'a> {
     scene: &'a Scene,

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use agentcoord_testkit::released;
 use serde_json::Value;
 
-use crate::land::fixture::Project;
-use crate::terminal::{Repository, Terminal, hook};
+use crate::support::project::Project;
+use crate::support::terminal::{Repository, Terminal, hook};
 
 /// The fields and exit codes that commands have produced.
 #[derive(Default)]

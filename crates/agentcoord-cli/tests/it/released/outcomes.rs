@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use agentcoord_testkit::released;
 use serde_json::Value;
 
-use crate::land::fixture::{Gate, Project};
+use crate::support::project::{Gate, Project};
 use crate::team::fixture::project;
 
 /// Defines `team FLAG...`, which runs the plan as a person would.

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use walkdir::WalkDir;
 
-use super::stored::{advance_epoch, copy_dir, fixture_dir, restore_state_dir};
-use crate::conversation::{Conversation, refused, told};
-use crate::terminal::{Repository, Running, Said, Terminal, configure};
+use crate::support::conversation::{Conversation, refused, told};
+use crate::support::releases::{advance_epoch, copy_dir, fixture_dir, restore_state_dir};
+use crate::support::terminal::{Repository, Running, Said, Terminal, configure};
 
 const RELEASES: [&str; 10] = [
     "45eb191e", "a40972fd", "27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a",

@@ -1,6 +1,6 @@
 //! Shell scripts as users write them, run against the current binary. `compat/` is append-only.
 
-use crate::terminal::Repository;
+use crate::support::terminal::Repository;
 
 const SCRIPTS_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat/shell");
 

@@ -8,10 +8,10 @@ use agentcoord_util::duration::now_millis;
 use serde_json::{Value, json};
 
 use super::repository::{RECORDED_ROOT, relocate_state, restore_history};
-use super::stored::{advance_epoch, copy_dir, fixture_dir, restore_state_dir};
 use super::team::extends;
-use crate::conversation::Conversation;
-use crate::terminal::Repository;
+use crate::support::conversation::Conversation;
+use crate::support::releases::{advance_epoch, copy_dir, fixture_dir, restore_state_dir};
+use crate::support::terminal::Repository;
 
 const RELEASES: [&str; 3] = ["0e3c8a75", "6d425f0a", "dc82d086"];
 

@@ -7,8 +7,9 @@ use std::fs;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::{Value, json};
 
-use super::stored::{advance_epoch, fixture_dir, redis_terminal, restore_state_dir};
-use crate::terminal::{Repository, Terminal};
+use super::stored::redis_terminal;
+use crate::support::releases::{advance_epoch, fixture_dir, restore_state_dir};
+use crate::support::terminal::{Repository, Terminal};
 
 /// The first and the last release with these fields.
 const RELEASES: [&str; 2] = ["45eb191e", "dc82d086"];

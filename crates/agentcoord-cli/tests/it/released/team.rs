@@ -8,8 +8,8 @@ use std::fs;
 use serde_json::Value;
 
 use super::repository::{RECORDED_DIR, RECORDED_ROOT, relocate_state, restore_history};
-use super::stored::{advance_epoch, fixture_dir, restore_state_dir};
-use crate::terminal::{Repository, Terminal};
+use crate::support::releases::{advance_epoch, fixture_dir, restore_state_dir};
+use crate::support::terminal::{Repository, Terminal};
 
 const RELEASES: [&str; 8] = [
     "27a4bb2c", "868d0451", "5c292506", "6c188831", "16cd14c2", "0e3c8a75", "6d425f0a", "dc82d086",

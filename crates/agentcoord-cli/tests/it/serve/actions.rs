@@ -4,9 +4,9 @@ use agentcoord::CoordinationClient;
 use agentcoord::backend::BackendChoice;
 use serde_json::{Value, json};
 
-use crate::http::Server;
-use crate::land::fixture::{Gate, Project, expect_exit};
-use crate::terminal::Repository;
+use crate::support::http::Server;
+use crate::support::project::{Gate, Project, expect_exit};
+use crate::support::terminal::Repository;
 
 #[track_caller]
 fn expect_reply(server: &Server, path: &str, form: &Value, status: u16, text: &str) {

@@ -1,7 +1,7 @@
 //! The dashboard's list of locks.
 
-use crate::http::Server;
-use crate::terminal::Repository;
+use crate::support::http::Server;
+use crate::support::terminal::Repository;
 
 #[test]
 fn files_with_one_reason_are_one_entry_and_awaited_ones_come_first() {

@@ -1,7 +1,7 @@
 //! The dashboard's merge queue. The browser tests cover the rest.
 
-use crate::http::Server;
-use crate::land::fixture::Project;
+use crate::support::http::Server;
+use crate::support::project::Project;
 
 #[test]
 fn failure_is_shown_in_full_with_its_output_until_it_is_cancelled() {

@@ -6,8 +6,8 @@ use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 
-use crate::http::{Server, bearer};
-use crate::terminal::{Repository, Terminal};
+use crate::support::http::{Server, bearer};
+use crate::support::terminal::{Repository, Terminal};
 
 const POD: &str = "Host: 192.0.2.7:7177";
 const AGE: &str = "oldest_ready_task_age_seconds";

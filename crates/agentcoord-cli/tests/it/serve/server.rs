@@ -8,21 +8,9 @@ use agentcoord_testkit::wait;
 use serde_json::{Value, json};
 
 use crate::crowd;
-use crate::http::{JSON, Reply, Server, bearer, open};
-use crate::terminal::{Repository, Terminal};
-
-/// Makes an agent request an approval, and returns its ID and digest.
-fn request_approval(terminal: &Terminal, description: &str) -> (String, String) {
-    let output = terminal
-        .agent("ann")
-        .run(&["-o", "id", "approvals", "request", "deploy", description]);
-    let id = output.stdout.trim().to_owned();
-    let digest = terminal.data(&["approvals", "show", &id])["approval"]["digest"]
-        .as_str()
-        .unwrap()
-        .to_owned();
-    (id, digest)
-}
+use crate::support::dashboard::request_approval;
+use crate::support::http::{JSON, Reply, Server, bearer, open};
+use crate::support::terminal::{Repository, Terminal};
 
 #[test]
 fn requests_with_the_wrong_host_header_are_refused() {
@@ -205,46 +193,6 @@ fn responses_forbid_third_party_scripts_and_caching() {
         }
         assert!(!reply.head.contains("unsafe") && !reply.head.contains("access-control"));
     }
-}
-
-#[test]
-fn journey_vote_must_match_the_action_that_was_shown() {
-    let repository = Repository::new();
-    let terminal = repository.terminal().variable("LOGNAME", "eve");
-    let (id, digest) = request_approval(&terminal, "v2");
-    let server = Server::start(&terminal, &[]);
-    let path = format!("/approvals/{id}");
-
-    let page = server.get(&format!("/?open={id}")).body;
-    assert!(
-        page.contains(&format!("agentcoord approve {id} --digest={}", &digest[..24])),
-        "{page}"
-    );
-
-    let no_digest = server.post(&path, &json!({"action": "approve"}));
-    assert!(
-        no_digest.status == 409 && no_digest.body.contains("digest"),
-        "{no_digest:?}"
-    );
-
-    let wrong_digest = server.post(&path, &json!({"action": "approve", "digest": "0".repeat(24)}));
-    assert!(
-        wrong_digest.status == 409 && wrong_digest.body.contains("review it again"),
-        "{wrong_digest:?}"
-    );
-
-    assert_eq!(
-        server
-            .post(&path, &json!({"action": "reject", "digest": digest, "text": "-1"}))
-            .status,
-        200
-    );
-    let late = server.post(&path, &json!({"action": "approve", "digest": digest}));
-    assert!(late.status == 409 && late.body.contains("rejected"), "{late:?}");
-    assert_eq!(
-        terminal.data(&["approvals", "show", &id])["approval"]["decided_by"],
-        "human:eve"
-    );
 }
 
 #[test]

@@ -1,103 +1,17 @@
 //! Finding a task, in the CLI and in the dashboard, and reading what its steps returned.
 
 use std::collections::HashSet;
-use std::io;
 use std::time::Duration;
 
-use agentcoord::backend::BackendChoice;
+use agentcoord::NewTask;
 use agentcoord::core::limits::TASKS_PER_LOOK;
-use agentcoord::{CoordinationClient, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 use serde_json::{Value, json};
 
-use crate::http::Server;
-use crate::terminal::{Repository, Terminal};
-
-async fn connect(repository: &Repository) -> CoordinationClient {
-    let session = CoordinationClient::session("desk").isolated().dir(repository.root());
-    session.backend(BackendChoice::Sqlite).await.unwrap()
-}
-
-fn add(terminal: &Terminal, args: &[&str]) -> String {
-    let said = terminal.run(&[&["-o", "id", "tasks", "add"], args].concat());
-    said.expect_success().trim().to_owned()
-}
-
-fn list(terminal: &Terminal, flags: &[&str]) -> Vec<String> {
-    let said = terminal.run(&[&["-o", "id", "tasks"], flags].concat());
-    said.expect_success().lines().map(str::to_owned).collect()
-}
-
-/// Returns the IDs of the tasks that a page lists.
-fn find_ids(page: &str) -> Vec<String> {
-    let links = page.split("of-task\"><a href=\"/tasks/").skip(1);
-    links.map(|rest| rest.split('"').next().unwrap().to_owned()).collect()
-}
-
-/// Returns the target of the link with this text.
-fn find_link(page: &str, text: &str) -> Option<String> {
-    let (before, _) = page.split_once(&format!("\">{text}</a>"))?;
-    Some(before.rsplit_once("href=\"")?.1.replace("&amp;", "&"))
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn journey_from_a_customers_ticket_to_the_models_answer_and_its_tokens() {
-    let repository = Repository::new();
-    let terminal = repository.terminal();
-    let coord = connect(&repository).await;
-    let id = add(&terminal, &["Reply", "--key", "ticket-9042", "--group", "customer/42"]);
-    let other = add(&terminal, &["Reply", "--key", "ticket-90421", "--group", "customer/7"]);
-
-    let answer = format!("Dear <b>Ada</b>,\n\n{}THE-END", "word ".repeat(60));
-    let reply = |output: u32| {
-        let usage = json!({"input_tokens": 1000, "output_tokens": output});
-        json!({"content": [{"type": "text", "text": answer}], "usage": usage})
-    };
-    let task = coord.claim_task([]).await.unwrap().unwrap();
-    // An adapter's last step repeats the usage of the others.
-    for (name, output) in [("agent/model-1", 20), ("agent/model-2", 30), ("agent/end-0", 50)] {
-        task.step(name, async || io::Result::Ok(reply(output))).await.unwrap();
-    }
-    task.complete(()).await.unwrap();
-
-    assert_eq!(list(&terminal, &["--key", "ticket-9042"]), [id.as_str()]);
-    assert_eq!(list(&terminal, &["--key", "ticket-*"]), [other.as_str(), id.as_str()]);
-    assert_eq!(
-        list(&terminal, &["--group", "customer/42", "--since", "1h"]),
-        [id.as_str()]
-    );
-    assert!(list(&terminal, &["--until", "1h"]).is_empty());
-
-    let shown = terminal.data(&["tasks", "show", &id])["task"].take();
-    assert_eq!(shown["key"], "ticket-9042");
-    assert_eq!(shown["tokens"], json!({"input": 2000, "output": 50, "cached": 0}));
-    assert_eq!(shown["saved_steps"][1]["tokens"]["output"], 30);
-    let step = terminal.run(&["tasks", "show", &id, "--step", "agent/model-1"]);
-    assert!(step.expect_success().contains("  Dear <b>Ada</b>,\n"));
-    assert_eq!(terminal.run(&["tasks", "show", &id, "--step", "nope"]).exit, 3);
-
-    let server = Server::start(&terminal, &[]);
-    for path in [
-        "/?find=customer/42",
-        "/tasks?key=ticket-9042",
-        "/tasks?group=customer/42&since=1h",
-    ] {
-        assert_eq!(find_ids(&server.get(path).body), [id.as_str()], "{path}");
-    }
-    assert!(server.get("/tasks?since=soon").body.contains("since: "));
-
-    let page = server.get(&format!("/tasks/{id}")).body;
-    assert!(
-        page.contains("ticket-9042") && page.contains("2,000 in, 50 out"),
-        "{page}"
-    );
-    let step = server.get(&find_link(&page, "agent/model-2").unwrap()).body;
-    assert!(
-        step.contains("Dear &lt;b&gt;Ada&lt;/b&gt;,\n\nword") && step.contains("THE-END"),
-        "{step}"
-    );
-}
+use crate::support::dashboard::{add, connect, find_ids, find_link, list};
+use crate::support::http::Server;
+use crate::support::terminal::Repository;
 
 #[test]
 fn pages_have_every_task_once_with_the_latest_endings_first() {

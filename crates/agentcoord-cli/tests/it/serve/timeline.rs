@@ -5,10 +5,10 @@ use agentcoord::monitoring::outcome::Outcome;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 
-use crate::http::{Server, bearer};
-use crate::land::fixture::Project;
 use crate::recorder::Recorder;
-use crate::terminal::Repository;
+use crate::support::http::{Server, bearer};
+use crate::support::project::Project;
+use crate::support::terminal::Repository;
 
 fn build(command: &str) -> Outcome {
     Outcome::Built {

@@ -3,7 +3,7 @@
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;
 
-use crate::terminal::{Repository, hook};
+use crate::support::terminal::{Repository, hook};
 
 const NOTICE: &str = "REDIS_URL is set";
 

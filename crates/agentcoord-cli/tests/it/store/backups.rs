@@ -5,84 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Terminal};
-
-/// Returns the paths of the database, its WAL and the WAL index.
-fn database_files(repository: &Repository) -> [PathBuf; 3] {
-    let namespaces = repository.root().join(".git/agentcoord/namespaces");
-    let dir = fs::read_dir(namespaces).unwrap().next().unwrap().unwrap().path();
-    ["", "-wal", "-shm"].map(|suffix| dir.join(format!("agentcoord.db{suffix}")))
-}
-
-/// Makes a backup the way a user would, with `VACUUM INTO`.
-fn back_up(repository: &Repository) -> PathBuf {
-    let backup = repository.root().join("backup.db");
-    let database = rusqlite::Connection::open(&database_files(repository)[0]).unwrap();
-    database.execute("VACUUM INTO ?1", [backup.to_str().unwrap()]).unwrap();
-    backup
-}
-
-fn acquire(terminal: &Terminal, path: &str) -> u64 {
-    terminal.data(&["locks", "acquire", path])["token"].as_u64().unwrap()
-}
-
-fn locked_paths(terminal: &Terminal) -> Vec<Value> {
-    terminal.data(&["locks"])["items"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|lock| lock["path"].clone())
-        .collect()
-}
-
-fn remove_files(files: &[PathBuf]) {
-    // SQLite may have removed the WAL already.
-    for file in files.iter().filter(|file| file.exists()) {
-        fs::remove_file(file).unwrap();
-    }
-}
-
-#[test]
-fn journey_backup_can_be_restored_even_if_old_database_files_remain() {
-    for (removed, runs_before_restore) in [(0..3, false), (0..3, true), (0..1, true)] {
-        let repository = Repository::new();
-        let terminal = repository.terminal();
-        let ann = terminal.agent("ann");
-
-        acquire(&ann, "kept");
-        let backup = back_up(&repository);
-        let lost_token = acquire(&ann, "lost");
-        let files = database_files(&repository);
-        remove_files(&files[removed.clone()]);
-
-        if runs_before_restore {
-            let output = terminal.run(&["locks"]);
-            assert!(
-                output.exit == 5 && output.stderr.contains("from a backup"),
-                "{} {}",
-                output.exit,
-                output.stderr
-            );
-            assert!(!files[0].exists(), "a refused command creates no database");
-        }
-
-        fs::copy(&backup, &files[0]).unwrap();
-        assert_eq!(locked_paths(&terminal), ["kept"], "{removed:?} {runs_before_restore}");
-        assert!(
-            acquire(&terminal.agent("ben"), "lost") > lost_token,
-            "tokens are never reused"
-        );
-
-        let database = rusqlite::Connection::open(&files[0]).unwrap();
-        let integrity: String = database
-            .query_row("PRAGMA integrity_check", [], |row| row.get(0))
-            .unwrap();
-        assert_eq!(integrity, "ok");
-
-        let journal = database.query_row("PRAGMA journal_mode", [], |row| row.get::<_, String>(0));
-        assert_eq!(journal.unwrap(), "wal");
-    }
-}
+use crate::support::backups::{acquire, back_up, database_files, locked_paths, remove_files};
+use crate::support::terminal::{Repository, Terminal};
 
 #[test]
 fn invalid_backup_is_refused_and_left_unchanged() {

@@ -5,7 +5,7 @@ use std::process::Command;
 use agentcoord_testkit::git::git;
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 /// A repository with a commit, its clones, and a Redis server.
 struct Clones {

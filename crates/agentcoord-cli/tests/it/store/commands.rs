@@ -6,7 +6,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 use serde_json::json;
 
-use crate::terminal::{Repository, configure};
+use crate::support::terminal::{Repository, configure};
 
 #[test]
 fn workspace_moves_to_redis_and_back_with_everything_in_it() {
@@ -167,57 +167,6 @@ fn redis_only_workspace_cannot_move_while_a_session_is_live() {
 
     terminal.agent("ann").data(&["agents", "deregister"]);
     assert_eq!(terminal.data(&["store", "use", "sqlite"])["engine"], "sqlite");
-}
-
-#[test]
-fn journey_one_shot_commands_fail_over_and_back_without_losing_data() {
-    let mut server = RedisServer::start();
-    let repository = Repository::new();
-    let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
-    let terminal = terminal.variable("AGENTCOORD_RETURN_AFTER", "200ms");
-
-    let ann = terminal.agent("ann");
-    let token = ann.data(&["locks", "acquire", "a"])["token"].clone();
-    terminal.data(&["tasks", "add", "First", "--description", "a long text"]);
-
-    server.kill9();
-    let output = terminal.agent("ben").run(&["locks", "acquire", "a"]);
-    assert_eq!(output.exit, 4, "{}", output.stderr);
-    assert!(
-        output.stderr.starts_with("warning: using SQLite until"),
-        "{}",
-        output.stderr
-    );
-    assert_eq!(output.stderr.matches("SQLite").count(), 1, "{}", output.stderr);
-
-    for text in [
-        output.stderr,
-        terminal.run(&["store"]).stdout,
-        terminal.run(&["status"]).stdout,
-    ] {
-        assert!(text.lines().all(|line| line.matches("redis://").count() <= 1), "{text}");
-    }
-    assert_eq!(
-        terminal.run(&["store"]).stdout.matches("nothing is listening").count(),
-        1
-    );
-
-    terminal.data(&["tasks", "add", "Second"]);
-    let store = terminal.data(&["store"]);
-    assert_eq!((&store["engine"], &store["degraded"]), (&json!("sqlite"), &json!(true)));
-
-    server.restart_empty();
-    terminal.until(&["store"], |store| store["engine"] == "redis");
-    assert_eq!(terminal.data(&["locks"])["items"][0]["token"], token);
-
-    let tasks = terminal.data(&["tasks"]);
-    assert_eq!(tasks["items"].as_array().unwrap().len(), 2);
-    let first = tasks["items"][0]["id"].as_str().unwrap().to_owned();
-    assert_eq!(
-        terminal.data(&["tasks", "show", &first])["task"]["description"],
-        "a long text"
-    );
-    assert_eq!(terminal.data(&["store"])["protected"], true);
 }
 
 #[test]

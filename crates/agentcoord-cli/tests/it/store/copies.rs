@@ -6,7 +6,7 @@ use std::process::Command;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;
 
-use crate::terminal::Repository;
+use crate::support::terminal::Repository;
 
 fn copy_directory(from: &Path, to: &Path) {
     let status = Command::new("cp").arg("-a").args([from, to]).status().unwrap();

@@ -7,7 +7,7 @@ use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::Value;
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 const FULL_PRUNE: [&str; 5] = ["store", "prune", "--older-than", "0s", "--events"];
 

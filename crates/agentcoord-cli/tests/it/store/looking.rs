@@ -6,7 +6,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::released::fields;
 use serde_json::Value;
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 const URL: &str = "AGENTCOORD_REDIS_URL";
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::Value;
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 /// Returns the paths of the database, its WAL and the WAL index.
 fn database_files(repository: &Repository) -> Vec<PathBuf> {

@@ -4,7 +4,7 @@ use std::fs;
 
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::terminal::{Repository, Said, Terminal};
+use crate::support::terminal::{Repository, Said, Terminal};
 
 const URL: &str = "AGENTCOORD_REDIS_URL";
 const NAMESPACE: &str = "AGENTCOORD_NAMESPACE";

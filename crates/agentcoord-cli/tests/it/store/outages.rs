@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader};
 
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::terminal::Repository;
+use crate::support::terminal::Repository;
 
 #[test]
 fn waiting_command_can_start_while_redis_is_down() {

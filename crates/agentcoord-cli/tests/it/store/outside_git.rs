@@ -2,7 +2,7 @@
 
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::terminal::{Repository, Said, Terminal};
+use crate::support::terminal::{Repository, Said, Terminal};
 
 const URL: &str = "AGENTCOORD_REDIS_URL";
 

@@ -6,7 +6,7 @@ use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::Value;
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 /// Runs an agent's commands, and records how many round trips each one takes.
 struct RoundTripCounter<'a> {

@@ -2,7 +2,7 @@
 
 use agentcoord_testkit::redis_server::RedisServer;
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 fn count_reported_losses(terminal: &Terminal) -> usize {
     let log = terminal.data(&["audit"]);

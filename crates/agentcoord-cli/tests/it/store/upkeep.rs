@@ -4,9 +4,9 @@ use agentcoord::backend::{Config, Connection, ProcessLifetime};
 use agentcoord::internal::Workspace;
 use serde_json::{Value, json};
 
-use crate::conversation::Conversation;
-use crate::http::Server;
-use crate::terminal::{Repository, Terminal, hook};
+use crate::support::conversation::Conversation;
+use crate::support::http::Server;
+use crate::support::terminal::{Repository, Terminal, hook};
 
 /// Leaves a completed task and an unsealed vote behind, and returns a terminal that keeps no history.
 fn leave_work_for_upkeep(repository: &Repository) -> Terminal {

@@ -1,6 +1,6 @@
 //! An agent moves from one task to the next without extra calls or needless waiting.
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 fn repository_with_tasks(titles: &[&str]) -> (Repository, Terminal) {
     let repository = Repository::new();

@@ -1,76 +1,9 @@
 //! Groups and pauses, as an operator sees them.
 
 use agentcoord_testkit::redis_server::RedisServer;
-use serde_json::json;
 
-use crate::http::Server;
-use crate::terminal::{Repository, Terminal};
-
-/// Runs a command line without quotes, and returns its output.
-fn run(terminal: &Terminal, line: &str) -> String {
-    terminal.run(&Vec::from_iter(line.split(' '))).expect_success()
-}
-
-#[track_caller]
-fn assert_says(text: &str, parts: &[&str]) {
-    assert!(parts.iter().all(|part| text.contains(part)), "{parts:?} in:\n{text}");
-}
-
-#[test]
-fn journey_conversation_stays_in_order_through_a_pause_and_a_retry() {
-    let repository = Repository::new();
-    let terminal = &repository.terminal();
-    let add = || {
-        run(terminal, "-o id tasks add Reply --tag llm --group chat/42 --backoff 0")
-            .trim()
-            .to_owned()
-    };
-    let [first, second] = [add(), add()];
-    run(terminal, "tasks add Index --group acme --group-limit 8");
-
-    assert_says(&run(terminal, "tasks --group chat/42"), &["its turn in chat/42"]);
-    assert_says(&run(terminal, "tasks cancel --group acme --yes"), &["cancelled 1 task"]);
-    let shown = terminal.data(&["tasks", "show", &second])["task"].take();
-    assert_eq!(
-        json!([shown["tags"], shown["group"], shown["behind"]]),
-        json!([["llm"], "chat/42", [first]])
-    );
-
-    run(&terminal.agent("amber"), "tasks pause --tag llm -m outage");
-    let claim = terminal.agent("heron").run(&["tasks", "claim"]);
-    assert_eq!(claim.exit, 6);
-    for view in [
-        claim.text(),
-        terminal.run(&["tasks", "work", "--until-empty", "--", "true"]).stderr,
-        run(terminal, "status"),
-        run(terminal, "log"),
-        run(terminal, &format!("tasks show {second}")),
-        run(terminal, "tasks resume"),
-        Server::start(terminal, &[]).get("/").body,
-    ] {
-        assert_says(&view, &["tasks tagged llm", "amber", ": outage"]);
-        assert!(!view.contains("in-group"), "{view}");
-    }
-    assert_eq!(run(terminal, "-o id tasks --status paused").trim(), first);
-
-    run(terminal, "tasks resume --tag llm");
-    let script = "echo $AGENTCOORD_TASK_ID >> calls; test $(wc -l < calls) -gt 1";
-    terminal
-        .run(&[
-            "tasks",
-            "work",
-            "--concurrency",
-            "2",
-            "--until-empty",
-            "--",
-            "sh",
-            "-c",
-            script,
-        ])
-        .expect_success();
-    let calls = std::fs::read_to_string(terminal.cwd().join("calls")).unwrap();
-    assert_eq!(calls, format!("{first}\n{first}\n{second}\n"));
-}
+use crate::support::tasks::{assert_says, run};
+use crate::support::terminal::Repository;
 
 #[test]
 fn pause_says_when_it_matches_no_task() {
@@ -119,7 +52,7 @@ fn history_says_who_has_cancelled_a_large_group() {
     assert_says(&run(terminal, "log"), &["amber  cancelled 40 tasks"]);
 
     // The last task didn't fit in amber's own request.
-    let story = run(terminal, &format!("log {}", ids[39].trim()));
+    let story = run(terminal, &format!("log {}", ids[39]));
     assert_says(&story, &["It was cancelled", "cancelled by agent:amber"]);
 }
 
@@ -140,7 +73,7 @@ fn place_that_an_earlier_release_never_freed_does_not_stall_its_group_for_good()
         let first = run(terminal, add);
         forget_records(&redis, "member");
         let second = run(terminal, add);
-        run(terminal, &format!("tasks cancel {}", first.trim()));
+        run(terminal, &format!("tasks cancel {first}"));
         assert_eq!(run(terminal, "-o id tasks --status blocked"), second);
 
         run(terminal, repair);

@@ -7,7 +7,7 @@ use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;
 
-use crate::terminal::{Repository, Terminal, Transcript};
+use crate::support::terminal::{Repository, Terminal, Transcript};
 
 const PLAN: &str = "- [ ] T1 Design\r\n- [ ] T2 Read (depends on T1)\r\n- [ ] T3 Write (depends on T1)\r\n\
                     - [ ] T4 Ship (depends on T2, T3)\r\n";

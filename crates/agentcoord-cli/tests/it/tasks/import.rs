@@ -8,7 +8,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 const TASK_COUNT: usize = 20_000;
 

@@ -3,7 +3,7 @@
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 /// What `gh issue list --state all --json number,title,body,labels,state,url` prints: one line, the newest issue first.
 const ISSUE_LIST: &str = concat!(

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Running, Said, Terminal};
+use crate::support::terminal::{Repository, Running, Said, Terminal};
 
 fn write_file(repository: &Repository, name: &str, content: impl AsRef<[u8]>) {
     std::fs::write(repository.root().join(name), content).unwrap();

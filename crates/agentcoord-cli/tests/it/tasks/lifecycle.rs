@@ -3,7 +3,7 @@
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::json;
 
-use crate::terminal::{Repository, Terminal, Transcript};
+use crate::support::terminal::{Repository, Terminal, Transcript};
 
 fn task_id(terminal: &Terminal, args: &[&str]) -> String {
     terminal.data(args)["task"]["id"].as_str().unwrap().to_owned()

@@ -5,7 +5,7 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use super::work::work;
-use crate::terminal::{Repository, Running, Terminal};
+use crate::support::terminal::{Repository, Running, Terminal};
 
 fn add(terminal: &Terminal, flags: &[&str]) -> String {
     let added = terminal.data(&[&["tasks", "add", "Work"], flags].concat());

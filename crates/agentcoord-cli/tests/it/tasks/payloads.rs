@@ -1,6 +1,6 @@
 //! Payloads and results come out exactly as they went in.
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 /// Pretty-printed, with numbers that `serde_json::Value` would change or refuse.
 const PRETTY_JSON: &str =

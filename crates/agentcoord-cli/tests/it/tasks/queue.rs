@@ -6,7 +6,7 @@ use std::process::Stdio;
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Running, Terminal, Transcript};
+use crate::support::terminal::{Repository, Running, Terminal, Transcript};
 
 fn run_task_lifecycle(repository: &Repository, terminal: &Terminal) -> Transcript {
     let ann = terminal.agent("ann");

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 fn add_dead_task(agent: &Terminal, tag: &str) -> String {
     let added = agent.data(&["tasks", "add", tag, "--tag", tag, "--max-attempts", "1"]);

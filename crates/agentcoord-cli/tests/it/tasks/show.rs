@@ -6,8 +6,8 @@ use agentcoord::monitoring::outcome::{self, Evidence, Landing, LandingResult, Ou
 use agentcoord::{CoordinationClient, NewTask};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
-use crate::http::{Server, send};
-use crate::land::fixture::{Gate, Project};
+use crate::support::http::{Server, send};
+use crate::support::project::{Gate, Project};
 use crate::team::fixture::{project, run};
 
 const HOSTILE: &str = r"<script>alert(1)</script>\033]0;title\007";

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Running, Terminal};
+use crate::support::terminal::{Repository, Running, Terminal};
 
 fn add_task_with_one_attempt(terminal: &Terminal) -> String {
     let added = terminal.data(&["tasks", "add", "Summarize", "--max-attempts", "1"]);

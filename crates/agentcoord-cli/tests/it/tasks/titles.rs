@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use serde_json::json;
 
-use crate::terminal::{Repository, Said, Terminal, hook};
+use crate::support::terminal::{Repository, Said, Terminal, hook};
 
 /// Runs commands, and collects the lines that have a task's ID without its title.
 #[derive(Default)]

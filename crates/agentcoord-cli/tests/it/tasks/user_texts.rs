@@ -3,7 +3,7 @@
 use agentcoord_testkit::redis_server::RedisServer;
 use serde_json::Value;
 
-use crate::terminal::{Repository, Terminal};
+use crate::support::terminal::{Repository, Terminal};
 
 fn on_both_backends(check: fn(&Terminal)) {
     check(&Repository::new().terminal().agent("ann"));

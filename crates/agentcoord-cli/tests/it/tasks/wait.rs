@@ -4,7 +4,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Running, Terminal};
+use crate::support::terminal::{Repository, Running, Terminal};
 
 fn add_task(terminal: &Terminal, args: &[&str]) -> String {
     let added = terminal.data(&[&["tasks", "add"], args].concat());

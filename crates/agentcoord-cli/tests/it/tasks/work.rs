@@ -8,7 +8,7 @@ use agentcoord_testkit::wait;
 use rustix::process::{Pid, Signal, test_kill_process};
 use serde_json::{Value, json};
 
-use crate::terminal::{Repository, Running, Terminal};
+use crate::support::terminal::{Repository, Running, Terminal};
 
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_agentcoord");
 

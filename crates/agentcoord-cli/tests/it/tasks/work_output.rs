@@ -6,8 +6,8 @@ use agentcoord_testkit::wait;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
+use crate::support::terminal::{Repository, Running};
 use crate::tasks::work::{BINARY, add, lines, show, until_gone, work};
-use crate::terminal::{Repository, Running};
 
 /// A script that prints a line when it's ready, and another when it gets SIGTERM.
 const CLEANUP_SCRIPT: &str = "trap 'echo cleaned up; exit 1' TERM; echo $$; while :; do sleep 0.01; done";

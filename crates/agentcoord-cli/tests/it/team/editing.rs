@@ -1,7 +1,7 @@
 //! The person edits the plan after some of it has been done. `weeks` combines such edits at random.
 
 use super::fixture::{SPLITTER, project, prompt, restore_state, run, save_state};
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 /// Gives the answer in `$TOP/answer` when it's asked to split the plan, and otherwise notes the name of its task.
 const AGENT: &str = r#"[ -n "$task" ] || exec cat $TOP/answer

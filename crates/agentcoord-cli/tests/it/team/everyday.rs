@@ -1,8 +1,8 @@
 //! What a person sees and types during a run's first day, on a terminal of 80 columns.
 
 use super::fixture::{landed, project, restore_state, run, save_state};
-use crate::land::fixture::{Gate, Project};
-use crate::terminal::check_snapshot;
+use crate::support::project::{Gate, Project};
+use crate::support::terminal::check_snapshot;
 
 const AGENT: &str = r#"case $task$turn in
     T21) echo "Timestamps are stored without a zone, and the report is read in three offices."

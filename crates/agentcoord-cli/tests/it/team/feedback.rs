@@ -1,7 +1,7 @@
 //! `tell`: what a person says reaches an agent, and every other attempt at feedback leads there.
 
 use super::fixture::{PERSON, landed, project, prompt, run, states, tasks};
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 #[track_caller]
 fn assert_has(text: &str, parts: &[&str]) {

@@ -1,7 +1,7 @@
 //! A project's first run: its dependencies, the files that git ignores, and where its worktrees are.
 
 use super::fixture::{landed, project, run};
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 /// Adds a dependency, and code that needs it.
 const ADD_DEPENDENCY: &str = "echo tax > requirements.txt; echo 'import tax' > app.py";

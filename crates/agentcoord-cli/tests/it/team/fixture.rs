@@ -3,7 +3,7 @@
 use agentcoord::core::task::TaskStatus;
 use serde_json::Value;
 
-use crate::land::fixture::{Output, Project};
+use crate::support::project::{Output, Project};
 
 /// Defines `team FLAG...`, which runs the plan as a person would, and `crew NAME FLAG...`, in which the script stands in for
 /// that coding agent.

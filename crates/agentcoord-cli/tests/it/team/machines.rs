@@ -3,8 +3,8 @@
 use agentcoord_testkit::redis_server::RedisServer;
 
 use super::fixture::{SPLITTER, TEAM, advice, project, run, states, tasks};
-use crate::land::fixture::{Project, expect_exit};
-use crate::readme::code_blocks;
+use crate::support::manual::code_blocks;
+use crate::support::project::{Project, expect_exit};
 
 /// Neither of the first two tasks finishes before both have started, so each clone gets one.
 const MEETING: &str = "until [ -e $TOP/turns-T1 -a -e $TOP/turns-T2 ]; do sleep 0.01; done";

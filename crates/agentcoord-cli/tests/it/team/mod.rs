@@ -9,7 +9,6 @@ mod everyday;
 mod feedback;
 mod first_run;
 pub(crate) mod fixture;
-mod guide;
 mod handover;
 mod machines;
 mod outages;

@@ -3,7 +3,7 @@
 use pulldown_cmark::{Event, Options, Parser, Tag};
 
 use super::fixture::{project, prompt, run, states};
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 /// One agent deletes a test, one is refused a command, one admits to unfinished work, one fails, and one needs a fix.
 pub(crate) const TROUBLED: &str = r#"echo $turn > $task; case $task in

@@ -1,7 +1,7 @@
 //! Whatever has worked during a run is tried again, and whatever hasn't, or has been tampered with, stops it.
 
 use super::fixture::{landed, project, prompt, run, states, tasks};
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 /// `sh $TOP/fails NAME` succeeds once after `sh $TOP/arm NAME`, however often that's repeated.
 const FAULTS: &str = r#"put $TOP/arm 'touch $TOP/armed-$1'

@@ -1,7 +1,7 @@
 //! People review a run's branch with git: they revert, drop, reword and add commits, in one clone or several.
 
 use super::fixture::{advice, landed, project, read_plan, restore_state, run, save_state, states};
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 /// Reverts the last change to `T2` on the run's branch.
 const REVERT: &str =

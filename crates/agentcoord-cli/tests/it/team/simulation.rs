@@ -7,7 +7,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{size, wait};
 
 use super::fixture::{PERSON, TEAM, project, tasks};
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 /// Each turn, this does what the next line of `$TOP/script-TASK` says. It first adds a line to the task's own file, and
 /// notes that outside the worktree. An outage lasts for as many turns as `$TOP/offline` has files.

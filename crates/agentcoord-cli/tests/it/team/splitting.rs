@@ -3,7 +3,7 @@
 use agentcoord_plan::{EarlierRun, Phases, PlanFile};
 
 use super::fixture::{SPLITTER, landed, project, prompt, run, states};
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 const PLAN: &str = "\
 # Shop

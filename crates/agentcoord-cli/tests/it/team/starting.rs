@@ -1,7 +1,7 @@
 //! What a run verifies before it starts an agent, and which tasks it takes.
 
 use super::fixture::{landed, project, run, states};
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 
 #[test]
 fn bad_input_is_refused_before_any_agent_starts() {

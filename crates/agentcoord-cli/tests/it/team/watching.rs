@@ -5,8 +5,8 @@ use std::io::{BufRead, BufReader};
 use serde_json::json;
 
 use super::fixture::{project, run};
-use crate::http::Server;
-use crate::land::fixture::Gate;
+use crate::support::http::Server;
+use crate::support::project::Gate;
 
 const AGENT: &str = r#"
 event() { printf '{"type":"assistant","message":{"content":[%s]}}\n' "$1"; }

@@ -10,7 +10,7 @@ use agentcoord::workflow::WorkflowError;
 use agentcoord::{Failure, Task};
 
 use super::{ask_model, awaited_request, run_once, step_names, vote};
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     another_worker_continues_after_a_deploy,

@@ -13,8 +13,8 @@ use agentcoord_testkit::wait;
 use tokio::sync::Barrier;
 
 use super::{ask_model, run_once, step_names};
+use crate::support::test_env::TestEnv;
 use crate::support::{find_task, show_task};
-use crate::test_env::TestEnv;
 
 const SLOTS: usize = 12;
 

@@ -13,7 +13,7 @@ use futures_util::{FutureExt, StreamExt};
 use tokio::sync::Notify;
 
 use super::{ask_model, run_once};
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 /// Pauses Tokio's clock until it's dropped.
 struct PausedTime;

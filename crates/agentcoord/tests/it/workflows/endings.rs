@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 
 use super::{ask_model, run_once, step_names};
 use crate::support::start_workflow;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use super::{ask_model, run_once, step_names, vote};
 use crate::support::find_task;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     an_escaped_failure_is_retried_and_refunded,

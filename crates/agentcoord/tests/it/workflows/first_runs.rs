@@ -8,7 +8,7 @@ use agentcoord_testkit::traffic::Traffic;
 use agentcoord_testkit::wait;
 
 use super::ask_model;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 const TASKS: usize = 12;
 

@@ -12,7 +12,7 @@ use tokio::sync::{Notify, oneshot, watch};
 
 use super::{ask_model, run_once, step_names};
 use crate::support::find_task;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     the_handler_is_dropped_at_its_next_step_without_seeing_an_error,

@@ -9,7 +9,7 @@ use agentcoord_testkit::size;
 
 use super::step_names;
 use crate::support::find_task;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(a_long_task_only_repeats_the_steps_that_a_retry_has_forgotten);
 

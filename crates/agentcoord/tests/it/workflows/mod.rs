@@ -9,11 +9,10 @@ mod first_runs;
 mod handover;
 mod many_steps;
 mod messages;
-mod oracle;
 mod races;
 mod sections;
 mod steps;
-pub(crate) mod streams;
+mod streams;
 mod subtasks;
 
 use std::sync::Arc;

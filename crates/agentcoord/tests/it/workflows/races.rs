@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 use futures_util::future::select_all;
 
 use super::{ask_model, run_once, step_names, vote};
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 

@@ -6,7 +6,7 @@ use agentcoord::task::TaskStatus;
 use agentcoord::{Failure, Task};
 
 use super::{ask_model, run_once, step_names};
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(a_deploy_can_change_a_finished_section);
 

@@ -13,8 +13,8 @@ use agentcoord_testkit::wait;
 use anyhow::Context;
 
 use super::{ask_model, run_once, step_names};
+use crate::support::test_env::TestEnv;
 use crate::support::{cloning, find_task};
-use crate::test_env::TestEnv;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 

@@ -6,31 +6,18 @@ use agentcoord::core::history::PruneHistory;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::limits;
 use agentcoord::core::op::Actor;
-use agentcoord::task::{Chunk, ChunkKind, TaskStream};
+use agentcoord::task::{Chunk, TaskStream};
 use agentcoord::workflow::WorkflowError;
 use agentcoord::{CoordinationClient, Error, Failure, Task};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::count_connections;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
-use futures_util::TryStreamExt;
 use futures_util::future::join_all;
 
-use crate::test_env::TestEnv;
-
-pub(crate) async fn claim_new_task(client: &CoordinationClient) -> Task {
-    client.create_task("reply").await.unwrap();
-    claim(client).await
-}
-
-pub(crate) async fn claim(client: &CoordinationClient) -> Task {
-    client.claim_task([]).wait(TEST_TIMEOUT).await.unwrap().unwrap()
-}
-
-/// Runs a step that emits some words.
-pub(crate) async fn say(task: &Task, step: &str, words: &[&str]) {
-    let emit = async || words.iter().try_for_each(|word| task.emit(word));
-    wait::for_future("the step", task.step(step, emit)).await.unwrap();
-}
+use crate::support::streams::{
+    claim, claim_new_task, describe, read_all, read_next, read_rest, say, wait_for_call_log,
+};
+use crate::support::test_env::TestEnv;
 
 /// Runs a step that emits a word and then stalls, and forgets it once the word is stored, as a killed worker would.
 async fn abandon_after(task: &Task, step: &str, word: &str, stream: &mut TaskStream) {
@@ -48,41 +35,10 @@ async fn abandon_after(task: &Task, step: &str, word: &str, stream: &mut TaskStr
     }
 }
 
-pub(crate) async fn wait_for_call_log(task: &Task) {
-    wait::until_async("the call log", async || {
-        let store = task.client().store().await.unwrap();
-        store.call_log(&task.detail().task.id).await.unwrap().has_stream
-    })
-    .await;
-}
-
 /// Ends a claim behind its holder's back.
 async fn requeue(client: &CoordinationClient, task: &Task) {
     client.cancel_task(task.id(), None).await.unwrap();
     client.retry_task(task.id()).await.unwrap();
-}
-
-fn describe(chunk: &Chunk) -> String {
-    let step = chunk.step.as_deref().unwrap_or("all");
-    match chunk.kind {
-        ChunkKind::Value => format!("{step}: {}", chunk.value::<String>().unwrap()),
-        kind => format!("{} {step}", kind.word()),
-    }
-}
-
-pub(crate) async fn read_next(stream: &mut TaskStream) -> String {
-    describe(&wait::for_future("a chunk", stream.next()).await.unwrap().unwrap())
-}
-
-pub(crate) async fn read_rest(stream: TaskStream) -> Vec<String> {
-    let chunks: Vec<Chunk> = wait::for_future("the stream's end", stream.try_collect())
-        .await
-        .unwrap();
-    chunks.iter().map(describe).collect()
-}
-
-pub(crate) async fn read_all(client: &CoordinationClient, task: &Task) -> Vec<String> {
-    read_rest(client.stream(task.id(), None).await.unwrap()).await
 }
 
 macro_rules! on_both_backends {

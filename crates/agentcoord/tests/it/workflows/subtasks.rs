@@ -12,7 +12,7 @@ use anyhow::Context;
 
 use super::run_once;
 use crate::support::cloning;
-use crate::test_env::TestEnv;
+use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     retry_repeats_only_the_failed_subtasks,

@@ -1,7 +1,7 @@
 //! What becomes of the task, and of those that depend on it.
 
 use super::scene::Scene;
-use crate::land::fixture::{Project, expect_exit};
+use crate::support::project::{Project, expect_exit};
 
 const DEPENDENT_PLAN: &str =
     "agentcoord tasks add two --depends-on $(agentcoord tasks add one -o id); agentcoord tasks claim";

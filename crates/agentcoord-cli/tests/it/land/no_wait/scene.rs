@@ -5,8 +5,8 @@ use std::ops::Deref;
 
 use serde_json::{Value, json};
 
-use crate::land::fixture::{Gate, Output, Project};
-use crate::terminal::hook;
+use crate::support::project::{Gate, Output, Project};
+use crate::support::terminal::hook;
 
 /// The agent `ann` has queued the branch `ann` for the task `one`, and has claimed `two`. The check fails if the file
 /// `bad` exists.

@@ -1,7 +1,7 @@
 //! The check that each branch has to pass, alone or in a batch.
 
 use super::yard::{LAND, Yard, assert_said, queued};
-use crate::terminal::{Said, named_pipe};
+use crate::support::terminal::{Said, named_pipe};
 
 #[test]
 fn failed_check_leaves_main_alone_and_a_passed_tree_is_not_checked_again() {
@@ -99,7 +99,10 @@ fn one_check_lands_all_that_wait_and_a_bad_one_stops_no_other() {
         "{status}"
     );
     std::fs::write(&gate, "go\n").unwrap();
-    let said: Vec<Said> = landings.into_iter().map(crate::terminal::Running::finish).collect();
+    let said: Vec<Said> = landings
+        .into_iter()
+        .map(crate::support::terminal::Running::finish)
+        .collect();
     let exits: Vec<i32> = said.iter().map(|said| said.exit).collect();
     assert_eq!(exits, [0, 0, 8, 0, 0], "{}", said[2].stdout);
     // ann; ben to eve, which fails; ben and cid, which fails; ben; cid failed with ben below it; dot and eve.

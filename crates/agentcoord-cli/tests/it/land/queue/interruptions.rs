@@ -8,7 +8,7 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value;
 
 use super::yard::{LAND, Yard, assert_said, queued};
-use crate::terminal::named_pipe;
+use crate::support::terminal::named_pipe;
 
 #[test]
 fn landing_outlives_its_command_and_ends_on_request() {

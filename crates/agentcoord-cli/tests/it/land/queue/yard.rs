@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 
-use crate::protection::Scene;
-use crate::terminal::{Said, Terminal};
+use crate::support::scene::Scene;
+use crate::support::terminal::{Said, Terminal};
 
 pub(super) const LAND: [&str; 1] = ["land"];
 

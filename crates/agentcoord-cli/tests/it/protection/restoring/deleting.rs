@@ -1,6 +1,6 @@
 //! Copies that a person has deleted stay deleted, and go when the hooks do.
 
-use super::super::fixture::Scene;
+use crate::support::scene::Scene;
 
 #[test]
 fn deleted_copy_is_only_made_again_before_a_call_that_would_destroy_the_file() {

@@ -2,9 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::super::fixture::Scene;
-use super::{last_word, shown};
-use crate::conversation::{refused, told};
+use crate::support::conversation::{refused, told};
+use crate::support::scene::{Scene, last_word, shown};
 
 const LARGE: &str = "head -c 9000000 /dev/zero";
 const COMMIT: &str = "git -c user.name=Ada -c user.email=ada@example.com commit -qm Idea";

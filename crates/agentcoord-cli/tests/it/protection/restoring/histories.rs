@@ -8,8 +8,7 @@ use agentcoord_testkit::random::Random;
 use agentcoord_testkit::size;
 use serde_json::Value;
 
-use super::super::fixture::Scene;
-use super::shown;
+use crate::support::scene::{Scene, shown};
 
 const SESSIONS: [&str; 3] = ["one", "two", "three"];
 

@@ -2,10 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::fixture::Scene;
 use super::super::program::Program;
-use super::shown;
-use crate::conversation::{refused, told};
+use crate::support::conversation::{refused, told};
+use crate::support::scene::{Scene, shown};
 
 impl Scene {
     /// Runs a script before each git process.

@@ -2,10 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::super::fixture::Scene;
 use super::super::program::Program;
-use super::{last_word, shown};
-use crate::conversation::told;
+use crate::support::conversation::told;
+use crate::support::scene::{Scene, last_word, shown};
 
 const NOTES: &str = "echo 'Use UTC everywhere' > notes.md";
 

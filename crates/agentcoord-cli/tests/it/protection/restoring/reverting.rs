@@ -2,8 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::super::fixture::Scene;
-use super::{last_word, shown};
+use crate::support::scene::{Scene, last_word, shown};
 
 #[test]
 fn call_that_seemed_harmless_is_listed_after_the_losses_and_says_what_it_takes_back() {

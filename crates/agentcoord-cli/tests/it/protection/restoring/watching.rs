@@ -2,10 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::super::fixture::Scene;
-use super::{last_word, shown};
-use crate::conversation::told;
-use crate::hooks::PLACE;
+use crate::support::conversation::{PLACE, told};
+use crate::support::scene::{Scene, last_word, shown};
 
 const WORK: &str = "echo 'fn parse() {}' >> a.rs";
 

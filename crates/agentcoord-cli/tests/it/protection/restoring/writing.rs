@@ -2,8 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt;
 
-use super::super::fixture::Scene;
-use super::last_word;
+use crate::support::scene::{Scene, last_word};
 
 #[test]
 fn any_kind_of_file_comes_back_exactly_and_only_its_owner_can_read_the_copy() {

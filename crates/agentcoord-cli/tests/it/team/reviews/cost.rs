@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::land::fixture::Project;
+use crate::support::project::Project;
 use crate::team::fixture::{project, run};
 
 /// Copies the run `plan`, as if `plan-$n.md` had been run and landed too.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::run::Run;
 use super::step::Task;
-use crate::terminal::Terminal;
+use crate::support::terminal::Terminal;
 
 /// The line of each task that a branch has.
 pub(super) type Work = BTreeMap<Task, String>;

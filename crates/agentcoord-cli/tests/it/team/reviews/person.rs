@@ -7,9 +7,9 @@ use super::run::Run;
 use super::step::{Method, Step, Task};
 use super::views::Views;
 use super::world::{Start, World};
-use crate::http::Server;
-use crate::land::fixture::Output;
-use crate::terminal::Terminal;
+use crate::support::http::Server;
+use crate::support::project::Output;
+use crate::support::terminal::Terminal;
 
 const FIRST_TASKS: [Task; 3] = [Task::T1, Task::T2, Task::T3];
 

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::step::Task;
-use crate::terminal::Terminal;
+use crate::support::terminal::Terminal;
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Report {

@@ -6,7 +6,7 @@ use super::files::Files;
 use super::report::{Advice, Delivery, Fate, Report, Row};
 use super::run::Run;
 use super::step::Task;
-use crate::terminal::Terminal;
+use crate::support::terminal::Terminal;
 
 /// What comes before the name of the base, if a task is there.
 const ON_BASE_IN_TASK: &str = "its work is on";

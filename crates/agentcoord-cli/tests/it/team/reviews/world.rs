@@ -1,6 +1,6 @@
 //! A finished run in the person's clone, `repo`, with a bare `server`, a `colleague`'s clone and a stand-in for `gh`.
 
-use crate::land::fixture::{Output, Project};
+use crate::support::project::{Output, Project};
 use crate::team::fixture::{TEAM, project, restore_state, run, save_state};
 
 const PLAN: &str = "'# Shop' '- [ ] T1 Add cart' '- [ ] T2 Add search' '- [ ] T3 Add checkout (after T1)'";

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use self::plan::{Edit, Plan};
 use super::fixture::{TEAM, project};
-use crate::land::fixture::{Output, Project};
+use crate::support::project::{Output, Project};
 
 /// Reads only its prompt. It knows an item by its name, and takes `Tests` for new work if the round has changed.
 const SPLITTER: &str = r#"if [ -z "$task" ]; then
