@@ -29,6 +29,7 @@ pub mod limits;
 pub mod lock;
 pub mod machine;
 pub mod memory;
+mod message_pack;
 pub mod mode;
 mod numbers;
 pub mod op;

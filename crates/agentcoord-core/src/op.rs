@@ -10,9 +10,7 @@ use sha2::{Digest, Sha256};
 use crate::check;
 use crate::error::{Error, Refusal, Result};
 use crate::ids::{Csn, Epoch, Id, RequestNo, Token};
-
-/// How deeply arrays and maps may nest. Records need a handful of levels, and corrupt bytes mustn't overflow the stack.
-const MAX_DEPTH: usize = 32;
+use crate::message_pack::decode_prefix;
 
 /// Who is performing a mutation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -249,18 +247,8 @@ pub fn encode_compact<T: Serialize>(value: &T) -> Result<Vec<u8>> {
 /// Decodes either MessagePack format. `what` identifies the value in error messages.
 #[inline(never)]
 pub fn decode<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T> {
-    // Unlike the reader in `decode_prefix`, this one doesn't copy each string before it's parsed.
-    let mut deserializer = rmp_serde::Deserializer::from_read_ref(bytes);
-    deserializer.set_max_depth(MAX_DEPTH);
-    T::deserialize(&mut deserializer).map_err(|error| Error::corrupt(what, error))
-}
-
-/// Decodes the value at the start of `bytes`, and returns it with the bytes that follow it.
-pub(crate) fn decode_prefix<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), rmp_serde::decode::Error> {
-    let mut deserializer = rmp_serde::Deserializer::new(bytes);
-    deserializer.set_max_depth(MAX_DEPTH);
-    let value = T::deserialize(&mut deserializer)?;
-    Ok((value, deserializer.into_inner()))
+    let (value, _) = decode_prefix(bytes).map_err(|error| Error::corrupt(what, error))?;
+    Ok(value)
 }
 
 /// Formats bytes as lowercase hex.
