@@ -50,7 +50,7 @@ impl RedisFeed {
         // This locates the server that holds the log.
         engine.admit().await?;
 
-        let server = engine.connection.server();
+        let server = self.engine.connection.server();
         let (host, port) = server.host_and_port();
         let address = names::find_reachable_address(host, port).await;
         let config = server
@@ -63,25 +63,32 @@ impl RedisFeed {
             config.connection_timeout = deadlines.lookup() + deadlines.connect;
             config.internal_command_timeout = deadlines.call;
         });
-        let client = builder.build().map_err(connection_lost)?;
-        let connection = client.init().await.map_err(connection_lost)?;
+
+        // `fred` has already compiled the connection's task for its pools. `Client::init` would compile it again here.
+        let pool = builder.build_pool(1).map_err(connection_lost)?;
+        let client = pool.next().clone();
+        // The wait has to begin first, or it could miss the result.
+        let (connected, mut tasks) = tokio::join!(biased; client.wait_for_connect(), async { pool.connect_pool() });
+        let follower = RedisFollower {
+            engine,
+            client,
+            connection: tasks.pop().expect("the pool has one client"),
+            pending_read: None,
+            caught_up: None,
+        };
+        connected.map_err(connection_lost)?;
 
         // `fred`'s configuration only supports the first 256 databases.
         if server.database() != 0 {
             let select = CustomCommand::new_static("SELECT", None, false);
-            client
+            follower
+                .client
                 .custom::<(), _>(select, vec![server.database()])
                 .await
                 .map_err(connection_lost)?;
         }
 
-        Ok(RedisFollower {
-            engine,
-            client,
-            connection,
-            pending_read: None,
-            caught_up: None,
-        })
+        Ok(follower)
     }
 }
 
