@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::process::{Command, Stdio};
 
 use agentcoord_core::boxed;
+use agentcoord_system::spawn::run_blocking;
 use futures_util::future::select_ok;
 use tokio::net::{TcpStream, lookup_host};
 
@@ -72,9 +73,7 @@ pub(crate) async fn find_reachable_address(host: &str, port: u16) -> Option<IpAd
 pub(crate) async fn resolve_host(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let addresses = if needs_getent(host) {
         let host = host.to_owned();
-        tokio::task::spawn_blocking(move || by_system(&host))
-            .await
-            .unwrap_or_default()
+        run_blocking(move || by_system(&host)).await.unwrap_or_default()
     } else {
         Vec::new()
     };

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use agentcoord_core::boxed;
 use agentcoord_core::engine::{Wake, WakeSink};
+use futures_util::FutureExt;
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, Cmd, FromRedisValue, Pipeline, RedisError, Value};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -94,7 +95,7 @@ impl ServerConnection {
             }
         };
         Self {
-            _watcher: Some(Arc::new(JoinSet::from_iter([watcher]))),
+            _watcher: Some(Arc::new(JoinSet::from_iter([watcher.boxed()]))),
             ..self
         }
     }
@@ -182,7 +183,7 @@ async fn log_in(
         deadlines,
         is_broken,
         progress,
-        _driver: Arc::new(JoinSet::from_iter([driver])),
+        _driver: Arc::new(JoinSet::from_iter([driver.boxed()])),
         _watcher: None,
     })
 }

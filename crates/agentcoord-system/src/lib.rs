@@ -31,6 +31,7 @@ pub mod polling;
 pub mod processes;
 pub mod quote;
 pub mod signals;
+pub mod spawn;
 pub mod supervisor;
 pub mod terminal;
 pub mod watch;

@@ -14,6 +14,8 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tracing::Instrument;
 
+use crate::spawn::spawn_on;
+
 type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Awaits `work`. If it doesn't finish at once, a task of its own polls it too.
@@ -37,7 +39,10 @@ async fn drive(mut work: Work) {
     }));
     if let Ok(runtime) = Handle::try_current() {
         let job = Arc::clone(&job.0);
-        runtime.spawn(poll_fn(move |context| job.poll(Poller::Background, context)).in_current_span());
+        spawn_on(
+            &runtime,
+            poll_fn(move |context| job.poll(Poller::Background, context)).in_current_span(),
+        );
     }
 
     poll_fn(|context| job.0.poll(Poller::Caller, context)).await;

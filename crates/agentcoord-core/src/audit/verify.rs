@@ -127,7 +127,7 @@ impl Verifier {
     #[must_use]
     pub fn new(extent: Extent, mut witnesses: Vec<Witness>) -> Self {
         witnesses.retain(|witness| witness.head.seq > 0);
-        witnesses.sort_by_key(|witness| std::cmp::Reverse(witness.head.seq));
+        witnesses.sort_by_cached_key(|witness| std::cmp::Reverse(witness.head.seq));
         Self {
             extent,
             head: Head::START,

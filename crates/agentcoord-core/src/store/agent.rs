@@ -205,7 +205,7 @@ impl Store {
                 step: handler.pulse.step.clone(),
             })
             .collect();
-        tasks.sort_by_key(|task| task.last_progress);
+        tasks.sort_by_cached_key(|task| task.last_progress);
         Ok(tasks)
     }
 
@@ -343,7 +343,7 @@ pub(super) fn describe_agent(
     snoozed_until: Option<LeaseMs>,
     state: &State,
 ) -> Agent {
-    held.locks.sort_by_key(|lock| std::cmp::Reverse(lock.since));
+    held.locks.sort_by_cached_key(|lock| std::cmp::Reverse(lock.since));
     let is_live = rows.is_live(state);
     let AgentRows {
         key,

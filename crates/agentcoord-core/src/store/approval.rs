@@ -47,7 +47,7 @@ impl ApprovalWorkflow for Store {
         let entries = self.scan_all(range).await?;
 
         let mut approvals: Vec<Approval> = self.get_keyed(record_keys(&entries)).await?;
-        approvals.sort_by_key(|approval| approval.requested_at);
+        approvals.sort_by_cached_key(|approval| approval.requested_at);
         Ok(approvals)
     }
 

@@ -237,7 +237,7 @@ impl<'a> WaitGraph<'a> {
             }
         }
 
-        found.sort_by_key(|task| task.seq);
+        found.sort_by_cached_key(|task| task.seq);
         found
     }
 }

@@ -30,7 +30,7 @@ impl Store {
 
         // A task can only go after its dependents, which are always newer.
         let mut tasks = self.get_keyed::<TaskRecord>(Vec::from_iter(family.clone())).await?;
-        tasks.sort_by_key(|task| task.seq);
+        tasks.sort_by_cached_key(|task| task.seq);
         for task in &tasks {
             self.require_erasable(task, &family).await?;
         }

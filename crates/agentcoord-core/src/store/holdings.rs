@@ -58,7 +58,7 @@ impl Holdings {
     pub(super) fn list_active_handlers(&self, now: LeaseMs) -> Vec<&Handler> {
         let mut active: Vec<&Handler> = self.handlers.iter().collect();
         active.retain(|Handler { pulse, .. }| !pulse.is_waiting && pulse.busy_until.is_none_or(|until| until <= now));
-        active.sort_by_key(|handler| handler.pulse.progress);
+        active.sort_by_cached_key(|handler| handler.pulse.progress);
         active
     }
 

@@ -109,7 +109,7 @@ impl Store {
 
         for (_, state) in &mut paths {
             // The index sorts them by mode first.
-            state.waiters.sort_by_key(|waiter| waiter.seq);
+            state.waiters.sort_by_cached_key(|waiter| waiter.seq);
         }
         paths.retain(|(_, state)| !state.holders.is_empty() || !state.waiters.is_empty());
         Ok(paths)

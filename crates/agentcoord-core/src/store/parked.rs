@@ -58,7 +58,7 @@ impl Store {
                 id: task.key,
             });
         }
-        parked.sort_by_key(|task| task.since);
+        parked.sort_by_cached_key(|task| task.since);
         Ok(parked)
     }
 }

@@ -84,7 +84,7 @@ impl Store {
         let mut records = self.read_unsettled(task, &mut earlier).await?;
         records.extend(earlier.settled.drain().map(|(key, record)| Keyed { key, record }));
         let forgotten = self.remove_forgotten(task, &mut records).await?;
-        records.sort_by_key(|record| record.seq);
+        records.sort_by_cached_key(|record| record.seq);
         let mut values = self.complete_values(task, &records, earlier.into_values()).await?;
 
         let latest = records.last().map(|record| record.seq);

@@ -116,7 +116,7 @@ impl Store {
             .filter(|vacancy| !is_covered(vacancy))
             .collect();
         // A task with several tags is counted once, under the worker that it lost last.
-        vacancies.sort_by_key(|vacancy| Reverse(vacancy.since));
+        vacancies.sort_by_cached_key(|vacancy| Reverse(vacancy.since));
 
         let mut counted = HashSet::new();
         let mut unserved = Vec::new();

@@ -8,6 +8,7 @@ use agentcoord_core::audit::{AuditLog, Extent};
 use agentcoord_core::limits::SEAL_RUN;
 use agentcoord_core::{Result, Store};
 use agentcoord_fs::AuditCheckpoint;
+use agentcoord_system::spawn::spawn;
 use serde::Serialize;
 use tokio::sync::mpsc;
 
@@ -137,7 +138,7 @@ fn read_ahead(store: &Store, entries: u64) -> mpsc::Receiver<Result<Vec<Place>>>
     let (sender, pages) = mpsc::channel(READ_AHEAD_PAGES);
     let store = store.clone();
 
-    tokio::spawn(async move {
+    spawn(async move {
         let mut first = 1;
         while first <= entries {
             let last = entries.min(first + PAGE_SIZE - 1);

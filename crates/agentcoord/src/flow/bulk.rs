@@ -147,7 +147,7 @@ impl Connection {
     async fn cancel_unfinished(&self, actor: &Actor, tasks: &[Task], reason: Option<&str>) -> Result<()> {
         // The running tasks go first, since they're the only ones that can still do anything.
         let mut unfinished = Vec::from_iter(tasks.iter().filter(|task| !task.status.is_final()));
-        unfinished.sort_by_key(|task| task.session.is_none());
+        unfinished.sort_by_cached_key(|task| task.session.is_none());
 
         for chunk in unfinished.chunks(CancelTasks::MAX_KEYS) {
             let keys = chunk.iter().map(|task| task.key.clone()).collect();

@@ -142,7 +142,7 @@ impl TaskSelection {
             let scope = Self::any_of(self.scopes.clone());
             let blocked = scope.list(store, &[TaskStatus::Blocked]).await?;
             tasks.extend(blocked.into_iter().filter(|task| self.matches_parked(task)));
-            tasks.sort_by_key(|task| task.seq);
+            tasks.sort_by_cached_key(|task| task.seq);
         }
         Ok(tasks)
     }
@@ -189,7 +189,7 @@ impl TaskSelection {
 
             filter.cursor = page.cursor;
             if filter.cursor.is_none() {
-                tasks.sort_by_key(|task| task.seq);
+                tasks.sort_by_cached_key(|task| task.seq);
                 return Ok(tasks);
             }
         }

@@ -191,7 +191,7 @@ impl PermitBuilder {
         let taken = self.semaphore.client.store().await?.taken_paths(&folder).await?;
 
         let mut slots: Vec<usize> = (1..=self.semaphore.permits).collect();
-        slots.sort_by_key(|slot| Some(*slot) != self.preferred);
+        slots.sort_by_cached_key(|slot| Some(*slot) != self.preferred);
         Ok(slots
             .iter()
             .partition(|slot| !taken.contains(&format!("{folder}/{slot}"))))

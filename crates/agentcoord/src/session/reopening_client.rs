@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use agentcoord_core::{Error, Result};
+use futures_util::FutureExt;
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 
@@ -44,7 +45,7 @@ impl ReopeningClient {
     pub fn new(client: CoordinationClient) -> Self {
         let (sender, current) = watch::channel(client);
         let mut task = JoinSet::new();
-        task.spawn(keep_open(sender));
+        task.spawn(keep_open(sender).boxed());
 
         Self {
             current,

@@ -6,6 +6,7 @@ use std::time::Duration;
 use agentcoord_core::engine::Channel;
 use agentcoord_core::{Result, Store};
 use agentcoord_fs::ModeEngine;
+use agentcoord_system::spawn::spawn;
 use async_trait::async_trait;
 use futures_util::{StreamExt, stream};
 use tokio::sync::{oneshot, watch};
@@ -54,7 +55,7 @@ impl Source for Connection {
         let (relay, mut dropped) = oneshot::channel();
         let started = Instant::now();
 
-        tokio::spawn(async move {
+        spawn(async move {
             loop {
                 // The previous release's workers announce nothing. A short wait shouldn't take much longer with them.
                 let interval = (started.elapsed() / 4).clamp(MIN_RECHECK_INTERVAL, RECHECK_INTERVAL);

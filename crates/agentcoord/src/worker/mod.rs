@@ -407,7 +407,11 @@ impl Worker {
 
         // The slots carry on while this future isn't being polled, so the shutdown has to as well.
         let mut shutdown = JoinSet::new();
-        shutdown.spawn(drive_shutdown(Arc::clone(&slots), mode, phases.clone(), release).in_current_span());
+        shutdown.spawn(
+            drive_shutdown(Arc::clone(&slots), mode, phases.clone(), release)
+                .in_current_span()
+                .boxed(),
+        );
         let mut last_session_ended = Box::pin(succession.follow_sessions(&slots).fuse());
 
         let mut failure = None;

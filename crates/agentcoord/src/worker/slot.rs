@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use agentcoord_core::task::ClaimTask;
 use agentcoord_core::{Error, Noun, Result, boxed};
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -375,12 +376,12 @@ impl Slots {
         }
 
         if fate == Fate::Delegated {
-            delegated.spawn(self.follow(Arc::clone(task)).in_current_span());
+            delegated.spawn(self.follow(Arc::clone(task)).in_current_span().boxed());
         } else {
             self.report(task, &fate);
         }
         if matches!(fate, Fate::Lost { .. }) {
-            delegated.spawn(self.vacate(Arc::clone(task)).in_current_span());
+            delegated.spawn(self.vacate(Arc::clone(task)).in_current_span().boxed());
         }
         permit.finish(task, &fate);
         Ok(next)

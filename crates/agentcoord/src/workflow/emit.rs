@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use agentcoord_core::{Result, boxed, json};
+use agentcoord_system::spawn::spawn_on;
 use serde::Serialize;
 
 use super::WorkflowError;
@@ -60,7 +61,7 @@ impl Task {
         if is_new && let Some(runtime) = self.run().runtime.get() {
             let client = self.client().clone();
             let store = self.store_stream(stream);
-            runtime.spawn(async move {
+            spawn_on(runtime, async move {
                 // If this fails, so will the step's own attempt.
                 tokio::select! {
                     _ = store => {}

@@ -138,7 +138,7 @@ impl Slot {
                 request: *request,
             })
             .collect();
-        in_doubt.sort_by_key(|request| request.request);
+        in_doubt.sort_by_cached_key(|request| request.request);
         in_doubt
     }
 

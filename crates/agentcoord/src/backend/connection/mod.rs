@@ -46,6 +46,7 @@ use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::{Disposition, Error, Result, boxed};
 use agentcoord_fs::ModeEngine;
 use agentcoord_system::polling::keep_polling;
+use agentcoord_system::spawn::spawn_on;
 pub use approvals::{Asked, Ballot};
 use background::Background;
 pub(crate) use cancellations::Cancellation;
@@ -252,12 +253,15 @@ impl Connection {
         let (upkeep, is_new) = self.inner.link.ensure_upkeep()?;
         let runtime = upkeep.thread.runtime.clone();
         if is_new {
-            runtime.spawn(Self::new_client(Arc::clone(&upkeep.link)).run_failover_duties());
+            spawn_on(
+                &runtime,
+                Self::new_client(Arc::clone(&upkeep.link)).run_failover_duties(),
+            );
         }
 
         let connection = Self::from_parts(Arc::clone(&upkeep.link), Arc::clone(&self.inner.shared));
         let job = job(connection);
-        runtime.spawn(async move {
+        spawn_on(&runtime, async move {
             job.await;
             drop(upkeep);
         });

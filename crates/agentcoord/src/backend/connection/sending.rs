@@ -1,5 +1,6 @@
 //! Sends a mutation, and resends it under the same number until its outcome is known.
 
+use std::any::Any;
 use std::time::Instant;
 
 use agentcoord_core::ids::{Epoch, RequestNo};
@@ -7,14 +8,17 @@ use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
 use agentcoord_core::{Error, Result, boxed};
 use agentcoord_redis::is_out_of_memory;
 use agentcoord_system::polling::keep_polling;
-use futures_util::future::BoxFuture;
 
 use super::Connection;
 use crate::backend::engine::absent::is_tidying;
 use crate::backend::engine::room::Occasion;
 
-/// Decodes and keeps the reply to a call. A trait object, so that the retry loop isn't compiled for every verb.
-type DecodeReply<'a> = &'a mut (dyn FnMut(&[u8]) -> Result<()> + Send);
+/// Any verb's reply. Its type is erased, so that the code that sends a call isn't compiled for every verb.
+type AnyReply = Box<dyn Any + Send>;
+type DecodeReply = fn(&[u8]) -> Result<AnyReply>;
+
+/// Stands in for a request's number until one is free.
+const UNNUMBERED: RequestNo = RequestNo(0);
 
 #[doc(hidden)]
 impl Connection {
@@ -28,18 +32,24 @@ impl Connection {
     /// # Cancel safety
     /// If the future is dropped before the reply arrives, the mutation may or may not happen.
     pub async fn run<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
-        // A request that isn't being polled keeps its number, so those mustn't be able to take all of them.
-        if self.inner.shared.requests.is_crowded() {
-            let (this, actor) = (self.clone(), actor.clone());
-            let running: BoxFuture<'static, _> = Box::pin(async move { this.number_and_send(&actor, body).await });
-            return keep_polling(running).await;
-        }
-        self.number_and_send(actor, body).await
+        let call = self.encode_call(UNNUMBERED, actor, body)?;
+        self.number_and_send(call, decode_reply::<V>).await.map(downcast)
     }
 
-    async fn number_and_send<V: Verb>(&self, actor: &Actor, body: V) -> Result<V::Reply> {
-        let request = self.reserve_request_number().await;
-        self.send(request.number, actor, body).await
+    #[boxed]
+    async fn number_and_send(&self, call: Call, decode: DecodeReply) -> Result<AnyReply> {
+        let send = async move |this: &Self| {
+            let guard = this.inner.shared.requests.next().await;
+            let request = guard.number;
+            this.retry_until_reply(Call { request, ..call }, decode).await
+        };
+
+        // A request that isn't being polled keeps its number, so those mustn't be able to take all of them.
+        if self.inner.shared.requests.is_crowded() {
+            let this = self.clone();
+            return keep_polling(async move { send(&this).await }).await;
+        }
+        send(self).await
     }
 
     /// Runs a heartbeat or cancellation like [`Connection::run`], but never waits for other requests.
@@ -66,7 +76,7 @@ impl Connection {
 
     pub(crate) async fn send<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<V::Reply> {
         let call = self.encode_call(number, actor, body)?;
-        self.send_call::<V>(call).await
+        self.retry_until_reply(call, decode_reply::<V>).await.map(downcast)
     }
 
     /// Resends a request that got no reply, with its original number. If it's refused now, the refusal also applies to
@@ -76,7 +86,7 @@ impl Connection {
             again: true,
             ..self.encode_call(number, actor, body)?
         };
-        self.send_call::<V>(call).await
+        self.retry_until_reply(call, decode_reply::<V>).await.map(downcast)
     }
 
     pub(super) fn encode_call<V: Verb>(&self, number: RequestNo, actor: &Actor, body: V) -> Result<Call> {
@@ -93,22 +103,10 @@ impl Connection {
         })
     }
 
-    /// Sends an encoded call and decodes its reply.
-    async fn send_call<V: Verb>(&self, call: Call) -> Result<V::Reply> {
-        let mut reply = None;
-        let mut decode = |bytes: &[u8]| -> Result<()> {
-            reply = Some(answer::<V>(bytes)?);
-            Ok(())
-        };
-
-        self.retry_until_reply(call, &mut decode).await?;
-        Ok(reply.expect("a call only succeeds once its reply has been decoded"))
-    }
-
     /// Retries a call until the backend replies or the retry limit is reached. Once a copy may have run, any failure
     /// other than a reply means that the outcome is unknown. `call.again` is set from that point on.
     #[boxed]
-    async fn retry_until_reply<'a>(&'a self, mut call: Call, decode: DecodeReply<'a>) -> Result<()> {
+    async fn retry_until_reply(&self, mut call: Call, decode: DecodeReply) -> Result<AnyReply> {
         let mut retries = self.retry_limit();
         let mut has_trimmed = false;
 
@@ -182,6 +180,14 @@ impl Connection {
         }
         outcome
     }
+}
+
+fn decode_reply<V: Verb>(bytes: &[u8]) -> Result<AnyReply> {
+    Ok(Box::new(answer::<V>(bytes)?))
+}
+
+fn downcast<R: 'static>(reply: AnyReply) -> R {
+    *reply.downcast().expect("a reply is decoded for its own verb")
 }
 
 /// Returns whether a verb may end a claim without its holder knowing. Only a busy worker's own verbs are ruled out.

@@ -1,6 +1,7 @@
 //! What the CLI needs to know about a connection's writes.
 
 use agentcoord_core::{Error, Result};
+use agentcoord_system::spawn::run_blocking;
 
 use super::Connection;
 
@@ -18,7 +19,7 @@ impl Connection {
     /// `Unavailable`, with the ID of that process if it's known.
     pub async fn probe_write_lock(&self) -> Result<()> {
         let namespace = self.host().namespace().clone();
-        let probed = tokio::task::spawn_blocking(move || namespace.probe_write_lock()).await;
+        let probed = run_blocking(move || namespace.probe_write_lock()).await;
         probed.map_err(|error| Error::backend("could not check the write lock", error))?
     }
 }

@@ -16,6 +16,7 @@ use agentcoord_core::{Error, Result, boxed, failpoint};
 use agentcoord_fs::journal::RecordOutcome;
 use agentcoord_fs::{Journal, Syncer};
 use agentcoord_redis::{RedisEngine, RedisFeed, RedisFollower, StepOutcome};
+use agentcoord_system::spawn::spawn;
 use async_trait::async_trait;
 use tokio::sync::{Mutex, Notify};
 
@@ -115,7 +116,7 @@ impl JournaledEngine {
         let host = self.host.clone();
         let redis = Arc::clone(&self.redis);
         let known = self.last_journaled();
-        tokio::spawn(async move {
+        spawn(async move {
             if let Err(error) = replicate::advance_to(&host, &redis, known).await {
                 tracing::debug!(%error, "the replica is behind");
             }

@@ -11,6 +11,7 @@ use agentcoord_core::replica::Logged;
 use agentcoord_core::{Error, Result, boxed, failpoint};
 use agentcoord_fs::Replica;
 use agentcoord_redis::{RedisEngine, RedisFeed};
+use agentcoord_system::spawn;
 
 use crate::backend::host::Host;
 
@@ -138,6 +139,6 @@ async fn apply_page(
 }
 
 pub(crate) async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
-    let joined = tokio::task::spawn_blocking(work).await;
+    let joined = spawn::run_blocking(work).await;
     joined.map_err(|error| Error::backend("the replica's thread was interrupted", error))?
 }

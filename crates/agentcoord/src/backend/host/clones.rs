@@ -10,6 +10,7 @@ use agentcoord_fs::process;
 use agentcoord_redis::discovery::mark_outside_git;
 use agentcoord_redis::{Deadlines, Founder, RedisUrl};
 use agentcoord_system::programs::read_stdout;
+use agentcoord_system::spawn::run_blocking;
 
 use super::naming::DEFAULT_NAMESPACE;
 use super::{Host, SHARED_OWNER, machine_name};
@@ -196,10 +197,7 @@ fn no_namespace_error(host: &Host) -> Error {
 
 async fn first_commit(host: &Host) -> Option<String> {
     let root = host.config().root.clone();
-    tokio::task::spawn_blocking(move || read_first_commit(&root))
-        .await
-        .ok()
-        .flatten()
+    run_blocking(move || read_first_commit(&root)).await.ok().flatten()
 }
 
 /// Returns a repository's first commit, following first parents. Returns `None` in a shallow clone, which doesn't have

@@ -20,6 +20,7 @@ use agentcoord_core::time::Clock;
 use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::{Journal, ModeLock, ModeRow, Namespace, StateDir, relocation, upgrade};
 use agentcoord_redis::{Admission, Deadlines, ProbeResult, RedisEngine, RedisUrl, Risk, ServerInfo};
+use agentcoord_system::spawn::run_blocking;
 
 use crate::backend::config::{BackendChoice, Config};
 use crate::paths::workspace;
@@ -196,7 +197,7 @@ impl Host {
     #[boxed]
     pub(crate) async fn lock_mode(&self) -> Result<ModeLock> {
         let namespace = self.namespace().clone();
-        let joined = tokio::task::spawn_blocking(move || ModeLock::take(&namespace)).await;
+        let joined = run_blocking(move || ModeLock::take(&namespace)).await;
         joined.map_err(|error| Error::backend("interrupted while waiting for the mode lock", error))?
     }
 

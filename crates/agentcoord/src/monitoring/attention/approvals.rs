@@ -23,7 +23,7 @@ pub(super) async fn find_needs(store: &Store, known: Vec<Need>, limit: Option<us
     known.extend(read_needs(store, new_keys).await?.into_iter().map(by_id));
 
     let mut needs: Vec<Need> = keys.iter().filter_map(|key| known.remove(key)).collect();
-    needs.sort_by_key(|need| need.since);
+    needs.sort_by_cached_key(|need| need.since);
     Ok((needs, unread))
 }
 

@@ -129,7 +129,7 @@ impl Judge<'_> {
             }
         }
         recent.reported_at = self.find_oldest_report(&tag);
-        recent.runs.sort_by_key(|run| run.at);
+        recent.runs.sort_by_cached_key(|run| run.at);
         recent.crashes.retain(|at| *at >= self.recent_since);
         recent.run_crashes.retain(|at| *at >= self.recent_since);
 

@@ -53,7 +53,7 @@ pub(super) fn find_needs(failures: &RecentFailures, blockers: Vec<Blocker>) -> (
     }
 
     needs.extend(orphan_needs(&deleted));
-    needs.sort_by_key(|need| Reverse(need.since));
+    needs.sort_by_cached_key(|need| Reverse(need.since));
     (needs, omitted)
 }
 

@@ -15,6 +15,7 @@ use agentcoord_core::{Result, boxed, limits};
 use agentcoord_fs::process::{self, Liveness, Sight, own_identity};
 use agentcoord_fs::sessions;
 use agentcoord_system::processes::{self, End};
+use agentcoord_system::spawn::spawn;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -239,7 +240,7 @@ impl Leader<'_> {
 
         let exits = self.exits.clone();
         let identity = process.clone();
-        let task = tokio::spawn(async move {
+        let task = spawn(async move {
             exited.await;
             drop(exits.send(identity));
         });

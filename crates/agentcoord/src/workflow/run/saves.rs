@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use agentcoord_core::op::Verb;
 use agentcoord_core::workflow::{SaveStep, SaveSteps};
 use agentcoord_core::{Error, Result, boxed, limits};
+use agentcoord_system::spawn::spawn_on;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
@@ -89,14 +90,14 @@ impl SaveBatcher {
             reply,
         };
         if self.enqueue(entry) {
-            runtime.spawn(Arc::clone(&self).send_queued());
+            spawn_on(&runtime, Arc::clone(&self).send_queued());
         }
 
         let reply = match timeout(MAX_QUEUE_TIME, &mut replied).await {
             Ok(reply) => reply,
             Err(_) => {
                 if self.add_sender_for(queued_at) {
-                    runtime.spawn(Arc::clone(&self).send_queued());
+                    spawn_on(&runtime, Arc::clone(&self).send_queued());
                 }
                 replied.await
             }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use agentcoord_core::ids::Id;
 use agentcoord_core::task::{Task, TaskStatus};
 use agentcoord_core::{Result, boxed, stream};
+use agentcoord_system::spawn::spawn_on;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
@@ -175,7 +176,7 @@ impl Drop for StreamReader {
     fn drop(&mut self) {
         // A web server reads many streams over one connection, so their subscriptions would pile up.
         if let Some((subscription, runtime)) = self.subscription.take() {
-            runtime.spawn(subscription.unsubscribe());
+            spawn_on(&runtime, subscription.unsubscribe());
         }
     }
 }

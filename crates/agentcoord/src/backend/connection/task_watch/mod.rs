@@ -19,6 +19,7 @@ use agentcoord_core::op::decode;
 use agentcoord_core::record::{Image, TaskRecord};
 use agentcoord_core::task::TaskStatus;
 use agentcoord_core::{Disposition, Error, Result, Store};
+use agentcoord_system::spawn::spawn;
 use command::Command;
 use futures_util::TryStreamExt;
 use futures_util::future::try_join;
@@ -87,7 +88,7 @@ impl Follower {
         let (commands, mut inbox) = unbounded_channel();
         let failure = Arc::new(Mutex::new(None));
 
-        let task = tokio::spawn({
+        let task = spawn({
             let commands = commands.clone();
             let failure = Arc::clone(&failure);
             let relays = Relays::new(Arc::clone(&source), commands.clone(), wanted.clone());
@@ -279,7 +280,7 @@ impl TaskWatch {
         let keeps_running = Handle::current().runtime_flavor() == RuntimeFlavor::MultiThread;
         if keeps_running && Arc::strong_count(&self.follower) == 1 {
             let follower = Arc::clone(&self.follower);
-            tokio::spawn(async move {
+            spawn(async move {
                 until.await;
                 drop(follower);
             });
