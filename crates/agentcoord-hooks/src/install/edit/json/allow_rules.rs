@@ -1,13 +1,12 @@
 //! The rules that let Claude Code call our MCP tools without asking.
 
-use jsonc_parser::ast::{Array, Object};
+use jsonc_parser::cst::{CstArray, CstInputValue, CstNode, CstObject};
 
-use super::document::{Document, KeyPath, remove_all};
-use super::syntax::{Child, Container, parse_root};
+use super::document::{KeyPath, insert_if_absent, parse_root, prepend_elements, remove_all};
 use crate::install::edit::Edit;
 use crate::install::error::ConfigError;
 
-/// Some Windows editors start a file with this. Claude Code accepts it, but our parser doesn't.
+/// Some Windows editors start a file with this. Claude Code accepts it, but `parse_root` doesn't.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
 const ALLOW_LIST: KeyPath = KeyPath {
@@ -53,62 +52,45 @@ impl Edit for AllowRules {
             return Ok(format!("{BYTE_ORDER_MARK}{}", self.add_to(Some(rest))?));
         }
 
-        let mut document = Document::new(text);
-        let line_break = document.line_break(3);
-        let separator = format!(",{line_break}");
-
-        let rules = join_rules(&RULES, &separator);
-        if document.insert_if_absent(ALLOW_LIST, &format!("[{line_break}{rules}{}]", document.line_break(2)))? {
-            return Ok(document.text);
+        let text = text.unwrap_or_default();
+        if let Some(added) = insert_if_absent(text, ALLOW_LIST, RULES.to_vec().into())? {
+            return Ok(added);
         }
 
-        let root = parse_root(&document.text)?;
-        let list = find_list(&root).ok_or(ConfigError::NotARuleList)?;
-        let missing = Vec::from_iter(RULES.into_iter().filter(|rule| find_rule(list, rule).is_none()));
-        if !missing.is_empty() {
-            // Removal would take a line break in an empty list as a sign that we created it.
-            let separator = if list.elements.is_empty() { ", " } else { &separator };
-            let splice = Container::from_array(list).prepend_child(&join_rules(&missing, separator), &line_break);
-            splice.apply_to(&mut document.text);
-        }
-        Ok(document.text)
+        let list = ALLOW_LIST
+            .find_list(&parse_root(text)?)
+            .ok_or(ConfigError::NotARuleList)?;
+        let missing = RULES.into_iter().filter(|rule| find_rule(&list, rule).is_none());
+        let missing = missing.map(CstInputValue::from).collect();
+        Ok(prepend_elements(list, missing))
     }
 
     fn remove_from(&self, text: &str) -> Result<Option<String>, ConfigError> {
         if let Some(rest) = text.strip_prefix(BYTE_ORDER_MARK) {
             return Ok(self.remove_from(rest)?.map(|rest| format!("{BYTE_ORDER_MARK}{rest}")));
         }
-        remove_all(text, |_, root| locate_first_rule(root))
+        remove_all(text, find_first_rule)
     }
 
     fn is_present_in(&self, text: &str) -> bool {
-        parse_root(text).is_ok_and(|root| locate_first_rule(&root).is_some())
+        parse_root(text).is_ok_and(|root| find_first_rule(&root).is_some())
     }
 }
 
-fn join_rules(rules: &[&str], separator: &str) -> String {
-    Vec::from_iter(rules.iter().map(|rule| format!("\"{rule}\""))).join(separator)
+fn find_rule(list: &CstArray, rule: &str) -> Option<CstNode> {
+    let read_text = |element: &CstNode| element.as_string_lit()?.decoded_value().ok();
+    list.elements()
+        .into_iter()
+        .find(|element| read_text(element).as_deref() == Some(rule))
 }
 
-fn find_list<'a>(root: &'a Object<'a>) -> Option<&'a Array<'a>> {
-    root.get_object(ALLOW_LIST.section)?.get_array(ALLOW_LIST.key)
-}
-
-fn find_rule(list: &Array<'_>, rule: &str) -> Option<usize> {
-    let mut elements = list.elements.iter();
-    elements.position(|element| element.as_string_lit().is_some_and(|text| text.value == rule))
-}
-
-/// Locates the first of our rules, followed by its ancestors from the inside out.
-fn locate_first_rule(root: &Object<'_>) -> Option<Vec<Child>> {
-    let list = find_list(root)?;
+fn find_first_rule(root: &CstObject) -> Option<CstNode> {
+    let list = ALLOW_LIST.find_list(root)?;
     // Without this rule, the others are the user's.
-    find_rule(list, LAST_RULE)?;
-    let first = RULES.iter().filter_map(|rule| find_rule(list, rule)).min()?;
+    find_rule(&list, LAST_RULE)?;
 
-    let mut ancestry = vec![Child::element(list, first)];
-    ancestry.extend(ALLOW_LIST.locate(root)?);
-    Some(ancestry)
+    let ours = RULES.iter().filter_map(|rule| find_rule(&list, rule));
+    ours.min_by_key(CstNode::child_index)
 }
 
 #[cfg(test)]

@@ -2,12 +2,10 @@
 //!
 //! An entry is either a command, or a group with its own list of commands, which is called `hooks`.
 
-use jsonc_parser::ast::{self, Array};
-use jsonc_parser::common::{Range, Ranged};
-use serde::de::IgnoredAny;
+use jsonc_parser::cst::CstNode;
 use serde_json::{Map, Value};
 
-use super::syntax::{Child, parse_value};
+use super::document::parse_value;
 
 pub(super) const HOOKS_KEY: &str = "hooks";
 
@@ -15,10 +13,8 @@ pub(super) const HOOKS_KEY: &str = "hooks";
 pub(super) struct Hook {
     /// Its own settings, together with its group's.
     pub(super) settings: Map<String, Value>,
-    /// Whether the text that only exists for this command is strict JSON, and so has no comments.
-    pub(super) is_plain: bool,
-    /// The command, if its group has others too, followed by its entry.
-    pub(super) ancestry: Vec<Child>,
+    /// The part of the file that only exists for this command. That's its whole entry, unless its group has others too.
+    pub(super) node: CstNode,
 }
 
 impl Hook {
@@ -28,35 +24,25 @@ impl Hook {
     }
 }
 
-/// Lists the commands in a list, which has been parsed from `text`.
-pub(super) fn list_hooks(text: &str, list: &Array<'_>) -> Vec<Hook> {
-    let slice = |range: Range| &text[range.start..range.end];
-    let read_settings = |value: &ast::Value<'_>| match parse_value(slice(value.range())) {
+/// Lists the commands in some entries.
+pub(super) fn list_hooks(entries: &[CstNode]) -> Vec<Hook> {
+    let read_settings = |node: &CstNode| match parse_value(&node.to_string()) {
         Some(Value::Object(settings)) => settings,
         _ => Map::new(),
     };
 
     let mut hooks = Vec::new();
-    for (index, entry) in list.elements.iter().enumerate() {
-        let group = entry.as_object().and_then(|entry| entry.get_array(HOOKS_KEY));
-        let commands = group.map_or(std::slice::from_ref(entry), |group| &group.elements);
+    for entry in entries {
+        let group = entry.as_object().and_then(|entry| entry.array_value(HOOKS_KEY));
+        let commands = group.map_or_else(|| vec![entry.clone()], |group| group.elements());
 
-        for (position, command) in commands.iter().enumerate() {
+        for command in &commands {
             let mut settings = read_settings(entry);
             settings.extend(read_settings(command));
             settings.remove(HOOKS_KEY);
 
-            let mut ancestry = vec![Child::element(list, index)];
-            if let Some(group) = group
-                && commands.len() > 1
-            {
-                ancestry.insert(0, Child::element(group, position));
-            }
-            hooks.push(Hook {
-                settings,
-                is_plain: serde_json::from_str::<IgnoredAny>(slice(ancestry[0].range())).is_ok(),
-                ancestry,
-            });
+            let node = if commands.len() > 1 { command } else { entry }.clone();
+            hooks.push(Hook { settings, node });
         }
     }
     hooks

@@ -6,11 +6,10 @@
 use std::time::Duration;
 
 use agentcoord::settings::keys::MAX_PROMPT_WAIT;
-use jsonc_parser::ast::{Array, Object};
+use jsonc_parser::cst::{CstInputValue, CstNode, CstObject};
 
-use super::document::{Document, KeyPath, remove_all};
+use super::document::{KeyPath, has_comment, insert_if_absent, parse_root, prepend_elements, remove_all, to_input};
 use super::hook_list::{HOOKS_KEY, Hook, list_hooks};
-use super::syntax::{Child, Container, parse_root};
 use crate::install::edit::Edit;
 use crate::install::error::ConfigError;
 use crate::install::formats;
@@ -117,7 +116,7 @@ impl JsonHooks {
 
     /// Returns whether a hook is `current`, or its counterpart from an earlier release.
     fn is_version_of(&self, hook: &Hook, current: &Hook) -> bool {
-        hook.is_plain
+        !has_comment(&hook.node)
             && self.find_purpose(hook) == self.find_purpose(current)
             && formats::is_unedited(self.integration, self.config, &hook.settings, &current.settings)
     }
@@ -132,58 +131,32 @@ impl JsonHooks {
         purpose != Some(Purpose::Shell) || self.is_wanted(&all_current[0], all_current, stored)
     }
 
-    /// Brings the list that an event already has up to date.
-    fn update_list(&self, document: &mut Document, event: &'static str, entries: &[String]) -> Result<(), ConfigError> {
-        let new_file = format!(r#"{{"{HOOKS_KEY}": {{"{event}": [{}]}}}}"#, entries.join(", "));
-        let current = list_event_hooks(&new_file, &parse_root(&new_file)?, event);
+    /// Brings the list that an event already has up to date, and returns the file's text.
+    fn update_list(&self, text: String, event: &'static str, entries: &[CstNode]) -> Result<String, ConfigError> {
+        let current = list_hooks(entries);
         let is_unedited = |hook: &Hook| current.iter().any(|current| self.is_version_of(hook, current));
 
-        let root = parse_root(&document.text)?;
-        let list = find_entry_list(&root, event).ok_or(ConfigError::NotAHookList { event })?;
-        let stored = list_hooks(&document.text, list);
+        let list = event_path(event).find_list(&parse_root(&text)?);
+        let list = list.ok_or(ConfigError::NotAHookList { event })?;
+        let stored = list_hooks(&list.elements());
         let unedited: Vec<&Hook> = stored.iter().filter(|hook| is_unedited(hook)).collect();
-        let (wanted, entries): (Vec<&Hook>, Vec<&str>) = current
+        let wanted: Vec<&Hook> = current
             .iter()
-            .zip(entries.iter().map(String::as_str))
-            .filter(|(hook, _)| self.is_wanted(hook, &current, &stored))
-            .unzip();
+            .filter(|hook| self.is_wanted(hook, &current, &stored))
+            .collect();
 
         let is_among = |hook: &Hook, hooks: &[&Hook]| hooks.iter().any(|other| other.settings == hook.settings);
         if wanted.iter().all(|hook| is_among(hook, &unedited)) && unedited.iter().all(|hook| is_among(hook, &wanted)) {
-            return Ok(());
+            return Ok(text);
         }
 
         // The new entries go in first, because removing a list's last entry would remove the list too.
-        let container = Container::from_array(list);
-        let entry_break = document.line_break(3);
-        let laid_out: Vec<String> = entries.iter().map(|entry| document.lay_out(entry, 3)).collect();
-        let laid_out = laid_out.join(&format!(",{entry_break}"));
-
-        // If a list has no line break, removal knows that it isn't ours to delete. So it mustn't get one while it has no
-        // entries of the user's.
-        let splice = match (container.starts_with_line_break(&document.text), list.elements.len()) {
-            (false, 0) => container.prepend_text(entries.join(", ")),
-            (false, _) if !unedited.is_empty() => container.prepend_text(entries.join(", ") + ","),
-            _ => container.prepend_child(&laid_out, &entry_break),
-        };
-        splice.apply_to(&mut document.text);
-
-        let rest = remove_all(&document.text, |text, root| {
-            let mut earlier = list_event_hooks(text, root, event).into_iter().skip(entries.len());
-            earlier.find(is_unedited).map(|hook| hook.ancestry)
+        let text = prepend_elements(list, wanted.iter().map(|hook| to_input(&hook.node)).collect());
+        let rest = remove_all(&text, |root| {
+            let mut earlier = list_event_hooks(root, event).into_iter().skip(wanted.len());
+            earlier.find(is_unedited).map(|hook| hook.node)
         })?;
-        document.text = rest.unwrap_or_default();
-        Ok(())
-    }
-
-    /// Locates our first command for an event, followed by its ancestors from the inside out. A command that the user has
-    /// edited is no longer ours to remove.
-    fn locate_hook(&self, text: &str, root: &Object<'_>, event: &'static str) -> Option<Vec<Child>> {
-        let is_ours = |hook: &Hook| formats::is_generated_command(self.integration, hook.get("command"));
-
-        let mut ancestry = list_event_hooks(text, root, event).into_iter().find(is_ours)?.ancestry;
-        ancestry.extend(event_path(event).locate(root)?);
-        Some(ancestry)
+        Ok(rest.unwrap_or_default())
     }
 }
 
@@ -197,22 +170,31 @@ impl Edit for JsonHooks {
     }
 
     fn add_to(&self, text: Option<&str>) -> Result<String, ConfigError> {
-        let mut document = Document::new(text.or(self.config.skeleton));
+        let mut text = text.or(self.config.skeleton).unwrap_or_default().to_owned();
 
         // Each event is inserted at the start, so going backwards leaves them in order.
         for &(event, kind) in self.integration.events.iter().rev() {
-            let entries = self.render_entries(event, kind);
-            if !document.insert_if_absent(event_path(event), &format!("[{}]", entries.join(", ")))? {
-                self.update_list(&mut document, event, &entries)?;
+            let mut entries = Vec::new();
+            for entry in self.render_entries(event, kind) {
+                entries.push(parse_root(&entry)?.into());
             }
+
+            let list = CstInputValue::Array(entries.iter().map(to_input).collect());
+            text = match insert_if_absent(&text, event_path(event), list)? {
+                Some(added) => added,
+                None => self.update_list(text, event, &entries)?,
+            };
         }
-        Ok(document.text)
+        Ok(text)
     }
 
     fn remove_from(&self, text: &str) -> Result<Option<String>, ConfigError> {
-        let events = self.integration.events;
-        let rest = remove_all(text, |text, root| {
-            events.iter().find_map(|(event, _)| self.locate_hook(text, root, event))
+        // A command that the user has edited is no longer ours to remove.
+        let is_ours = |hook: &Hook| formats::is_generated_command(self.integration, hook.get("command"));
+        let rest = remove_all(text, |root| {
+            let events = self.integration.events.iter();
+            let mut hooks = events.flat_map(|(event, _)| list_event_hooks(root, event));
+            hooks.find(is_ours).map(|hook| hook.node)
         })?;
 
         // If only the skeleton is left, we created the file, so it goes too.
@@ -224,12 +206,9 @@ impl Edit for JsonHooks {
     }
 }
 
-fn list_event_hooks(text: &str, root: &Object<'_>, event: &str) -> Vec<Hook> {
-    find_entry_list(root, event).map_or_else(Vec::new, |list| list_hooks(text, list))
-}
-
-fn find_entry_list<'a>(root: &'a Object<'a>, event: &str) -> Option<&'a Array<'a>> {
-    root.get_object(HOOKS_KEY)?.get_array(event)
+fn list_event_hooks(root: &CstObject, event: &'static str) -> Vec<Hook> {
+    let list = event_path(event).find_list(root);
+    list.map_or_else(Vec::new, |list| list_hooks(&list.elements()))
 }
 
 fn event_path(event: &'static str) -> KeyPath {
@@ -249,7 +228,7 @@ mod tests {
     use super::*;
     use crate::install::edit::assert_round_trip;
     use crate::install::edit::json::SAMPLE_FILES;
-    use crate::install::edit::json::syntax::parse_value;
+    use crate::install::edit::json::document::parse_value;
     use crate::integrations::{HookConfig, INTEGRATIONS};
 
     fn json_hooks(integration: &'static Integration) -> Option<JsonHooks> {

@@ -1,9 +1,8 @@
 //! Our MCP server, in a coding agent's JSON configuration.
 
-use jsonc_parser::common::Ranged;
+use jsonc_parser::cst::CstNode;
 
-use super::document::{Document, KeyPath, remove_all};
-use super::syntax::{has_comment, parse_root, parse_value};
+use super::document::{KeyPath, has_comment, insert_if_absent, parse_root, parse_value, remove_all, to_input};
 use crate::install::edit::{Edit, MCP_SERVER_COMMAND, MCP_SERVER_NAME};
 use crate::install::error::ConfigError;
 
@@ -23,8 +22,8 @@ impl JsonServer {
     }
 
     /// Returns whether a definition only differs from ours in its layout, or in the order of its keys.
-    fn is_our_definition(&self, definition: &str) -> bool {
-        !has_comment(definition) && parse_value(definition) == parse_value(self.definition)
+    fn is_our_definition(&self, definition: &CstNode) -> bool {
+        !has_comment(definition) && parse_value(&definition.to_string()) == parse_value(self.definition)
     }
 }
 
@@ -34,23 +33,20 @@ impl Edit for JsonServer {
     }
 
     fn add_to(&self, text: Option<&str>) -> Result<String, ConfigError> {
-        let mut document = Document::new(text);
-        document.insert_if_absent(self.path, self.definition)?;
-        Ok(document.text)
+        let text = text.unwrap_or_default();
+        let definition = to_input(&parse_root(self.definition)?.into());
+        Ok(insert_if_absent(text, self.path, definition)?.unwrap_or_else(|| text.to_owned()))
     }
 
     fn remove_from(&self, text: &str) -> Result<Option<String>, ConfigError> {
-        remove_all(text, |text, root| {
-            let server = root.get_object(self.path.section)?.get(self.path.key)?;
-            if !self.is_our_definition(server.value.text(text)) {
-                return None;
-            }
-            self.path.locate(root).map(Vec::from)
+        remove_all(text, |root| {
+            let server = self.path.find_property(root)?;
+            self.is_our_definition(&server.value()?).then(|| server.into())
         })
     }
 
     fn is_present_in(&self, text: &str) -> bool {
-        parse_root(text).is_ok_and(|root| self.path.locate(&root).is_some())
+        parse_root(text).is_ok_and(|root| self.path.find_property(&root).is_some())
     }
 }
 
