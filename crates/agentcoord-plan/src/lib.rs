@@ -40,6 +40,7 @@ mod tests;
 mod tick;
 mod title;
 mod touches;
+mod turnover;
 mod validation;
 mod warning;
 
@@ -62,4 +63,5 @@ pub use self::split::{
 pub use self::stream::{JsonLines, TaskIds, ValidLines};
 pub use self::tick::{CompletedTask, PlanOrigin, TickError, Ticks, find_plan_origins, replace_content};
 pub use self::title::TaskLabel;
+pub use self::turnover::Turnover;
 pub use self::warning::{Guess, Mismatch, SkipReason, Warning};

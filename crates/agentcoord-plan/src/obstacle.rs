@@ -12,7 +12,7 @@ pub enum Obstacle {
     Ambiguous,
     /// The plan marks the item as cancelled, deferred or blocked.
     NotOpen,
-    /// Most of the plan has been replaced since the task completed, so the item may stand for new work.
+    /// At least half of the plan has been replaced since the task completed, so the item may stand for new work.
     PlanReplaced,
     /// Someone has reverted or removed the task's work.
     Reverted,

@@ -7,7 +7,7 @@ use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{Task, TaskFilter, TaskStatus};
 
 use crate::item::{Item, ItemState};
-use crate::matching::{ImportedTask, Matches, Turnover, derive_task_id};
+use crate::matching::{ImportedTask, Matches, PlanHistory, derive_task_id};
 use crate::origin::list_origins;
 use crate::title::TaskLabel;
 
@@ -17,7 +17,7 @@ pub(super) async fn add_absent_items(
     items: &mut Vec<Item>,
     matches: Matches,
 ) -> agentcoord::Result<Vec<Option<ImportedTask>>> {
-    let turnover = Turnover::new(items, &matches);
+    let history = PlanHistory::new(items, &matches);
     let mut tasks = matches.by_item;
     let own_count = items.len();
 
@@ -44,7 +44,7 @@ pub(super) async fn add_absent_items(
 
         // Each plan counts from `T1` again, so another plan's labels only count if this one continues its numbers.
         let is_meant = |task: &ImportedTask| {
-            label.starts(&task.record.title) && (unknown.is_earlier || !turnover.is_replaced_since(task))
+            label.starts(&task.record.title) && (unknown.is_earlier || !history.is_replaced_since(task))
         };
         let mut found = (own_count..tasks.len()).rfind(|&index| tasks[index].as_ref().is_some_and(is_meant));
         if found.is_none()

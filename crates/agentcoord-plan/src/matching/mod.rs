@@ -6,15 +6,15 @@
 //! Markdown items have no ids, so the [`matcher`] pairs them with tasks by their text.
 
 mod certainty;
+mod history;
 mod identity;
 mod imported_task;
 mod lookup;
 mod matcher;
-mod turnover;
 
 pub(crate) use self::certainty::{Certainty, MatchRater};
+pub(crate) use self::history::PlanHistory;
 pub(crate) use self::identity::{derive_checkpoint_id, derive_task_id};
 pub(crate) use self::imported_task::ImportedTask;
 pub(crate) use self::lookup::find_imported_tasks;
 pub(crate) use self::matcher::Matches;
-pub(crate) use self::turnover::Turnover;

@@ -211,6 +211,31 @@ async fn new_plan_in_the_same_file_does_not_inherit_completed_tasks() {
 }
 
 #[tokio::test]
+async fn plan_is_new_once_half_of_it_is_replaced_unless_that_is_one_item() {
+    let cases: [(&[&str], &[&str], usize); 5] = [
+        (
+            &["Test", "Lint", "Read", "Write"],
+            &["Export", "Paginate", "Test", "Lint"],
+            0,
+        ),
+        (&["Test", "Lint", "Read", "Write"], &["Export", "Test", "Lint"], 2),
+        (&["Test", "Lint", "Read"], &["Export", "Paginate", "Test", "Lint"], 2),
+        (&["Test", "Read"], &["Export", "Test"], 1),
+        (&["Test", "Read"], &["Export", "Paginate", "Test"], 0),
+    ];
+    let write_plan = |titles: &[&str]| format!("- [ ] {}\n", titles.join("\n- [ ] "));
+
+    for (old, new, ticked) in cases {
+        let all: Vec<usize> = (0..old.len()).collect();
+        let workspace = import_and_complete(&write_plan(old), &all).await;
+
+        let ticks = find_ticks(&workspace, &write_plan(new)).await.expect("ticks");
+
+        assert_eq!(ticks.ticked.len(), ticked, "{old:?} became {new:?}");
+    }
+}
+
+#[tokio::test]
 async fn nested_items_are_ticked_and_nothing_is_unticked() {
     let workspace = import_and_complete("1. [ ] Login\n   - [ ] Form\n   - [ ] Tests\n", &[0]).await;
 

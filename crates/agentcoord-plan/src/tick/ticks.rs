@@ -14,7 +14,7 @@ use crate::error::PlanError;
 use crate::formats::markdown::tick_lines;
 use crate::import::Import;
 use crate::item::{Item, ItemState};
-use crate::matching::{Certainty, ImportedTask, MatchRater, Matches, Turnover, find_imported_tasks};
+use crate::matching::{Certainty, ImportedTask, MatchRater, Matches, PlanHistory, find_imported_tasks};
 use crate::obstacle::Obstacle;
 use crate::order::Phases;
 use crate::progress::Progress;
@@ -153,7 +153,7 @@ impl Ticks {
     /// Works out what to do for each completed task.
     fn sort_out(&mut self, items: &[Item], matches: &Matches) {
         let rater = MatchRater::new(items, matches);
-        let turnover = Turnover::new(items, matches);
+        let history = PlanHistory::new(items, matches);
         let is_completed = |task: &&ImportedTask| task.progress() == Progress::Completed;
 
         let mut ticked_titles = HashSet::new();
@@ -184,7 +184,7 @@ impl Ticks {
                 }
                 _ if checkbox.is_ticked => self.already_ticked += 1,
                 Certainty::Certain if is_set_aside => self.skipped.push((completed, Obstacle::NotOpen)),
-                Certainty::Certain if turnover.is_replaced_since(task) => {
+                Certainty::Certain if history.is_replaced_since(task) => {
                     self.skipped.push((completed, Obstacle::PlanReplaced));
                 }
                 Certainty::Certain => self.ticked.push(completed),

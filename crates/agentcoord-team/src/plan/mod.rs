@@ -25,7 +25,7 @@ pub(crate) use self::siblings::{Sibling, read_siblings};
 pub(crate) use self::text_merge::Versions;
 pub(crate) use self::ticker::Ticker;
 pub(crate) use self::tracked::{Ticked, TrackedPlan};
-pub(crate) use self::turnover::Turnover;
+pub(crate) use self::turnover::measure_turnover;
 pub(crate) use self::untick::untick_dropped;
 use crate::record::RunRecord;
 

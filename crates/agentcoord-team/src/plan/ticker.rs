@@ -1,10 +1,10 @@
 //! Ticks a plan by one rule: an item is ticked if it's done and its text is still there, unless the plan is
-//! [new](Turnover::is_new_plan).
+//! [new](agentcoord_plan::Turnover::is_new_plan).
 
 use agentcoord_plan::{Part, PlanFile};
 
 use super::parse;
-use super::turnover::Turnover;
+use super::turnover::measure_turnover;
 use crate::record::RunRecord;
 
 /// Ticks any version of a run's plan.
@@ -30,7 +30,7 @@ impl Ticker<'_> {
 
     pub(super) fn parse_unless_replaced(&self, content: &[u8]) -> Option<PlanFile> {
         let version = parse(content.to_vec(), self.name);
-        version.filter(|version| !Turnover::between(self.record, self.saved, version).is_new_plan())
+        version.filter(|version| !measure_turnover(self.record, self.saved, version).is_new_plan())
     }
 }
 

@@ -7,7 +7,7 @@ use agentcoord_system::quote::shell_quote;
 
 use super::survey::Survey;
 use crate::error::{Result, TeamError};
-use crate::plan::Turnover;
+use crate::plan::measure_turnover;
 use crate::state::{Delivery, find_upstream};
 use crate::team::Team;
 
@@ -21,7 +21,7 @@ impl Team {
         };
         let wants_to_join = self.options.onto.is_some() && !self.options.starts_over;
         let is_merged = matches!(state.delivery, Delivery::Merged | Delivery::Unpulled) && state.pull_request.is_none();
-        if wants_to_join || is_merged || !Turnover::between(record, survey.saved_plan(), file).is_new_plan() {
+        if wants_to_join || is_merged || !measure_turnover(record, survey.saved_plan(), file).is_new_plan() {
             return Ok(None);
         }
 

@@ -7,7 +7,7 @@ use agentcoord_plan::{Boxes, Obstacle, PlanFile, TrackedPart};
 
 use crate::error::{Result, TeamError};
 use crate::git::refs::Refs;
-use crate::plan::{SavedPlan, Turnover, read_copy};
+use crate::plan::{SavedPlan, measure_turnover, read_copy};
 use crate::record::{Records, RunRecord};
 use crate::state::{Delivery, Fate, RunState, Tips, read_state};
 
@@ -61,7 +61,7 @@ async fn list_parts(context: LandContext<'_>, mut record: RunRecord) -> Result<V
         && has_box_to_tick(&record, &copy)
     {
         let saved = SavedPlan::find(&refs, &record.dir(context.checkout), &record)?.map(|saved| saved.file);
-        is_replaced = Turnover::between(&record, saved.as_ref(), &copy).is_new_plan();
+        is_replaced = measure_turnover(&record, saved.as_ref(), &copy).is_new_plan();
         state = Some(read_state_for_ticks(context, &record)?);
     }
 

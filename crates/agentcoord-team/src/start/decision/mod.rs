@@ -7,10 +7,9 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use agentcoord_plan::{Part, PartKey, Ruling};
+use agentcoord_plan::{Part, PartKey, Ruling, Turnover};
 
 use crate::marks::Mark;
-use crate::plan::Turnover;
 use crate::record::{Entry, RunRecord};
 use crate::state::Delivery;
 

@@ -1,6 +1,4 @@
-//! Notices when a plan's file has been reused for a new plan.
-//!
-//! Plans often share an item such as "Run the tests". Having done that for the old plan says nothing about the new one.
+//! Works out from the tasks of earlier imports how a plan has changed since one of them was completed.
 
 use std::collections::HashSet;
 
@@ -9,10 +7,11 @@ use agentcoord::core::time::WallMs;
 use super::imported_task::ImportedTask;
 use super::matcher::Matches;
 use crate::item::Item;
+use crate::turnover::Turnover;
 
 /// Which items a plan has gained and lost over time.
 #[derive(Debug)]
-pub(crate) struct Turnover {
+pub(crate) struct PlanHistory {
     /// When the tasks that still have an item were created, in ascending order.
     kept: Vec<WallMs>,
     /// The same for the tasks whose items are gone.
@@ -21,7 +20,7 @@ pub(crate) struct Turnover {
     not_imported: usize,
 }
 
-impl Turnover {
+impl PlanHistory {
     pub(crate) fn new(items: &[Item], matches: &Matches) -> Self {
         // An item that was only moved to another section, such as "Done", is still part of the plan.
         let titles: HashSet<&str> = items.iter().map(|item| item.title.as_str()).collect();
@@ -38,8 +37,7 @@ impl Turnover {
         }
     }
 
-    /// Whether most of the plan has been replaced since this task completed. Only adding items or only removing them
-    /// doesn't count, since that's how a plan is kept up to date.
+    /// Whether the file has become a [new plan](Turnover::is_new_plan) since this task completed.
     pub(crate) fn is_replaced_since(&self, task: &ImportedTask) -> bool {
         let Some(completed_at) = task.record.completed_at else {
             return false;
@@ -49,7 +47,7 @@ impl Turnover {
         let kept = count_earlier(&self.kept);
         let removed = count_earlier(&self.removed);
         let added = self.kept.len() - kept + self.not_imported;
-        removed.min(added) >= kept && removed.max(added) > kept
+        Turnover { kept, removed, added }.is_new_plan()
     }
 }
 
