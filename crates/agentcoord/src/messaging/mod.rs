@@ -5,12 +5,12 @@
 //! [`Board`]. An [`EventStream`] follows everything that happens in the workspace.
 
 mod board;
-pub(crate) mod events;
+mod events;
 pub(crate) mod updates;
 
 pub use self::board::{ReplyBuilder, ThreadBuilder};
-pub use self::events::{EventStream, StreamItem};
 pub use self::updates::Updates;
+pub use crate::backend::connection::{EventStream, StreamItem};
 
 #[doc(inline)]
 #[rustfmt::skip]

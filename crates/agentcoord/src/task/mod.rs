@@ -16,7 +16,6 @@ mod fate;
 mod idle;
 pub(crate) mod outcome;
 mod queue;
-mod source;
 mod stream;
 mod tags;
 mod wait;

@@ -12,7 +12,6 @@ use agentcoord_core::{Result, Store, boxed};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
-use super::source::make_source;
 use crate::backend::connection::{Blockers, Connection, TaskState, ended_tasks};
 use crate::session::{BuilderFuture, CloseSignal, CoordinationClient, Handler, leader};
 
@@ -192,8 +191,7 @@ impl TasksWait {
     async fn watch_tasks(&self, store: &Store, progress: &mut Progress, deadline: Option<Instant>) -> Result<()> {
         // It takes a leader to notice dead workers and expired claims, and this may be the only process left.
         let _candidacy = leader::join(&self.connection);
-        let follower = self.connection.task_follower();
-        let mut watch = follower.watch(progress.unfinished(), make_source(&self.connection));
+        let mut watch = self.connection.watch_tasks(progress.unfinished());
 
         while !progress.is_done(self.any) {
             let in_time = match deadline {

@@ -15,7 +15,6 @@ use agentcoord_core::time::LeaseClock;
 use agentcoord_core::{Result, Store, boxed};
 use futures_util::{Stream, StreamExt};
 
-use super::source::make_source;
 use crate::backend::connection::{Connection, Notice, TaskChange, TaskListener};
 use crate::messaging::updates::Updates;
 use crate::session::{CloseSignal, CoordinationClient};
@@ -195,7 +194,7 @@ impl Watcher {
         let task = store.tasks().find(id).await?;
 
         // Listen before taking the snapshot, so that no change falls in between.
-        let listener = listen(connection, &task.key);
+        let listener = connection.listen_to_task(task.key.clone());
         Ok(Self {
             latest: Snapshot::read(&store, &IdPrefix::from(&task.id)).await?,
             connection: connection.waiting_until(None),
@@ -228,7 +227,7 @@ impl Watcher {
     }
 
     async fn listen_again(&mut self) -> Result<()> {
-        self.listener = listen(&self.connection, &self.latest.task.key);
+        self.listener = self.connection.listen_to_task(self.latest.task.key.clone());
         self.backlog = Some(Backlog {
             changes: VecDeque::new(),
             read_up_to: self.latest.csn,
@@ -292,12 +291,6 @@ impl Watcher {
         self.is_reported = looks_the_same(&self.latest.task, &current.task);
         self.latest = current;
     }
-}
-
-fn listen(connection: &Connection, key: &str) -> TaskListener {
-    connection
-        .task_follower()
-        .listen(key.to_owned(), make_source(connection))
 }
 
 /// Compares two states of a task, ignoring bookkeeping such as a renewed lease or a recheck of a wait.

@@ -13,7 +13,7 @@ use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::messaging::events::StreamItem;
+use crate::messaging::StreamItem;
 use crate::session::{CoordinationClient, timeout_millis};
 use crate::task::Task;
 use crate::task::failure::{Failure, FailureCause};

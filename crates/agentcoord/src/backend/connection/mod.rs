@@ -11,6 +11,7 @@ mod background;
 mod cancellations;
 mod claims;
 mod consumer;
+mod events;
 mod first_write;
 mod heirs;
 mod housekeeping;
@@ -51,6 +52,7 @@ pub use approvals::{Asked, Ballot};
 use background::Background;
 pub(crate) use cancellations::Cancellation;
 use cancellations::Cancellations;
+pub use events::{EventStream, StreamItem};
 use futures_util::future::{BoxFuture, join_all};
 pub(crate) use housekeeping::Blockers;
 pub(crate) use in_doubt::resolve_all as resolve_all_in_doubt;
@@ -59,12 +61,7 @@ pub(crate) use link::WeakUpkeep;
 use requests::{RequestNumberGuard, Requests};
 use schedule_checks::NextCheck;
 use stream_pages::outbox::Outbox;
-pub(crate) use subscription::Subscription;
-use task_watch::SharedFollower;
-pub(crate) use task_watch::{
-    Change, Changes, Check, Notice, Relay, SearchingFollower, Source, TaskChange, TaskListener, TaskState, Wanted,
-    ended_tasks,
-};
+pub(crate) use task_watch::{Notice, TaskChange, TaskListener, TaskState, ended_tasks};
 pub(crate) use ticket_watcher::TicketWatcher;
 use tokio::sync::Mutex as AsyncMutex;
 use waits::Waits;
@@ -437,10 +434,6 @@ impl Connection {
 
     fn waits(&self) -> &Waits {
         &self.inner.shared.waits
-    }
-
-    pub(crate) fn task_follower(&self) -> &SharedFollower {
-        &self.inner.link.task_follower
     }
 
     pub(crate) fn next_schedule_check(&self) -> &NextCheck {

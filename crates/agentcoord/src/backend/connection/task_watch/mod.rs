@@ -10,7 +10,6 @@ mod graph;
 mod listeners;
 mod relays;
 mod search;
-mod source;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -21,7 +20,6 @@ use agentcoord_core::task::TaskStatus;
 use agentcoord_core::{Disposition, Error, Result, Store};
 use agentcoord_system::spawn::spawn;
 use command::Command;
-use futures_util::TryStreamExt;
 use futures_util::future::try_join;
 pub(crate) use graph::TaskState;
 use graph::{Graph, Report, WatchId};
@@ -30,11 +28,12 @@ pub(crate) use listeners::{Notice, TaskChange};
 use parking_lot::Mutex;
 use relays::Relays;
 pub(crate) use search::{SearchingFollower, Wanted};
-pub(crate) use source::{Change, Changes, Check, Relay, Source};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
+
+use super::{Connection, StreamItem};
 
 /// How many changes are kept for a listener that isn't reading them.
 const MAX_QUEUED_NOTICES: usize = 256;
@@ -45,15 +44,15 @@ const CANNOT_FOLLOW: &str = "could not follow the event log";
 #[derive(Debug, Default)]
 pub(crate) struct SharedFollower(Mutex<Weak<Follower>>);
 
-impl SharedFollower {
-    /// Watches some tasks. `source` is only used if the follower isn't running already.
-    pub(crate) fn watch(&self, keys: Vec<String>, source: Arc<dyn Source>) -> TaskWatch {
-        TaskWatch::new(self.join(source), keys)
+impl Connection {
+    /// Watches some tasks until they finish.
+    pub(crate) fn watch_tasks(&self, keys: Vec<String>) -> TaskWatch {
+        TaskWatch::new(self.join_follower(), keys)
     }
 
     /// Listens to one task. The listener either gets every change after this call, or is told that it hasn't.
-    pub(crate) fn listen(&self, key: String, source: Arc<dyn Source>) -> TaskListener {
-        let follower = self.join(source);
+    pub(crate) fn listen_to_task(&self, key: String) -> TaskListener {
+        let follower = self.join_follower();
         let (sender, notices) = mpsc::channel(MAX_QUEUED_NOTICES);
         follower
             .wanted
@@ -62,10 +61,11 @@ impl SharedFollower {
         TaskListener { follower, key, notices }
     }
 
-    fn join(&self, source: Arc<dyn Source>) -> Arc<Follower> {
-        let mut shared = self.0.lock();
+    fn join_follower(&self) -> Arc<Follower> {
+        let mut shared = self.inner.link.task_follower.0.lock();
         let running = shared.upgrade().filter(|follower| !follower.commands.is_closed());
-        let follower = running.unwrap_or_else(|| Arc::new(Follower::start(source)));
+        // Each wait has its own timeout, so the follower that they share waits out any outage.
+        let follower = running.unwrap_or_else(|| Arc::new(Follower::start(self.waiting_until(None))));
         *shared = Arc::downgrade(&follower);
         follower
     }
@@ -83,7 +83,7 @@ struct Follower {
 }
 
 impl Follower {
-    fn start(source: Arc<dyn Source>) -> Self {
+    fn start(connection: Connection) -> Self {
         let wanted = watch::Sender::new(Wanted::default());
         let (commands, mut inbox) = unbounded_channel();
         let failure = Arc::new(Mutex::new(None));
@@ -91,14 +91,14 @@ impl Follower {
         let task = spawn({
             let commands = commands.clone();
             let failure = Arc::clone(&failure);
-            let relays = Relays::new(Arc::clone(&source), commands.clone(), wanted.clone());
+            let relays = Relays::new(connection.clone(), commands.clone(), wanted.clone());
             let wanted = wanted.subscribe();
             async move {
                 let mut graph = Graph::default();
                 let mut listeners = Listeners::default();
                 let Err(error) = try_join(
-                    follow_log(source.as_ref(), wanted, &commands),
-                    serve(source.as_ref(), relays, &mut graph, &mut listeners, &mut inbox),
+                    follow_log(&connection, wanted, &commands),
+                    serve(&connection, relays, &mut graph, &mut listeners, &mut inbox),
                 )
                 .await;
                 // Waits and listeners look for the failure once their channels close, at the end of this block.
@@ -141,13 +141,13 @@ impl Drop for Follower {
 
 /// Follows the event log whenever something is wanted from it.
 async fn follow_log(
-    source: &dyn Source,
+    connection: &Connection,
     mut wanted: watch::Receiver<Wanted>,
     commands: &UnboundedSender<Command>,
 ) -> Result<!> {
     loop {
         wait_for_need(&mut wanted, true).await;
-        let forwarding = forward_changes(source, wanted.clone(), commands);
+        let forwarding = forward_changes(connection, wanted.clone(), commands);
         tokio::select! {
             failure = forwarding => return failure,
             () = wait_for_need(&mut wanted, false) => {}
@@ -164,22 +164,24 @@ async fn wait_for_need(wanted: &mut watch::Receiver<Wanted>, is_needed: bool) {
 }
 
 async fn forward_changes(
-    source: &dyn Source,
+    connection: &Connection,
     wanted: watch::Receiver<Wanted>,
     commands: &UnboundedSender<Command>,
 ) -> Result<!> {
     // The receiver belongs to this same task, so it's still there.
     let send = |command| drop(commands.send(command));
 
-    let mut changes = source.open_log(wanted).await?;
+    let mut events = connection.events(None).only(wanted);
+    events.begin().await?;
     send(Command::Opened);
-    while let Some(change) = changes.try_next().await? {
-        match change {
-            Change::Event(event) => TaskChange::list(*event).map(Command::Changed).for_each(send),
-            Change::Unknown => send(Command::RecheckAll),
+
+    loop {
+        match events.next().await? {
+            StreamItem::Event(event) => TaskChange::list(*event).map(Command::Changed).for_each(send),
+            // Some events are missing, so anything may have changed.
+            StreamItem::Gap { .. } | StreamItem::Lost { .. } | StreamItem::Ahead { .. } => send(Command::RecheckAll),
         }
     }
-    Err(Error::unavailable("the event stream has ended"))
 }
 
 /// Updates the waits for a task, if it has finished.
@@ -199,13 +201,13 @@ fn update_graph(graph: &mut Graph, image: Image) {
 /// Applies commands in batches. A batch's reads finish before the next batch starts, so a wait never gets a state that
 /// was read before it began.
 async fn serve(
-    source: &dyn Source,
+    connection: &Connection,
     mut relays: Relays,
     graph: &mut Graph,
     listeners: &mut Listeners,
     inbox: &mut UnboundedReceiver<Command>,
 ) -> Result<!> {
-    let store = source.open_store().await?;
+    let store = connection.store().await?;
     let mut batch = Vec::new();
     loop {
         inbox.recv_many(&mut batch, usize::MAX).await;

@@ -2,29 +2,41 @@
 //! tasks, this asks for the whole event log instead.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::time::Duration;
 
 use agentcoord_core::Store;
 use agentcoord_core::engine::Channel;
 use agentcoord_core::record::Image;
 use agentcoord_core::table::Table;
+use agentcoord_fs::ModeEngine;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use tokio::sync::mpsc::UnboundedSender;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
+use tokio::time::{Instant, sleep};
 
 use super::command::Command;
 use super::graph::Graph;
 use super::search::Wanted;
-use super::source::{Relay, Source};
+use crate::backend::connection::subscription::Subscription;
+use crate::backend::connection::{Connection, RECHECK_INTERVAL};
 
 /// With more tasks in the graph than this, rechecking each of them may cost more than reading the log.
 const MAX_AWAITED: usize = 256;
 /// With more tasks being listened to than this, a search costs the server more than sending the log.
 const MAX_LISTENED: usize = 64;
+/// The shortest time between two checks for a change that nobody has announced.
+const MIN_RECHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A background task that acts on one task's wake-ups, until this is dropped.
+type Relay = oneshot::Sender<()>;
+
+/// Looks at a task that may have changed.
+type Check = Box<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// The relays of a connection's follower, by their task's short ID.
 pub(super) struct Relays {
-    source: Arc<dyn Source>,
+    connection: Connection,
     commands: UnboundedSender<Command>,
     wanted: watch::Sender<Wanted>,
     awaited: HashMap<String, Relay>,
@@ -33,12 +45,12 @@ pub(super) struct Relays {
 
 impl Relays {
     pub(super) fn new(
-        source: Arc<dyn Source>,
+        connection: Connection,
         commands: UnboundedSender<Command>,
         wanted: watch::Sender<Wanted>,
     ) -> Self {
         Self {
-            source,
+            connection,
             commands,
             wanted,
             awaited: HashMap::new(),
@@ -80,9 +92,14 @@ impl Relays {
         // The limits are lower on the way back, so that a number close to one of them doesn't keep causing switches.
         let divisor = if wanted.everything { 2 } else { 1 };
 
-        !self.source.is_on_redis()
+        !self.is_on_redis()
             || graph.keys().len() > MAX_AWAITED / divisor
             || wanted.listened.len() > MAX_LISTENED / divisor
+    }
+
+    fn is_on_redis(&self) -> bool {
+        let mode = self.connection.host().namespace().mode_word();
+        mode.is_some_and(|word| word.engine == ModeEngine::Redis)
     }
 
     /// A wait only needs the task's record, so it doesn't read the log at all.
@@ -91,7 +108,7 @@ impl Relays {
         let (key, store, commands) = (key.to_owned(), store.clone(), self.commands.clone());
 
         let read = move || read_task(store.clone(), key.clone(), commands.clone()).boxed();
-        self.source.start_relay(channels, Box::new(read))
+        self.start_relay(channels, Box::new(read))
     }
 
     fn relay_changes(&self, key: &str) -> Relay {
@@ -102,7 +119,34 @@ impl Relays {
             wanted.send_modify(|_| {});
             std::future::ready(()).boxed()
         };
-        self.source.start_relay(channels, Box::new(search))
+        self.start_relay(channels, Box::new(search))
+    }
+
+    /// Calls `check` once it has subscribed to the channels, after each wake-up, and from time to time.
+    fn start_relay(&self, channels: Vec<Channel>, check: Check) -> Relay {
+        let mut subscription = Subscription::owning(self.connection.clone(), channels);
+        let (relay, mut dropped) = oneshot::channel();
+        let started = Instant::now();
+
+        tokio::spawn(async move {
+            loop {
+                // The previous release's workers announce nothing. A short wait shouldn't take much longer with them.
+                let interval = (started.elapsed() / 4).clamp(MIN_RECHECK_INTERVAL, RECHECK_INTERVAL);
+                let round = async {
+                    if subscription.wait(Some(Instant::now() + interval)).await.is_err() {
+                        sleep(interval).await;
+                    }
+                    check().await;
+                };
+                tokio::select! {
+                    biased;
+                    _ = &mut dropped => break,
+                    () = round => {}
+                }
+            }
+            subscription.unsubscribe().await;
+        });
+        relay
     }
 }
 
