@@ -117,13 +117,17 @@
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
 
 pub mod approval;
+mod approver;
 pub mod audit;
 pub mod backend;
+mod failure;
 pub mod flow;
 pub mod lock;
 pub mod messaging;
 mod paths;
 pub mod prelude;
+mod replay;
+mod run;
 pub mod session;
 pub mod task;
 pub mod testing;

@@ -6,8 +6,6 @@
 //! People vote with the CLI, the dashboard or [`Connection::vote`](crate::backend::Connection::vote). To list requests,
 //! use the [`ApprovalWorkflow`].
 
-pub mod approver;
-
 use std::fmt;
 use std::future::IntoFuture;
 use std::time::Duration;
@@ -20,6 +18,13 @@ use tokio::time::Instant;
 
 use crate::backend::connection::Asked;
 use crate::session::{BuilderFuture, CoordinationClient};
+
+/// Approvers' OpenSSH keys, and the statement that they sign when they vote.
+pub mod approver {
+    pub use crate::approver::{Approvers, KeyList, SIGNATURE_NAMESPACE, statement};
+    #[doc(hidden)]
+    pub use crate::approver::{Doubt, Roll, read_named};
+}
 
 pub use crate::backend::connection::Ballot;
 #[doc(inline)]

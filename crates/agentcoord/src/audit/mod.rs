@@ -4,7 +4,6 @@
 //! that nobody has tampered with it, call [`verify`](fn@verify).
 
 mod anchor;
-pub(crate) mod entry;
 mod explain;
 mod seal;
 mod verify;
@@ -14,10 +13,11 @@ pub use self::verify::{Missing, Report, verify};
 #[doc(hidden)]
 pub use self::{
     anchor::{MARK, anchor},
-    entry::{BackendChange, Entry},
     explain::explain,
     seal::{head, seal},
 };
+#[doc(hidden)]
+pub use crate::backend::audit_entry::{BackendChange, Entry};
 
 #[doc(inline)]
 #[rustfmt::skip]

@@ -9,7 +9,7 @@ use agentcoord_core::limits;
 pub use agentcoord_fs::Durability;
 use agentcoord_redis::RedisUrl;
 
-use crate::approval::approver::Approvers;
+use crate::approver::Approvers;
 
 /// The default for [`Config::patience`].
 const DEFAULT_PATIENCE: Duration = Duration::from_secs(5);

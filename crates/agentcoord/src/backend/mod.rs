@@ -7,6 +7,7 @@
 
 // From the top down: `connection` sends requests to the backend that `engine` has opened. `failover` chooses that
 // backend and keeps the other ready to take over, and `host` knows this machine's files and its Redis server.
+pub(crate) mod audit_entry;
 pub(crate) mod config;
 pub(crate) mod connection;
 pub(crate) mod engine;

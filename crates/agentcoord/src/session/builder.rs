@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use super::heartbeat::Heartbeats;
 use super::options::ConnectionOptions;
 use super::{BuilderFuture, CoordinationClient, HeldLocks, Session, Standing};
-use crate::approval::approver::Approvers;
+use crate::approver::Approvers;
 use crate::backend::config::{BackendChoice, Durability};
 use crate::backend::connection::{Connection, warn_once};
 use crate::backend::host::machine_name;

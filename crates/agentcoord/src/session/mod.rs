@@ -56,7 +56,7 @@ use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::audit::entry::Entry;
+use crate::backend::audit_entry::Entry;
 use crate::backend::connection::Connection;
 
 #[doc(inline)]

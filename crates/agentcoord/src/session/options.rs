@@ -6,7 +6,7 @@ use std::time::Duration;
 use agentcoord_core::Result;
 use agentcoord_util::environment::Environment;
 
-use crate::approval::approver::Approvers;
+use crate::approver::Approvers;
 use crate::backend::config::{BackendChoice, Config, Durability};
 use crate::settings::{Key, Overrides, Settings, keys};
 
@@ -113,7 +113,7 @@ mod tests {
     use agentcoord_core::Error;
 
     use super::*;
-    use crate::approval::approver::KeyList;
+    use crate::approver::KeyList;
     use crate::settings::testing::Project;
 
     fn options(project: &Project) -> ConnectionOptions {

@@ -11,7 +11,7 @@ use agentcoord_core::time::millis;
 use agentcoord_core::{Result, Store, boxed, limits};
 
 use super::CoordinationClient;
-use crate::audit::entry::{EVICTION, Entry};
+use crate::backend::audit_entry::{EVICTION, Entry};
 use crate::backend::connection::Connection;
 
 impl CoordinationClient {

@@ -10,7 +10,7 @@ use toml::{Table, Value};
 use super::error::SettingsError;
 use super::keys::{self, Key, MAX_SLOTS, SLOTS_PREFIX, Scope};
 use super::kind::Kind;
-use crate::approval::approver::read_named;
+use crate::approver::read_named;
 
 /// The repository's settings file, relative to the worktree root or to a directory below it.
 pub const REPOSITORY_FILE: &str = ".agentcoord/config.toml";

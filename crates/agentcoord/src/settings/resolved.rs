@@ -22,7 +22,7 @@ use super::setting::{Origin, Setting};
 use super::sources::{Overrides, Sources};
 use super::temporary_state::find_temporary_state_dir;
 use super::trust::Trust;
-use crate::approval::approver::{Approvers, KeyList};
+use crate::approver::{Approvers, KeyList};
 use crate::backend::config::{BackendChoice, Config, Durability};
 use crate::backend::connection::Advisory;
 use crate::backend::host::left_behind::has_unfinished_tasks;

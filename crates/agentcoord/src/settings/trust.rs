@@ -17,7 +17,7 @@ use super::error::{NotApproved, SettingsError, TRUST_VARIABLE};
 use super::file::SettingsFile;
 use super::keys::{APPROVERS, CHECK, Key, REVOKED_APPROVERS, SETUP, STATE_DIR};
 use super::setting::Origin;
-use crate::approval::approver::{KeyList, read_named};
+use crate::approver::{KeyList, read_named};
 use crate::backend::state_file;
 use crate::paths::workspace::Workspace;
 

@@ -11,7 +11,6 @@ mod claiming;
 mod cleanup;
 mod creation;
 mod definition;
-pub(crate) mod failure;
 mod fate;
 mod idle;
 pub(crate) mod outcome;
@@ -40,8 +39,6 @@ use agentcoord_core::{Error, Result};
 use claim_check::ClaimCheck;
 pub(crate) use claiming::{claim, claim_for_worker};
 pub use definition::Definition;
-pub use failure::{Failure, FailureCause};
-pub(crate) use failure::{Outcome, RetryPolicy, encode_result};
 pub(crate) use fate::ClaimStatus;
 #[doc(hidden)]
 pub use fate::Fate;
@@ -54,15 +51,17 @@ pub use tags::Tags;
 pub use wait::{WaitTaskBuilder, WaitTasksBuilder};
 pub use watch::TaskWatch;
 
-use crate::audit::entry::Entry;
+use crate::backend::audit_entry::Entry;
 pub use crate::backend::connection::stream_pages::chunk::{Chunk, ChunkKind};
 #[doc(hidden)]
 pub use crate::backend::connection::streams::StreamReader;
 use crate::backend::connection::{Cancellation, UnreadClaim};
+pub use crate::failure::{Failure, FailureCause};
+pub(crate) use crate::failure::{Outcome, RetryPolicy, encode_result};
 use crate::lock::{FileLock, LockBuilder};
 use crate::paths::path_like::PathLike;
+use crate::run::{Run, WorkerMode};
 use crate::session::CoordinationClient;
-use crate::workflow::run::{Run, WorkerMode};
 
 #[doc(inline)]
 #[rustfmt::skip]

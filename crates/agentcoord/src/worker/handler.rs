@@ -12,10 +12,10 @@ use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::phase::{Phase, Phases};
+use crate::run::WorkerMode;
 use crate::session::handlers::RunningHandler;
 use crate::session::run_log::StartedRun;
 use crate::task::{Failure, Fate, Task};
-use crate::workflow::run::WorkerMode;
 
 /// How long a slot waits for its handler to be dropped, which can't happen while the handler blocks its thread.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(1);

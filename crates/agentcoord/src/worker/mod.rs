@@ -42,9 +42,9 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::Instrument;
 
+use crate::run::WorkerMode;
 use crate::session::{CoordinationClient, ReopeningClient};
 use crate::task::{Failure, Fate, Tags, Task, encode_result};
-use crate::workflow::run::WorkerMode;
 
 impl CoordinationClient {
     /// Creates a worker for tasks that have at least one of `tags`, or for any task if `tags` is empty. Call

@@ -15,10 +15,10 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use crate::backend::connection::Asked;
+use crate::failure::{Failure, FailureCause};
+use crate::replay::{Event, History, Method};
+use crate::run::Call;
 use crate::task::Task;
-use crate::task::failure::{Failure, FailureCause};
-use crate::workflow::replay::{Event, History, Method};
-use crate::workflow::run::Call;
 use crate::workflow::{ApprovalOutcome, WorkflowError};
 
 impl Task {

@@ -7,8 +7,8 @@ use agentcoord_system::spawn::spawn_on;
 use serde::Serialize;
 
 use super::WorkflowError;
-use super::run::Call;
 use crate::backend::connection::streams::StreamWriter;
+use crate::run::Call;
 use crate::task::Task;
 
 impl Task {

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use agentcoord_core::{Error, Result, boxed, limits};
 
+use crate::failure::{Failure, Outcome, RetryPolicy};
+use crate::replay::Stage;
+use crate::run::Call;
 use crate::task::Task;
 use crate::task::claim_check::stale_claim_error;
-use crate::task::failure::{Failure, Outcome, RetryPolicy};
 use crate::workflow::WorkflowError;
-use crate::workflow::replay::Stage;
-use crate::workflow::run::Call;
 
 impl Task {
     /// Returns the failure that a wait, a fatal misuse or a handover has ended this run with.

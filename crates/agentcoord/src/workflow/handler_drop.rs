@@ -6,8 +6,8 @@ use agentcoord_core::{Error, boxed, limits};
 use tokio::time::timeout;
 
 use super::WorkflowError;
-use super::replay::Method;
-use super::run::Call;
+use crate::replay::Method;
+use crate::run::Call;
 use crate::task::Task;
 
 impl Task {

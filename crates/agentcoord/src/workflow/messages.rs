@@ -13,13 +13,13 @@ use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::failure::{Failure, FailureCause};
 use crate::messaging::StreamItem;
+use crate::replay::{Event, Method};
+use crate::run::Call;
 use crate::session::{CoordinationClient, timeout_millis};
 use crate::task::Task;
-use crate::task::failure::{Failure, FailureCause};
 use crate::workflow::WorkflowError;
-use crate::workflow::replay::{Event, Method};
-use crate::workflow::run::Call;
 
 /// A message as JSON, and its sender's trace context. A replay only has the first.
 type Received = (String, Option<String>);

@@ -21,14 +21,11 @@
 mod approval;
 mod emit;
 mod ending;
-mod error;
 mod handler_drop;
 mod messages;
 mod progress;
 mod redo;
-pub(crate) mod replay;
 mod results;
-pub(crate) mod run;
 mod section;
 mod sleep;
 pub(crate) mod step;
@@ -43,15 +40,15 @@ use agentcoord_core::workflow::{CallLogRecord, DiscardSteps, KnownSteps, SaveCal
 use agentcoord_core::{Result, Store, boxed, limits};
 use agentcoord_system::polling::keep_polling;
 pub use approval::TaskApprovalBuilder;
-pub use error::{ApprovalOutcome, WorkflowError};
 pub use messages::{ReceiveBuilder, SendBuilder};
-#[doc(hidden)]
-pub use replay::{EarlierCalls, Method};
 pub use subtasks::SubtasksBuilder;
 
-use self::replay::{Caller, Context, History, Replay};
-use self::run::{Call, Run, WorkerMode, save_alone};
 use crate::backend::connection::streams::StreamWriter;
+pub use crate::replay::error::{ApprovalOutcome, WorkflowError};
+use crate::replay::{Caller, Context, History, Replay};
+#[doc(hidden)]
+pub use crate::replay::{EarlierCalls, Method};
+use crate::run::{Call, Run, WorkerMode, save_alone};
 use crate::session::CoordinationClient;
 use crate::task::Task;
 use crate::task::claim_check::ConfirmedSave;

@@ -8,8 +8,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::WorkflowError;
-use super::replay::Method;
-use super::run::Call;
+use crate::replay::Method;
+use crate::run::Call;
 
 /// This has the form of Python's typed results, so that earlier releases fail on it too.
 #[derive(Serialize, Deserialize)]

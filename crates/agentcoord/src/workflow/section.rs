@@ -8,10 +8,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::WorkflowError;
-use super::replay::Method;
 use super::results::allows_null;
-use super::run::Call;
 use super::step::ENCLOSING_SECTION;
+use crate::replay::Method;
+use crate::run::Call;
 use crate::task::Task;
 
 impl Task {

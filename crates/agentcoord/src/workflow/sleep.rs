@@ -8,10 +8,10 @@ use agentcoord_core::time::millis;
 use agentcoord_core::workflow::StepKind;
 use futures_util::FutureExt;
 
+use crate::replay::{Event, Method};
+use crate::run::Call;
 use crate::task::Task;
 use crate::workflow::WorkflowError;
-use crate::workflow::replay::{Event, Method};
-use crate::workflow::run::Call;
 
 impl Task {
     /// Waits until `duration` has passed since the task first made this call.

@@ -15,13 +15,13 @@ use serde::de::DeserializeOwned;
 use tokio::task::LocalKey;
 use tracing::{Instrument, info_span};
 
+use crate::failure::{Failure, FailureCause};
+use crate::replay::{Caller, Event, Fault, Method, ORDERED_BY_LOG, Poller, Stage};
+use crate::run::{Call, TICK};
 use crate::session::Mark;
 use crate::task::Task;
-use crate::task::failure::{Failure, FailureCause};
 use crate::workflow::WorkflowError;
-use crate::workflow::replay::{Caller, Event, Fault, Method, ORDERED_BY_LOG, Poller, Stage};
 use crate::workflow::results::allows_null;
-use crate::workflow::run::{Call, TICK};
 
 tokio::task_local! {
     /// The claim and the name of the step whose function is running.

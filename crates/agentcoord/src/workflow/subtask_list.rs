@@ -7,10 +7,10 @@ use agentcoord_core::workflow::{SavedStep, StepKind};
 use agentcoord_core::{Error, Noun, boxed};
 use agentcoord_util::digest::digest;
 
+use crate::replay::Event;
+use crate::run::Call;
 use crate::task::Task;
 use crate::workflow::WorkflowError;
-use crate::workflow::replay::Event;
-use crate::workflow::run::Call;
 
 impl Task {
     /// Puts a list in the order in which its subtasks were created, and returns each one with its place in the list.

@@ -13,12 +13,12 @@ use agentcoord_core::workflow::{SavedStep, SpawnSubtasks, StepKind};
 use agentcoord_core::{Error, Noun, Result, boxed, json, limits};
 use futures_util::future::BoxFuture;
 
+use crate::replay::{Event, Method};
+use crate::run::Call;
 use crate::session::timeout_millis;
 use crate::task::Task;
 use crate::task::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
 use crate::workflow::WorkflowError;
-use crate::workflow::replay::{Event, Method};
-use crate::workflow::run::Call;
 
 /// The subtasks that hadn't completed when the wait ended, by short ID. This is the step's saved value, because those
 /// can still change. A completed task can't, so a replay reads its result from the task itself.

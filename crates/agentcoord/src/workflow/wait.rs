@@ -8,10 +8,10 @@ use agentcoord_core::task::WaitCause;
 use agentcoord_core::time::{Deadline, NEVER};
 use agentcoord_core::workflow::SavedStep;
 
+use crate::run::Call;
 use crate::task::Task;
 use crate::task::claim_check::stale_claim_error;
 use crate::workflow::WorkflowError;
-use crate::workflow::run::Call;
 
 impl Task {
     /// Carries out a wait for as long as the session lasts, and returns its outcome once the handler may have it.

@@ -20,8 +20,8 @@ use tokio::time::Instant;
 use super::Connection;
 use super::consumer::Consumer;
 use super::subscription::Subscription;
-use crate::approval::approver::{Doubt, Roll, Tally, Terms};
-use crate::audit::entry::Entry;
+use crate::approver::{Doubt, Roll, Tally, Terms};
+use crate::backend::audit_entry::Entry;
 
 /// A person's vote, before it is cast.
 #[derive(Clone, Debug, PartialEq, Eq)]

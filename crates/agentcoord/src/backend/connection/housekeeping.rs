@@ -13,7 +13,7 @@ use agentcoord_fs::sessions;
 use agentcoord_system::processes::{self, Stat};
 
 use super::{Connection, RECHECK_INTERVAL, in_doubt};
-use crate::audit::entry::Entry;
+use crate::backend::audit_entry::Entry;
 use crate::backend::engine::ProcessLifetime;
 use crate::backend::failover::failback::timing::{probe_interval, take_leadership_if_due, withdraw_outage_report};
 

@@ -10,7 +10,7 @@ use agentcoord_fs::ModeEngine;
 use agentcoord_redis::{ProbeResult, is_out_of_memory};
 
 use super::Connection;
-use crate::audit::entry::Entry;
+use crate::backend::audit_entry::Entry;
 use crate::backend::engine::{self, Condition, Switched};
 use crate::backend::failover::{condition, failback};
 use crate::backend::host::left_behind::find_left_behind;

@@ -11,7 +11,7 @@ use agentcoord_fs::ModeRow;
 
 use super::notifications::Notifications;
 use super::{ActiveEngine, Opened};
-use crate::audit::entry::Entry;
+use crate::backend::audit_entry::Entry;
 use crate::backend::failover::mode;
 
 /// Recreates the workspace in an epoch higher than any earlier one. If Redis was last active, its data is reused.

@@ -10,7 +10,7 @@ use agentcoord_fs::journal;
 use agentcoord_redis::{Meta, ServerInfo};
 
 use super::{Decision, errors};
-use crate::audit::entry::Entry;
+use crate::backend::audit_entry::Entry;
 use crate::backend::host::missing_mode_error;
 use crate::backend::host::outage_report::reporting_process;
 use crate::backend::outage::describe_outage;

@@ -1,0 +1,270 @@
+//! Which calls a handler may make, what they find, and when they may act.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use agentcoord_core::limits;
+use agentcoord_core::workflow::{SavedStep, check_name};
+
+use super::log::{Fault, Role};
+use super::open_calls::{Caller, Delivery, Method, OpenCall, Opened, Poller};
+use super::{Replay, Stage, WorkflowError};
+
+impl Replay {
+    /// Opens a call, unless that's a mistake or the run is over.
+    pub(crate) fn open(&mut self, method: Method, name: &str, mut caller: Caller) -> Result<Opened, WorkflowError> {
+        caller.enclosing.take_if(|step| !self.open.is_running(step));
+        // Two waits side by side are a misuse even if the first one has already ended the run.
+        if self.find_clashing_wait(method).is_none() {
+            self.require_running(caller.enclosing.is_some())?;
+        }
+        if let Some(reason) = self.find_misuse(method, name, caller.enclosing.as_deref()) {
+            return Err(self.refuse(name, reason));
+        }
+
+        let sections = self.join_section(name, &mut caller);
+        let has_neighbors = self.open.calls.len() > sections.len() + usize::from(caller.enclosing.is_some());
+        let mut is_concurrent = caller.poller == Poller::Spawned && caller.enclosing.is_none();
+        for (other_name, other) in self.open.calls.iter_mut().rev() {
+            if other.caller.enclosing == caller.enclosing && !sections.contains(other_name) {
+                let is_being_saved = other.has_started && (other.has_result || other.method.is_wait());
+                if is_being_saved && !other.is_concurrent {
+                    self.history.order_by_log(other_name);
+                }
+                other.is_concurrent = true;
+                is_concurrent = true;
+                // It did the same to the earlier calls when it was opened.
+                if other.caller.section == caller.section {
+                    break;
+                }
+            }
+        }
+
+        if is_concurrent {
+            self.open.concurrent_scopes.insert(caller.enclosing.clone());
+        }
+        // A stream may leave a step unpolled until the others have ended, and yet poll it earlier in a replay.
+        is_concurrent |= !method.is_wait() && self.open.concurrent_scopes.contains(&caller.enclosing);
+
+        self.names.taken.insert(name.to_owned());
+        if let Some(fingerprint) = caller.fingerprint.take() {
+            *self.course.digest_counts.entry(fingerprint.digest.clone()).or_default() += 1;
+            self.course.fingerprints.insert(name.to_owned(), fingerprint);
+        }
+
+        let tries = self.names.tries.entry(name.to_owned()).or_default();
+        *tries += 1;
+        let id = format!("{}/{name}/{tries}", self.context.task);
+        let call = OpenCall {
+            id: id.clone(),
+            method,
+            caller,
+            opened_at: self.advance_clock(),
+            is_concurrent,
+            was_concurrent: false,
+            has_started: false,
+            is_held_for_handover: false,
+            is_stranded: false,
+            delivery: Delivery::NotReady,
+            has_result: false,
+            members: BTreeSet::new(),
+            handled_failures: Vec::new(),
+        };
+        self.open.calls.insert(name.to_owned(), call);
+        if method.is_wait() {
+            self.record_blocked_wait(name);
+        }
+        Ok(Opened {
+            id,
+            after_cancelled: self.open.last_cancelled.take(),
+            has_neighbors,
+        })
+    }
+
+    /// Returns an open wait that a new call can't be beside. Only approvals can follow one another.
+    fn find_clashing_wait(&self, method: Method) -> Option<&String> {
+        if !method.is_wait() {
+            return None;
+        }
+        let (first, call) = self.open.waits().next()?;
+        match (method, call.method) {
+            (Method::Approval, Method::Approval) => None,
+            // Approvals that were in line may still be open while the handler unwinds through a `finally`.
+            (_, Method::Approval) if self.halt.is_some() => None,
+            _ => Some(first),
+        }
+    }
+
+    /// Returns why a call can't be made.
+    fn find_misuse(&self, method: Method, name: &str, enclosing: Option<&str>) -> Option<String> {
+        if let Err(error) = check_name(name) {
+            return Some(error.to_string());
+        }
+        if self.names.taken.contains(name) {
+            let place = self
+                .find_section(name)
+                .map(|section| format!(", first in section `{section}`"));
+            return Some(format!(
+                "the step name `{name}` was used twice in one run{}; in a loop, number it, as in `{name}-1` and `{name}-2`",
+                place.unwrap_or_default()
+            ));
+        }
+        if let Some(step) = enclosing.filter(|_| method.is_wait()) {
+            return Some(format!(
+                "`{name}` waits inside step `{step}`, which would have to run again afterwards; move it out of the step"
+            ));
+        }
+        self.find_clashing_wait(method).map(|other| {
+            format!(
+                "`{name}` waits at the same time as `{other}`; let one finish first, even if a call beside it has \
+                 failed, or give each a subtask"
+            )
+        })
+    }
+
+    /// Returns how this try failed in an earlier run, or else what has been saved under its name.
+    pub(crate) fn look_up(&mut self, name: &str) -> Result<(Option<Fault>, Option<Arc<SavedStep>>), WorkflowError> {
+        let call = self.open.get_mut(name);
+        let (method, id) = (call.method, call.id.clone());
+        if self.history.was_concurrent(call.scope(), name) {
+            (call.was_concurrent, call.is_concurrent) = (true, true);
+            let scope = call.caller.enclosing.clone();
+            self.open.concurrent_scopes.insert(scope);
+        }
+
+        let saved = self.history.earlier.get(name).cloned();
+        if let Some(step) = &saved
+            && !method.saves(step.kind)
+        {
+            let earlier = step.kind.word();
+            let reason = format!("an earlier run saved this name with `{earlier}`; give this call another name");
+            return Err(self.fail_task(name, reason));
+        }
+        if method.is_wait() {
+            return Ok((None, saved));
+        }
+        if saved.is_some() {
+            self.mark_members_done(name);
+        }
+
+        if let Some(fault) = self.history.replay_failure(name, &id) {
+            return Ok((Some(fault), None));
+        }
+        self.check_arguments(name)?;
+        self.open.get_mut(name).has_result = saved.is_some();
+        Ok((None, saved))
+    }
+
+    /// Returns whether an earlier run has been past a wait, and no retry has reopened it.
+    pub(crate) fn is_wait_over(&self, name: &str) -> bool {
+        let saved = self.history.earlier.get(name);
+        saved.is_some_and(|saved| saved.value.is_some() && saved.retried_at.is_none())
+    }
+
+    /// Lets a call do something that no earlier run has finished.
+    pub(crate) fn start(&mut self, name: &str) -> Result<(), WorkflowError> {
+        self.count_call(name)?;
+
+        let call = self.open.get(name);
+        let method = call.method;
+        // A step that was opened in time counts as running.
+        self.require_running(method == Method::Step || call.scope().is_some())?;
+        if let Some(refusal) = self.find_lost_race(|wait| !self.open.calls.contains_key(wait)) {
+            return Err(self.halt_with(refusal));
+        }
+        if method == Method::Section {
+            self.seal_section(name);
+        }
+        if method == Method::Receive
+            && let Some(abandoned) = self.waits.open_receive.replace(name.to_owned())
+        {
+            let reason = format!(
+                "`{abandoned}` was cancelled, and may have taken a message; use the timeout of `receive` instead"
+            );
+            return Err(self.fail_task(name, reason));
+        }
+
+        self.advance(Stage::Acting);
+        self.keep_gates_closed();
+        self.drop_reached_lookalikes(name);
+        self.waits.blocked.remove(name);
+
+        let call = self.open.get_mut(name);
+        call.has_started = true;
+        self.history.prepare_action(call.scope());
+        if method.is_wait() {
+            self.history.keep_place(name);
+            if call.is_concurrent {
+                self.history.order_by_log(name);
+            }
+        }
+
+        match method {
+            Method::Step => self.history.record_start(name, Role::Step, call.opened_at),
+            Method::Sleep => {}
+            _ => self.history.record_start(name, Role::Wait, call.opened_at),
+        }
+        Ok(())
+    }
+
+    /// Counts a call towards the task's limits.
+    fn count_call(&mut self, name: &str) -> Result<(), WorkflowError> {
+        let method = self.open.get(name).method;
+        if !self.history.earlier.contains_key(name) {
+            self.names.new.insert(name.to_owned(), method);
+        }
+        let count = self.history.earlier.len() + self.names.new.len();
+        self.check_limit(name, count, limits::SAVED_STEPS, "steps and waits")?;
+        if count > limits::STEPS_AT_ONCE {
+            self.history.record_long();
+        }
+
+        // A cancellation reads all of these in one transaction.
+        let methods = [Method::Approval, Method::Subtasks];
+        if !methods.contains(&method) {
+            return Ok(());
+        }
+        let earlier = self.history.earlier.values();
+        let earlier = earlier.filter(|step| methods.iter().any(|method| method.saves(step.kind)));
+        let count = earlier.count() + self.names.new.values().filter(|new| methods.contains(*new)).count();
+        self.check_limit(name, count, limits::STEPS_AT_ONCE, "approvals and `subtasks` calls")
+    }
+
+    fn check_limit(&mut self, name: &str, count: usize, limit: usize, calls: &str) -> Result<(), WorkflowError> {
+        if count > limit {
+            let reason = format!("a task can have at most {limit} {calls}; move some of them into subtasks");
+            return Err(self.fail_task(name, reason));
+        }
+        let many = limit * 4 / 5;
+        if count >= many {
+            self.warn(&format!(
+                "the task has made {many} {calls}, and will fail after {limit}; continue in a new task, or move some \
+                 of them into subtasks"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Ends a call. Returns the one whose outcome is due next, if there's any to replay.
+    pub(crate) fn close(&mut self, name: &str) -> Option<String> {
+        let call = self.open.calls.remove(name)?;
+        let now = self.advance_clock();
+        self.names.ended.insert(name.to_owned());
+
+        if !call.method.is_wait() && !call.has_result {
+            self.history.add_members(name, &call.members);
+            self.names.taken.remove(name);
+            self.names.new.remove(name);
+            self.history.mark_seen(&call.id, now);
+            // If the handler drops a wait now, as `try_join!` does, it's because of this failure and not a race.
+            if call.delivery == Delivery::Due {
+                self.waits.blocked.clear();
+                self.excuse_open_waits();
+            }
+        } else if call.method == Method::Step {
+            self.history.record_reaction(name, &call);
+        }
+        self.record_delivery(name, &call);
+        self.history.order.next_call(call.scope())
+    }
+}

@@ -1,0 +1,193 @@
+//! What can happen to a call between its opening and its end.
+
+use agentcoord_core::Error;
+use agentcoord_core::approval::ApprovalStatus;
+
+use super::log::{FailedTry, Fault};
+use super::open_calls::Delivery;
+use super::{Replay, Stage, WorkflowError};
+use crate::failure::Failure;
+
+/// Something that has happened to an open call.
+pub(crate) enum Event<'a> {
+    /// A step's result has been saved, or a wait has begun.
+    Saved,
+    /// A step has failed, or the handler has given up on it. `causes` are the IDs of the calls that led to that.
+    Failed { fault: Fault, causes: &'a [String] },
+    /// People have decided the request with this short ID.
+    Decided { id: &'a str, status: ApprovalStatus },
+    /// A wait has taken the message with this number, or has timed out.
+    Answered(Option<u32>),
+    /// The wait returns a subtask with this ID that hasn't completed, or has the ID of its own call and no message.
+    Unsuccessful(&'a str),
+    /// The handler has asked for the list of subtasks with this digest.
+    Listed(String),
+}
+
+impl Replay {
+    pub(crate) fn record(&mut self, name: &str, event: Event<'_>) {
+        match event {
+            Event::Saved => self
+                .history
+                .record_saved(name, self.open.get(name).method.stored_kind()),
+            Event::Failed { fault, causes } => self.record_fault(name, fault, causes),
+            Event::Decided { id, status } => {
+                self.history.record_decided(name);
+                self.history.record_verdict(name, status == ApprovalStatus::Approved);
+                if status == ApprovalStatus::Rejected {
+                    self.waits.rejected.insert(name.to_owned());
+                }
+                if status != ApprovalStatus::Approved {
+                    self.waits.unsuccessful.insert(id.to_owned(), name.to_owned());
+                    // Python's `gather` leaves the approvals behind this one open while the handler deals with it.
+                    self.excuse_open_waits();
+                }
+            }
+            Event::Answered(number) => {
+                self.waits.open_receive = None;
+                self.history.record_answer(name, number);
+            }
+            Event::Unsuccessful(id) => drop(self.waits.unsuccessful.insert(id.to_owned(), name.to_owned())),
+            Event::Listed(digest) => drop(self.history.edit_log().subtask_lists.insert(name.to_owned(), digest)),
+        }
+    }
+
+    fn record_fault(&mut self, name: &str, fault: Fault, causes: &[String]) {
+        // The step has only timed out or lost a race because it was held, so nothing may follow from that.
+        if self.open.get(name).is_held_for_handover {
+            self.hand_over();
+        }
+
+        let is_cancellation = matches!(fault, Fault::Cancelled { .. });
+        let was_held = is_cancellation && self.cancel_delivery(name);
+        if self.is_over() {
+            return;
+        }
+
+        let now = self.advance_clock();
+        let call = self.open.get(name);
+        let mut tried = FailedTry {
+            step: name.to_owned(),
+            enclosing: call.caller.enclosing.clone(),
+            count: 1,
+            saved_before: 0,
+            is_concurrent: !self.open.concurrent_scopes.is_empty(),
+            is_side_branch: false,
+            fault,
+            number: None,
+            calls: vec![call.id.clone()],
+            opened_at: call.opened_at,
+            seen_at: Some(now),
+            is_new: true,
+            reaction: None,
+        };
+        // A saved result that has lost a race has to lose it in later runs too.
+        let is_own_outcome = call.has_started || (was_held && call.has_result && call.is_concurrent);
+        if is_cancellation {
+            self.open.last_cancelled = Some(call.id.clone());
+        } else if call.is_concurrent {
+            tried.number = Some(self.history.order.number_failure());
+        }
+
+        if is_own_outcome {
+            self.history.record_failure(tried, causes);
+        } else if self.stage > Stage::Loading {
+            // A saved result that had no race to lose can only have been too slow for the handler's timer.
+            let could_lose = self.open.get(name).is_concurrent;
+            if !self.cancel_unstarted(tried) && !could_lose && self.context.is_in_worker {
+                if self.keeps_order() {
+                    self.restart_after_timeout(name);
+                } else {
+                    let reason = "the handler keeps cancelling it before it gets its saved result; put the timeout \
+                                  inside the step";
+                    self.fail_task(name, reason);
+                }
+            }
+        } else {
+            self.early_cancellations.push(tried);
+        }
+    }
+
+    /// Logs the cancellation of a step whose function hadn't been called. Returns `false` if it has a saved result.
+    pub(super) fn cancel_unstarted(&mut self, tried: FailedTry) -> bool {
+        let call = &tried.calls[0];
+        if self.history.replay_failure(&tried.step, call).is_some() {
+            self.history.mark_seen(call, tried.seen_at.unwrap_or(self.clock));
+        } else if self.history.is_saved(&tried.step) {
+            return false;
+        } else {
+            self.history.record_failure(tried, &[]);
+        }
+        true
+    }
+
+    /// Fails the task, because a call's failure can't be replayed. If that was a cancellation whose cause has been
+    /// forgotten, it's forgotten too, and the step runs again.
+    pub(crate) fn discard_failure(&mut self, name: &str, reason: &str) -> Result<(), WorkflowError> {
+        let id = &self.open.get(name).id;
+        if !self.history.may_follow_from_forgotten_failure(id) || !self.history.discard_failure(id) {
+            return Err(self.refuse_failure(name, reason));
+        }
+        self.open.get_mut(name).delivery = Delivery::NotReady;
+        Ok(())
+    }
+
+    /// Fails the task, because running a step again could repeat what the handler has done about its failure.
+    pub(crate) fn refuse_failure(&mut self, step: &str, reason: &str) -> WorkflowError {
+        let reason = format!(
+            "its earlier failure can't be rebuilt ({reason}); catch that error inside the step. To then repeat the step \
+             and everything after it, run {}",
+            self.redo_command(step)
+        );
+        self.fail_task(step, reason)
+    }
+
+    /// Records that a wait can't go ahead yet, if it's next and any steps are running.
+    pub(crate) fn record_blocked_wait(&mut self, name: &str) {
+        // An approval that's behind another one may be dropped because of that one's denial.
+        let is_next = self.open.waits().next().is_some_and(|(first, _)| first == name);
+        if is_next && self.open.has_steps() && !self.waits.excused.contains(name) {
+            self.waits.blocked.insert(name.to_owned());
+        }
+    }
+
+    /// Lets the handler carry on without the waits that are open now.
+    pub(super) fn excuse_open_waits(&mut self) {
+        let names = self.open.waits().map(|(name, _)| name.clone());
+        self.waits.excused.extend(names);
+    }
+
+    /// Refuses a wait that steps have kept from beginning. Call this once the handler has carried on without it, because
+    /// any error that ends the handler drops waits too.
+    pub(super) fn find_lost_race(&self, is_dropped: impl Fn(&str) -> bool) -> Option<Failure> {
+        let mut blocked = self.waits.blocked.iter();
+        let wait = blocked.find(|wait| is_dropped(wait) && !self.is_wait_over(wait) && !self.is_over())?;
+        let reason = format!(
+            "the handler dropped `{wait}` before it could begin. A wait lets the running steps finish first, so it can't \
+             win a race against them. To limit a step's time, put an ordinary timeout inside its function. To stop on \
+             request, cancel the task, or call `receive` with a timeout of zero between the steps"
+        );
+        Some(self.refusal(wait, reason))
+    }
+
+    /// Keeps a deploy that changes a message's type from changing whether the handler has acted on the message.
+    pub(crate) fn check_reading(&mut self, name: &str, problem: Option<&str>) -> Result<(), WorkflowError> {
+        match (self.history.settle_reading(name, problem.is_none()), problem) {
+            (true, Some(problem)) => {
+                let reason = format!(
+                    "an earlier run has acted on its message, which no longer fits its type ({problem}); make the type \
+                     accept it"
+                );
+                Err(self.fail_task(name, reason))
+            }
+            (false, None) => {
+                let allowed = format!(
+                    "one that fitted its type at the time; to read it again, run {}",
+                    self.redo_command(name)
+                );
+                Err(Error::invalid("message", "one that an earlier run rejected", allowed).into())
+            }
+            _ => Ok(()),
+        }
+    }
+}

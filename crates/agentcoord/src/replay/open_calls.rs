@@ -1,0 +1,201 @@
+//! What a replay knows about the calls that are in progress.
+
+use std::collections::{BTreeSet, HashSet};
+
+use agentcoord_core::workflow::{StepKind, StoredKind};
+use hashlink::LinkedHashMap;
+
+use super::fingerprint::Fingerprint;
+
+/// The method of [`Task`](crate::Task) that a handler has called.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Method {
+    /// `step`.
+    Step,
+    /// `section`.
+    Section,
+    /// `approval`.
+    Approval,
+    /// `subtasks`.
+    Subtasks,
+    /// `sleep`.
+    Sleep,
+    /// `receive`.
+    Receive,
+}
+
+impl Method {
+    /// Returns how the call is stored.
+    pub(crate) fn stored_kind(self) -> StoredKind {
+        match self {
+            Self::Step | Self::Section => StoredKind::Step,
+            Self::Approval => StoredKind::Approval,
+            Self::Subtasks => StoredKind::Subtasks,
+            Self::Sleep | Self::Receive => StoredKind::Sleep,
+        }
+    }
+
+    /// Returns whether this method saves steps of that kind.
+    pub(super) fn saves(self, kind: StepKind) -> bool {
+        matches!(
+            (self, kind),
+            (Self::Step | Self::Section, StepKind::Step { .. })
+                | (Self::Approval, StepKind::Approval)
+                | (Self::Subtasks, StepKind::Subtasks { .. })
+                | (Self::Sleep, StepKind::Sleep)
+                | (Self::Receive, StepKind::Receive { .. })
+        )
+    }
+
+    pub(super) fn is_wait(self) -> bool {
+        self.stored_kind() != StoredKind::Step
+    }
+}
+
+/// Where in its handler a call is made.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Caller {
+    /// The step whose function makes the call.
+    pub enclosing: Option<String>,
+    /// The innermost section whose function makes the call.
+    pub section: Option<String>,
+    /// Whether it's in a thread or Tokio task of its own, which can't know its enclosing step.
+    pub is_detached: bool,
+    pub(crate) poller: Poller,
+    pub(crate) fingerprint: Option<Fingerprint>,
+}
+
+impl Caller {
+    /// Describes a Python step's function and arguments. `is_complete` says that it has some, and that none is left out.
+    pub fn identify(&mut self, function: &str, arguments: &str, is_complete: bool) {
+        self.fingerprint = Some(Fingerprint::new(function, arguments, is_complete));
+    }
+}
+
+/// What drives a call.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Poller {
+    #[default]
+    Python,
+    /// The handler's own Tokio task.
+    Handler,
+    /// A Tokio task that the handler has spawned. The call may then be over before the calls beside it have begun.
+    Spawned,
+}
+
+/// A call that has just been opened.
+pub(crate) struct Opened {
+    /// Identifies this try, as the cause of a failure.
+    pub(crate) id: String,
+    /// The ID of the step that the handler cancelled just before, if any.
+    pub(crate) after_cancelled: Option<String>,
+    /// Whether other calls were already open.
+    pub(crate) has_neighbors: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct OpenCalls {
+    /// By name, in the order in which they were opened.
+    pub(super) calls: LinkedHashMap<String, OpenCall>,
+    /// The [scopes](OpenCall::scope) that have had concurrent calls in this run.
+    pub(super) concurrent_scopes: HashSet<Option<String>>,
+    /// The ID of the last step that was cancelled, until the next call is opened.
+    pub(super) last_cancelled: Option<String>,
+}
+
+impl OpenCalls {
+    pub(crate) fn get(&self, name: &str) -> &OpenCall {
+        &self.calls[name]
+    }
+
+    pub(crate) fn get_mut(&mut self, name: &str) -> &mut OpenCall {
+        &mut self.calls[name]
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.calls.len()
+    }
+
+    pub(crate) fn is_running(&self, step: &str) -> bool {
+        self.calls.get(step).is_some_and(OpenCall::is_step)
+    }
+
+    pub(crate) fn has_steps(&self) -> bool {
+        self.calls.values().any(OpenCall::is_step)
+    }
+
+    /// Lists the steps that have begun to act.
+    pub(crate) fn running_steps(&self) -> impl Iterator<Item = (&String, &OpenCall)> {
+        self.calls.iter().filter(|(_, call)| call.has_started && call.is_step())
+    }
+
+    /// Marks the steps that are waiting for a call that will never return.
+    pub(crate) fn strand_steps_around(&mut self, caller: &Caller) {
+        let mut enclosing = caller.enclosing.clone();
+        for (name, call) in self.calls.iter_mut().rev() {
+            // A spawned task doesn't know which of the handler's own steps has started it.
+            call.is_stranded |= caller.is_detached && !call.caller.is_detached;
+            if enclosing.as_ref() == Some(name) {
+                call.is_stranded = true;
+                enclosing.clone_from(&call.caller.enclosing);
+            }
+        }
+    }
+
+    pub(super) fn waits(&self) -> impl Iterator<Item = (&String, &OpenCall)> {
+        self.calls.iter().filter(|(_, call)| call.method.is_wait())
+    }
+
+    /// Lists the calls that have to end before a wait may begin: the approvals ahead of it, or else the running steps.
+    pub(crate) fn blockers(&self, wait: &str) -> impl Iterator<Item = &String> {
+        let mut ahead = self.waits().take_while(move |(name, _)| *name != wait).peekable();
+        let is_first = ahead.peek().is_none();
+        let steps = self.calls.iter().filter(move |(_, call)| is_first && call.is_step());
+        ahead.chain(steps).map(|(name, _)| name)
+    }
+}
+
+pub(crate) struct OpenCall {
+    pub(super) id: String,
+    pub(super) method: Method,
+    pub(super) caller: Caller,
+    pub(super) opened_at: u64,
+    /// Whether another call's outcome could reach the handler first.
+    pub(crate) is_concurrent: bool,
+    /// Whether that was so in the run that saved it.
+    pub(super) was_concurrent: bool,
+    /// Whether it has begun to act, which a replayed call never does.
+    pub(crate) has_started: bool,
+    pub(super) is_held_for_handover: bool,
+    pub(crate) is_stranded: bool,
+    pub(super) delivery: Delivery,
+    /// Until a step has a result, it may be tried again in the same run.
+    pub(super) has_result: bool,
+    /// The calls that a section's function has made in this run.
+    pub(super) members: BTreeSet<String>,
+    /// The IDs of the calls whose exceptions Python was handling when it made this one.
+    pub(crate) handled_failures: Vec<String>,
+}
+
+impl OpenCall {
+    /// Returns the enclosing step, or `None` for one of the handler's own calls. Each scope has its own order.
+    pub(super) fn scope(&self) -> Option<&str> {
+        self.caller.enclosing.as_deref()
+    }
+
+    /// A section counts as a step while its result is being saved.
+    fn is_step(&self) -> bool {
+        self.method == Method::Step || (self.method == Method::Section && self.has_started)
+    }
+}
+
+/// How far a call's outcome is on its way to the handler.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Delivery {
+    NotReady,
+    Held,
+    Due,
+    Cancelled,
+}
