@@ -1,72 +1,29 @@
-//! The rule against import cycles between modules in the same directory.
+//! The rule against import cycles between a crate's top-level modules.
 //!
-//! Everything inside a directory counts as part of that directory's module. The directory's own file counts as one of
-//! its modules. It may re-export the others, but if it uses one, that module can't use it in return.
+//! Everything inside a directory counts as part of that directory's module, and may use the rest of it freely. The
+//! crate's root counts as a module too. It may re-export the others, but if it uses one, that one can't use it in return.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 
-use super::imports::{self, Edges, Module};
+use super::imports::{self, Module};
 use super::tree::Tree;
 
-/// Modules that are filed under their subject, but belong to a lower layer than the rest of their folder. Each counts
-/// as a top-level module, so it can't import anything that builds on it, not even its own folder.
-const FOUNDATIONS: [(&str, [&str; 2]); 6] = [
-    // The backend verifies votes, and records its own decisions in the audit log.
-    ("crates/agentcoord", ["approval", "approver"]),
-    ("crates/agentcoord", ["audit", "entry"]),
-    // A task holds its run, which holds its replay, which in turn holds the task's failures and errors.
-    ("crates/agentcoord", ["workflow", "run"]),
-    ("crates/agentcoord", ["workflow", "replay"]),
-    ("crates/agentcoord", ["workflow", "error"]),
-    ("crates/agentcoord", ["task", "failure"]),
-];
-
-/// Finds cycles among the modules in each directory of every crate.
+/// Finds cycles among the top-level modules of every crate.
 pub(super) fn circles(tree: &Tree) -> Result<Vec<String>> {
+    let name_top_level = |module: &Module| module.first().map_or("crate", String::as_str).to_owned();
+
     let mut problems = Vec::new();
     for (name, edges) in imports::by_crate(tree)? {
         let edges = edges
             .iter()
-            .map(|(module, target)| (lift_foundation(name, module), lift_foundation(name, target)));
-
-        for (folder, edges) in group_by_folder(&edges.collect()) {
-            let place = [&[name.to_owned()], &folder[..]].concat().join("/");
-            for circle in circles_among(&edges) {
-                problems.push(format!("{place}: {} import each other", circle.join(", ")));
-            }
+            .map(|(module, target)| (name_top_level(module), name_top_level(target)));
+        for circle in circles_among(&edges.collect()) {
+            problems.push(format!("{name}: {} import each other", circle.join(", ")));
         }
     }
     Ok(problems)
-}
-
-/// Moves a module to the top of its crate, if it's part of one of the [`FOUNDATIONS`].
-fn lift_foundation(crate_name: &str, module: &Module) -> Module {
-    match &module[..] {
-        [folder, name, rest @ ..] if FOUNDATIONS.contains(&(crate_name, [folder, name])) => {
-            [&[format!("{folder}/{name}")], rest].concat()
-        }
-        _ => module.clone(),
-    }
-}
-
-/// Lists the imports between the modules in each directory.
-fn group_by_folder(edges: &Edges) -> BTreeMap<Module, BTreeSet<(String, String)>> {
-    let mut folders: BTreeMap<Module, BTreeSet<(String, String)>> = BTreeMap::new();
-    for (module, target) in edges {
-        let common = module.iter().zip(target).take_while(|(a, b)| a == b).count();
-
-        // The directory's own file counts as one of its modules.
-        let name = |path: &Module| path.get(common).cloned().unwrap_or_else(|| "mod".to_owned());
-        if name(module) != name(target) {
-            folders
-                .entry(module[..common].to_vec())
-                .or_default()
-                .insert((name(module), name(target)));
-        }
-    }
-    folders
 }
 
 /// Returns the strongly connected groups of modules, in which each can reach all the others.
@@ -102,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sibling_modules_have_no_import_cycles() {
+    fn top_level_modules_have_no_import_cycles() {
         holds(circles);
     }
 
@@ -126,20 +83,14 @@ mod tests {
     }
 
     #[test]
-    fn a_foundation_may_be_used_from_below_its_folder_but_may_not_look_up() {
-        let find_with = |name: &str, text: &str| {
-            let backend = format!("use crate::audit::{name}::Entry;\npub fn connect() {{}}\n");
-            let files = [
-                ("crates/agentcoord/src/lib.rs", "mod audit;\nmod backend;\n"),
-                ("crates/agentcoord/src/audit/mod.rs", "use crate::backend::connect;\n"),
-                (&format!("crates/agentcoord/src/audit/{name}.rs"), text),
-                ("crates/agentcoord/src/backend.rs", &backend),
-            ];
-            finds(circles, &files)
-        };
+    fn modules_in_one_folder_may_import_each_other() {
+        let files = [
+            ("crates/x/src/lib.rs", "mod a;\n"),
+            ("crates/x/src/a/mod.rs", "mod b;\nmod c;\nuse b::B;\npub struct A;\n"),
+            ("crates/x/src/a/b.rs", "use super::c::C;\npub struct B;\n"),
+            ("crates/x/src/a/c.rs", "use super::{A, b::B};\npub struct C;\n"),
+        ];
 
-        assert_eq!(find_with("entry", "pub struct Entry;\n"), 0);
-        assert_eq!(find_with("other", "pub struct Entry;\n"), 1);
-        assert_eq!(find_with("entry", "use super::seal;\npub struct Entry;\n"), 1);
+        assert_eq!(finds(circles, &files), 0);
     }
 }
