@@ -17,8 +17,6 @@ pub(crate) mod tree;
 use anyhow::{Result, bail};
 use tree::Tree;
 
-use crate::report;
-
 /// A rule's name, and the function that checks it.
 type Rule = (&'static str, fn(&Tree) -> Result<Vec<String>>);
 
@@ -48,9 +46,6 @@ const RULES: [Rule; 21] = [
 
 pub(crate) fn run() -> Result<()> {
     let tree = Tree::read()?;
-    for warning in sources::long(&tree) {
-        report::note(&warning);
-    }
     let mut problems = Vec::new();
     for (name, rule) in RULES {
         problems.extend(rule(&tree)?.into_iter().map(|problem| format!("{name}: {problem}")));

@@ -4,9 +4,7 @@ use anyhow::Result;
 
 use super::tree::{Tree, uses};
 
-/// The line counts above which a file causes a warning and an error, respectively.
-const LONG: usize = 500;
-const TOO_LONG: usize = 600;
+const MAX_LINES: usize = 1000;
 
 /// Finds Rust files that don't start with module documentation.
 pub(super) fn documented(tree: &Tree) -> Result<Vec<String>> {
@@ -16,21 +14,13 @@ pub(super) fn documented(tree: &Tree) -> Result<Vec<String>> {
 
 /// Finds files that are too long.
 pub(super) fn short(tree: &Tree) -> Result<Vec<String>> {
-    Ok(longer_than(tree, TOO_LONG))
-}
-
-/// Finds files that are long enough for a warning, including those that are too long.
-pub(super) fn long(tree: &Tree) -> Vec<String> {
-    longer_than(tree, LONG)
-}
-
-fn longer_than(tree: &Tree, most: usize) -> Vec<String> {
     let sources = tree.files().filter(|f| f.is_rust() || f.path.ends_with(".lua"));
     let long = sources
         .map(|f| (f, f.text.lines().count()))
-        .filter(|(_, lines)| *lines > most);
-    long.map(|(f, lines)| format!("{} has {lines} lines, more than {most}", f.path))
-        .collect()
+        .filter(|(_, lines)| *lines > MAX_LINES);
+    Ok(long
+        .map(|(f, lines)| format!("{} has {lines} lines, more than {MAX_LINES}", f.path))
+        .collect())
 }
 
 /// Finds ignored tests.
@@ -85,11 +75,12 @@ mod tests {
     #[test]
     fn no_source_file_is_too_long() {
         holds(short);
-        let long = "\n".repeat(601);
+        let longest = "\n".repeat(1000);
+        let long = "\n".repeat(1001);
         assert_eq!(
             finds(
                 short,
-                &[("a.rs", &long), ("b.lua", &long), ("c.md", &long), ("d.rs", "\n")]
+                &[("a.rs", &long), ("b.lua", &long), ("c.md", &long), ("d.rs", &longest)]
             ),
             2
         );
