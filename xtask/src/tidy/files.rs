@@ -1,6 +1,7 @@
 //! Rules about which files exist, and what no file may contain.
 
-use std::fs;
+use std::path::{Path, PathBuf};
+use std::{env, fs};
 
 use anyhow::Result;
 
@@ -23,8 +24,8 @@ const ROOT: [&str; 9] = [
 /// The directories allowed in the root, other than hidden ones.
 const FOLDERS: [&str; 7] = ["compat", "crates", "docs", "examples", "packaging", "python", "xtask"];
 
-/// Paths that are specific to one developer's machine.
-const PATHS: [&str; 2] = [concat!("/wo", "rk/"), concat!("/ro", "ot/")];
+/// Directories that our examples and containers use too, so a mention says nothing about anyone's machine.
+const EXAMPLE_DIRS: [&str; 7] = ["/", "/app", "/src", "/tmp", "/home/ada", "/home/ann", "/home/bob"];
 
 /// Package registry hosts. Each machine configures for itself where its packages come from.
 const HOSTS: [&str; 6] = [
@@ -59,12 +60,20 @@ pub(super) fn changelog(tree: &Tree) -> Result<Vec<String>> {
     })
 }
 
-/// Finds machine-specific paths and package registry hosts.
+/// Finds package registry hosts, and paths in this machine's checkout or home directory.
 pub(super) fn no_foreign_places(tree: &Tree) -> Result<Vec<String>> {
+    let own_dirs: Vec<PathBuf> = env::home_dir().into_iter().chain([command::root()]).collect();
+    let words: Vec<String> = own_dirs
+        .iter()
+        .filter(|dir| !EXAMPLE_DIRS.iter().any(|example| *dir == Path::new(example)))
+        .map(|dir| dir.join("").display().to_string())
+        .chain(HOSTS.map(str::to_owned))
+        .collect();
+
     let mut problems = Vec::new();
     for file in tree.files().filter(|f| f.path != "Cargo.lock") {
         for (number, line) in file.text.lines().enumerate() {
-            if let Some(word) = PATHS.iter().chain(&HOSTS).find(|word| line.contains(**word)) {
+            if let Some(word) = words.iter().find(|word| line.contains(*word)) {
                 problems.push(format!("{}:{}: {word}", file.path, number + 1));
             }
         }
@@ -130,7 +139,7 @@ mod tests {
     #[test]
     fn no_file_names_a_machine_or_a_registry() {
         holds(no_foreign_places);
-        let path = format!("cd {}x\n", PATHS[0]);
+        let path = format!("cd {}\n", command::root().join("x").display());
         let host = format!("https://{}/x\n", HOSTS[0]);
         assert_eq!(
             finds(
