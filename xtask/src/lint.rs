@@ -14,7 +14,9 @@ pub(crate) fn format() -> Result<()> {
 pub(crate) fn clippy() -> Result<()> {
     command::run(&mut clippy_command(&["--workspace", "--all-targets"])?)?;
     // `--all-targets` leaves out the test targets that `cargo test` doesn't run by default.
-    command::run(&mut clippy_command(&["--workspace", "--test", "*"])?)
+    command::run(&mut clippy_command(&["--workspace", "--test", "*"])?)?;
+    // The workspace turns on the library's `internal` feature, but users build it without.
+    command::run(&mut clippy_command(&["--package", "agentcoord", "--lib"])?)
 }
 
 /// Lints the CLI without its optional features. Its dependencies have other features then, so they're checked again.

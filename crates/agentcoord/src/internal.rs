@@ -10,6 +10,7 @@ pub use crate::backend::connection::{Advisory, Asked};
 pub use crate::backend::engine::{Condition, Extent, Opened, Purge, Purged, RedisNow, Serving, Switched};
 pub use crate::backend::host::machine_name;
 pub use crate::failure::{find_credentials, redact_error};
+pub use crate::flow::causes::{error_matches, identify_cause};
 pub use crate::paths::checkout::checkout;
 pub use crate::paths::lock_paths::{lock_path, lock_paths};
 pub use crate::paths::spelling::Spelling;

@@ -115,6 +115,16 @@
 //! For a longer guide, see `docs/guides/rust.md` in the repository.
 
 #![cfg_attr(not(test), warn(clippy::disallowed_methods))]
+#![cfg_attr(
+    not(feature = "internal"),
+    allow(
+        dead_code,
+        unfulfilled_lint_expectations,
+        unreachable_pub,
+        unused_imports,
+        reason = "that feature uses the rest"
+    )
+)]
 
 pub mod approval;
 mod approver;
@@ -135,8 +145,10 @@ pub mod worker;
 pub mod workflow;
 
 // Shared with the CLI and the Python package, which depend on this exact version. They aren't part of the stable API.
+#[cfg(feature = "internal")]
 #[doc(hidden)]
 pub mod internal;
+#[cfg(feature = "internal")]
 #[doc(hidden)]
 pub mod monitoring;
 #[doc(hidden)]

@@ -203,7 +203,9 @@ fn against(metadata: &Value) -> Result<Vec<String>> {
             let to = dependency["name"].as_str().context("a dependency without a name")?;
             let of_tests = dependency["kind"] == "dev";
             let is_allowed = allowed.contains(&to) || (HELPERS.contains(&to) && allowed.contains(&"agentcoord"));
-            let ours = names.contains(&to) && !is_allowed && !(of_tests && to == TESTKIT);
+            // A crate's tests depend on the crate itself to turn on one of its features.
+            let is_test_support = of_tests && [TESTKIT, name].contains(&to);
+            let ours = names.contains(&to) && !is_allowed && !is_test_support;
             let is_forbidden = match name {
                 "agentcoord-cli" => NOT_IN_CLI.contains(&to),
                 "agentcoord-core" => NOT_IN_CORE.contains(&to) || ONLY_IN_CLI.contains(&to),

@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Instant;
 
-use agentcoord_testkit::{TEST_TIMEOUT, wait};
+use agentcoord_testkit::TEST_TIMEOUT;
 use serde_json::{Value, json};
 
 use super::terminal::{Running, Terminal};

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use super::conversation::Conversation;
-use super::fixture::{Scene, is_refused};
 use super::terminal::{Repository, Terminal};
 
 /// A repository with two linked worktrees, one of which is inside the main checkout.

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IntoDeserializer};
 use serde_json::{Map, Value};
 
 use super::KeyKind;
@@ -32,15 +32,27 @@ pub(crate) fn decode<T: TypedRecord>(key: &str, stored: Option<KeyRecord>, now: 
         return Ok(None);
     };
 
-    let mut members = list_members(key, &T::default())?;
+    let mut members = list_members(key, serde_json::to_value(T::default()))?;
     members.extend(stored);
-    serde_json::from_value(Value::Object(members)).map_err(|error| Error::corrupt(key, error))
+    T::deserialize(members.into_deserializer())
+        .map(Some)
+        .map_err(|error| Error::corrupt(key, error))
 }
 
 /// Returns what to store under `key`, in place of `earlier`.
 pub(crate) fn encode<T: TypedRecord>(
     key: &str,
     record: &T,
+    earlier: Option<KeyRecord>,
+    now: LeaseMs,
+    expires: LeaseMs,
+) -> Result<KeyRecord> {
+    encode_members(key, serde_json::to_value(record), earlier, now, expires)
+}
+
+fn encode_members(
+    key: &str,
+    record: serde_json::Result<Value>,
     earlier: Option<KeyRecord>,
     now: LeaseMs,
     expires: LeaseMs,
@@ -71,8 +83,8 @@ fn read_members(key: &str, stored: Option<KeyRecord>, now: LeaseMs) -> Result<Op
     }
 }
 
-fn list_members(key: &str, record: &impl Serialize) -> Result<Map<String, Value>> {
-    serde_json::to_value(record)
+fn list_members(key: &str, record: serde_json::Result<Value>) -> Result<Map<String, Value>> {
+    record
         .and_then(serde_json::from_value)
         .map_err(|error| Error::corrupt(key, error))
 }

@@ -11,6 +11,7 @@ pub(crate) mod audit_entry;
 pub(crate) mod config;
 pub(crate) mod connection;
 pub(crate) mod engine;
+#[cfg(feature = "internal")]
 mod erase;
 pub(crate) mod failover;
 pub(crate) mod host;

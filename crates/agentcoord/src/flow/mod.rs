@@ -13,6 +13,7 @@
 //! | run related tasks in order, or a few at a time | [`NewTask::group`](crate::NewTask::group) |
 
 mod bulk;
+pub(crate) mod causes;
 mod limiter;
 mod pause;
 mod schedule;

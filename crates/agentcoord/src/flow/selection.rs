@@ -8,7 +8,7 @@ use agentcoord_core::task::{Task, TaskFilter, TaskScope, TaskStatus};
 use agentcoord_core::{Error, Result, Store, boxed};
 use futures_util::future::{try_join, try_join_all};
 
-use crate::monitoring::attention::{error_matches, identify_cause};
+use super::causes::{error_matches, identify_cause};
 
 const FAILED_STATUSES: [TaskStatus; 2] = [TaskStatus::Failed, TaskStatus::Dead];
 

@@ -72,12 +72,6 @@ pub(crate) async fn show_task(client: &CoordinationClient, key: &str) -> TaskDet
     client.store().await.unwrap().tasks().show(&id).await.unwrap()
 }
 
-/// Locks a path without waiting, and releases it again.
-pub(crate) async fn lock_and_release(client: &CoordinationClient, path: &str) {
-    let lock = client.lock_file(path).await.unwrap();
-    lock.release().await.unwrap();
-}
-
 /// Waits until some session is waiting for a task to claim.
 pub(crate) async fn wait_for_claimant(client: &CoordinationClient) {
     let deadline = wait::Deadline::new("a waiting claim");

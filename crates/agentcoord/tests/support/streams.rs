@@ -3,7 +3,7 @@
 use agentcoord::task::{Chunk, ChunkKind, TaskStream};
 use agentcoord::{CoordinationClient, Task};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
-use futures_util::{StreamExt, TryStreamExt};
+use futures_util::TryStreamExt;
 
 pub(crate) async fn claim_new_task(client: &CoordinationClient) -> Task {
     client.create_task("reply").await.unwrap();

@@ -4,7 +4,7 @@ use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::Actor;
 use agentcoord::task::TaskOutcome;
 use agentcoord::{CoordinationClient, NewTask};
-use agentcoord_testkit::{TEST_TIMEOUT, wait};
+use agentcoord_testkit::TEST_TIMEOUT;
 use tokio::task::JoinHandle;
 
 pub(crate) async fn add_task(coord: &CoordinationClient, task: impl Into<NewTask> + Send) -> String {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::flow::TaskSelection;
-use agentcoord::monitoring::attention::identify_cause;
+use agentcoord::internal::identify_cause;
 use agentcoord::monitoring::task_state::TaskState;
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;

@@ -62,6 +62,7 @@ impl Connection {
     /// `Unavailable` if a backend is unreachable, in which case nothing has moved. `Refused` if Redis holds another
     /// workspace's state, if the workspace is Redis-only and has a live session, or if the directory's tasks are in
     /// another namespace and would stay behind.
+    #[cfg(feature = "internal")]
     pub async fn switch(&self, to: EngineKind, by: &str) -> Result<Switched> {
         let namespace = self.host().namespace();
         let row = namespace.mode_row()?;
@@ -101,6 +102,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Refused` if nothing was lost. `Unavailable` if Redis was last active and is unreachable.
+    #[cfg(feature = "internal")]
     pub async fn recover(&self, by: &str) -> Result<()> {
         let active = self.engine().clone();
         let by = by.to_owned();
@@ -111,6 +113,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Unavailable` on failure, in which case some of the data may remain.
+    #[cfg(feature = "internal")]
     pub async fn forget_earlier(&self) -> Result<bool> {
         let host = self.host().clone();
         run_on_own_thread(move || async move { engine::delete_old_copies(&host).await }).await
@@ -151,6 +154,7 @@ impl Connection {
     ///
     /// # Errors
     /// `Refused` if SQLite is active. `Unavailable` if Redis doesn't respond.
+    #[cfg(feature = "internal")]
     pub async fn share(&self, by: &str) -> Result<()> {
         // A workspace that belongs to another host can't be opened, but it can be shared.
         if self.host().is_new() && self.opened().await.is_ok_and(|opened| opened.is_absent()) {

@@ -2,14 +2,13 @@
 
 use std::collections::HashMap;
 
+use crate::flow::causes;
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::table::Keyed;
 use agentcoord_core::time::WallMs;
 use agentcoord_core::workflow::FailureSite;
 use agentcoord_core::{Result, Store};
 use agentcoord_util::duration;
-
-use super::causes;
 
 /// How long a failed task needs attention.
 const RECENT_FAILURE_MS: u64 = 24 * 3_600_000;

@@ -4,7 +4,6 @@
 
 mod agents;
 mod approvals;
-mod causes;
 mod failures;
 mod incident;
 mod landings;
@@ -25,7 +24,6 @@ use serde::Serialize;
 
 #[doc(hidden)]
 pub use self::agents::detect_hang;
-pub use self::causes::{error_matches, identify_cause};
 pub use self::failures::FailureGroup;
 use self::failures::RecentFailures;
 pub use self::incident::Incident;

@@ -12,6 +12,7 @@ use agentcoord::{CoordinationClient, Error, Failure, Task};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::count_connections;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
+use futures_util::TryStreamExt;
 use futures_util::future::join_all;
 
 use crate::support::streams::{

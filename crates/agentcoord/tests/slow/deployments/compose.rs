@@ -2,9 +2,9 @@
 
 use agentcoord_testkit::redis_server::RedisServer;
 
+use super::lock_and_release;
 use super::misconfiguration::assert_refused;
 use crate::failover::hosts::open_session;
-use crate::support::lock_and_release;
 use crate::support::test_env::TestEnv;
 
 /// Starts a server with the file's command line, using `password` for `REDIS_PASSWORD`.

@@ -9,3 +9,11 @@ mod services;
 mod slow_links;
 mod small_plans;
 mod tls;
+
+use agentcoord::CoordinationClient;
+
+/// Locks a path without waiting, and releases it again.
+async fn lock_and_release(client: &CoordinationClient, path: &str) {
+    let lock = client.lock_file(path).await.unwrap();
+    lock.release().await.unwrap();
+}

@@ -12,9 +12,9 @@ use agentcoord::core::task::TaskStatus;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
+use super::lock_and_release;
 use super::misconfiguration::assert_refused;
 use crate::failover::hosts::{assert_locks_survive, open_session, restart_entries};
-use crate::support::lock_and_release;
 use crate::support::test_env::TestEnv;
 
 /// Waits until the replica has caught up with the primary.

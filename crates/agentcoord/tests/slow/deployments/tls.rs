@@ -4,8 +4,8 @@ use agentcoord_testkit::authority::Authority;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
 
+use super::lock_and_release;
 use super::misconfiguration::assert_refused;
-use crate::support::lock_and_release;
 use crate::support::test_env::TestEnv;
 
 /// Returns a server's URL, including the certificates that a client needs.

@@ -4,7 +4,7 @@ use agentcoord::core::record::TaskRecord;
 use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::core::time::WallMs;
 use agentcoord::flow::TaskScope;
-use agentcoord::monitoring::attention::error_matches;
+use agentcoord::internal::error_matches;
 use agentcoord::monitoring::task_state::TaskState;
 
 /// A value of `--status`: either a status as JSON spells it (`in_progress`), or a state as tables show it (`active`).

@@ -9,6 +9,7 @@ use agentcoord_core::engine::Channel;
 use agentcoord_core::record::Image;
 use agentcoord_core::table::Table;
 use agentcoord_fs::ModeEngine;
+use agentcoord_system::spawn::spawn;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc::UnboundedSender;
@@ -128,7 +129,7 @@ impl Relays {
         let (relay, mut dropped) = oneshot::channel();
         let started = Instant::now();
 
-        tokio::spawn(async move {
+        spawn(async move {
             loop {
                 // The previous release's workers announce nothing. A short wait shouldn't take much longer with them.
                 let interval = (started.elapsed() / 4).clamp(MIN_RECHECK_INTERVAL, RECHECK_INTERVAL);

@@ -63,7 +63,7 @@ fn is_variable(word: &str) -> bool {
 }
 
 /// Returns what errors with one cause have in common, with a `*` for each word that differs.
-pub(super) fn merge<'a>(mut errors: impl Iterator<Item = &'a str>) -> String {
+pub(crate) fn merge<'a>(mut errors: impl Iterator<Item = &'a str>) -> String {
     let first: Vec<&str> = words(errors.next().unwrap_or_default()).collect();
     let mut common: Vec<String> = first.iter().map(ToString::to_string).collect();
     for error in errors {
