@@ -233,7 +233,9 @@ impl Task {
 
         // The backend hasn't noticed the expired lease yet.
         if current.token == Some(self.token()) {
-            return expired(current.crashes + 1 >= limits::MAX_CRASHES);
+            let may_be_last_crash = current.crashes + 1 >= limits::MAX_CRASHES;
+            // If the backend can't say, it's better to leave out a failure than to report one that never happens.
+            return expired(may_be_last_crash && self.confirm_death().await.unwrap_or(false));
         }
 
         let ClaimEnd { is_by_holder, record } = match self.find_end_in_log().await {
@@ -260,6 +262,15 @@ impl Task {
             _ if record.failed_attempts > claimed.failed_attempts => Fate::Retried(reason, self.max_retry_delay()),
             _ => Fate::Released(self.time_until(record.retry_at).await),
         }
+    }
+
+    /// Has the backend end the expired claim, and returns whether that has left the task dead. Only the backend knows if
+    /// an expiry counts as a crash: it doesn't if the task had yet to restart, or if its worker was stopping.
+    async fn confirm_death(&self) -> Result<bool> {
+        self.client.connection().process_overdue_work().await?;
+
+        let end = self.find_end_in_log().await?;
+        Ok(end.is_some_and(|end| end.record.status == TaskStatus::Dead))
     }
 
     /// Returns how long it is until a time on the lease clock, or zero if there's none or the clock can't be read.
@@ -315,5 +326,43 @@ impl Task {
         let image = images.find(|image| image.table == Table::Task && image.key == self.id())?;
         // A deleted task's image is empty.
         decode(&image.record, &image.key).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use agentcoord_core::task::ClaimTask;
+
+    use super::*;
+    use crate::task::claim_for_worker;
+    use crate::testing::TempWorkspace;
+
+    const LEASE_MS: u64 = 3_600_000;
+
+    #[tokio::test]
+    async fn unnoticed_expiry_is_only_reported_as_fatal_if_the_task_dies_of_it() -> Result<()> {
+        let ttl = Duration::from_millis(100 * LEASE_MS);
+        let client = TempWorkspace::new()?.session("worker").ttl(ttl).await?;
+        client.add_worker();
+        let id = client.create_task("hangs").await?.key;
+
+        // The third lease expires before the task has restarted, so it isn't a crash.
+        for (restarts, is_dead) in [(true, false), (true, false), (false, false), (true, true)] {
+            let mut request = ClaimTask::new(Vec::new());
+            request.lease = Some(LEASE_MS);
+            let task = claim_for_worker(&client, request, false).await?.expect("a ready task");
+            if restarts {
+                task.mark_restart().await?;
+            }
+            let (_, still_claimed) = task.check_claim().await?;
+            client.connection().host().skip_time(LEASE_MS);
+
+            let reason = LEASE_EXPIRED.to_owned();
+            assert_eq!(task.read_fate(still_claimed).await, Fate::Lost { reason, is_dead });
+
+            client.connection().process_overdue_work().await?;
+            assert_eq!(client.task(&id).await?.task.status == TaskStatus::Dead, is_dead);
+        }
+        Ok(())
     }
 }
