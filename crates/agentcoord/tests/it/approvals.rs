@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use agentcoord::approval::{Ballot, Decision};
 use agentcoord::{CoordinationClient, Error};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use crate::support::test_env::TestEnv;
@@ -128,7 +129,7 @@ async fn decision_wait_can_be_unbounded(env: &TestEnv) {
 async fn pending_approval_survives_a_server_restart() {
     let mut server = RedisServer::start_with("redis-server", &["--appendfsync", "always"]);
     let env = TestEnv::with_redis_at(&server.url());
-    let agent = env.session("agent").patience(Duration::from_secs(20)).await.unwrap();
+    let agent = env.session("agent").patience(TEST_TIMEOUT).await.unwrap();
     let approval = agent
         .request_approval("deployment", "ship 2.0")
         .diff("+ a line")
@@ -139,7 +140,7 @@ async fn pending_approval_survives_a_server_restart() {
     let waiting = tokio::spawn(async move { approval.decision().await });
 
     server.restart();
-    let person = env.session("person").patience(Duration::from_secs(20)).await.unwrap();
+    let person = env.session("person").patience(TEST_TIMEOUT).await.unwrap();
     let mut after = person.approval(&id).look().await.unwrap();
     // The lease clock stood still during the restart, so the same expiry comes sooner on it.
     assert!(after.deadline <= before.deadline);

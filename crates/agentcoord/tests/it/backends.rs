@@ -9,6 +9,7 @@ use agentcoord::core::engine::EngineKind;
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::task::{NewTask, TaskQueue};
 use agentcoord::{CoordinationClient, Error};
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use crate::support::test_env::TestEnv;
@@ -26,7 +27,7 @@ async fn first_audit_entry(client: &CoordinationClient) -> String {
 #[tokio::test]
 async fn new_workspace_uses_redis_if_it_is_reachable() {
     let server = RedisServer::start();
-    let env = TestEnv::with_redis_at(&server.url());
+    let env = TestEnv::with_redis_at(&server.url()).patient();
     let one = env.session("one").await.unwrap();
     assert_eq!(active_backend(&one).await, EngineKind::Redis);
     one.close().await.unwrap();
@@ -38,12 +39,12 @@ async fn workspace_created_without_redis_stays_on_sqlite() {
     let env = TestEnv::with_redis_at(&server.url());
     server.kill9();
 
-    let one = env.session("one").await.unwrap();
+    let one = env.session("one").return_after(TEST_TIMEOUT).await.unwrap();
     assert_eq!(active_backend(&one).await, EngineKind::Sqlite);
     assert!(one.connection().opened().await.unwrap().serving.degraded);
 
     server.restart();
-    let two = env.session("two").await.unwrap();
+    let two = env.session("two").return_after(TEST_TIMEOUT).await.unwrap();
     assert_eq!(
         active_backend(&two).await,
         EngineKind::Sqlite,
@@ -82,8 +83,8 @@ async fn redis_only_workspace_never_falls_back() {
 #[tokio::test]
 async fn redis_only_restart_starts_a_new_epoch_and_keeps_sessions() {
     let mut server = RedisServer::start_with("redis-server", &["--appendonly", "yes", "--appendfsync", "always"]);
-    let env = TestEnv::shared_at(&server.url());
-    let one = env.session("one").patience(Duration::from_secs(10)).await.unwrap();
+    let env = TestEnv::shared_at(&server.url()).patient();
+    let one = env.session("one").await.unwrap();
     let before = one.lock_file("a").await.unwrap();
     let epoch = one.connection().opened().await.unwrap().serving.epoch;
 
@@ -103,7 +104,7 @@ async fn redis_only_restart_starts_a_new_epoch_and_keeps_sessions() {
 #[tokio::test]
 async fn tokens_keep_increasing_when_redis_only_workspace_loses_its_data() {
     let mut server = RedisServer::start_with("redis-server", &["--appendonly", "no"]);
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let one = env.session("one").await.unwrap();
     let before = one.lock_file("a").await.unwrap().token();
 
@@ -132,8 +133,8 @@ async fn tokens_keep_increasing_when_redis_only_workspace_loses_its_data() {
 #[tokio::test]
 async fn second_state_directory_is_refused() {
     let server = RedisServer::start();
-    let one = TestEnv::with_redis_at(&server.url());
-    let two = TestEnv::with_redis_at(&server.url());
+    let one = TestEnv::with_redis_at(&server.url()).patient();
+    let two = TestEnv::with_redis_at(&server.url()).patient();
     let owner = one
         .session("one")
         .backend(BackendChoice::Fallback)
@@ -159,8 +160,8 @@ async fn second_state_directory_is_refused() {
 #[tokio::test]
 async fn named_namespace_serves_several_state_directories_even_at_localhost() {
     let server = RedisServer::start();
-    let one = TestEnv::with_redis_at(&server.url());
-    let two = TestEnv::with_redis_at(&server.url());
+    let one = TestEnv::with_redis_at(&server.url()).patient();
+    let two = TestEnv::with_redis_at(&server.url()).patient();
     let first = one.session("one").namespace("shop").await.unwrap();
     let second = two.session("two").namespace("shop").await.unwrap();
 
@@ -175,7 +176,7 @@ async fn named_namespace_serves_several_state_directories_even_at_localhost() {
 #[tokio::test]
 async fn switching_backends_preserves_all_data() {
     let server = RedisServer::start();
-    let env = TestEnv::with_redis_at(&server.url());
+    let env = TestEnv::with_redis_at(&server.url()).patient();
     let one = env.session("one").await.unwrap();
 
     let mut task = NewTask::titled("kept");

@@ -118,7 +118,7 @@ async fn dropped_wait_loses_no_message() {
 async fn many_questions_take_as_many_round_trips_as_one() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let env = TestEnv::with_redis_at(&server.url());
+    let env = TestEnv::with_redis_at(&server.url()).patient();
     let agent = env.session("agent").await.unwrap();
 
     // A session's heartbeats would be counted too. A one-shot connection sends nothing in the background.

@@ -13,6 +13,7 @@ use crate::support::test_env::TestEnv;
 const NAME_VAR: &str = "AGENTCOORD_TEST_CHILD";
 const STATE_VAR: &str = "AGENTCOORD_TEST_STATE";
 const REDIS_VAR: &str = "AGENTCOORD_TEST_REDIS";
+const PATIENT_VAR: &str = "AGENTCOORD_TEST_PATIENT";
 const TTL_VAR: &str = "AGENTCOORD_TEST_TTL";
 
 /// A process with a session. Killed on drop.
@@ -38,6 +39,9 @@ impl Process {
             .env(TTL_VAR, ttl.as_millis().to_string());
         if let Some(url) = &env.redis_url {
             command.env(REDIS_VAR, url);
+        }
+        if env.is_patient {
+            command.env(PATIENT_VAR, "1");
         }
 
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
@@ -114,6 +118,9 @@ async fn child_process_runs_commands() {
         Some(url) => session.redis_url(url),
         None => session.backend(BackendChoice::Sqlite),
     };
+    if var(PATIENT_VAR).is_some() {
+        session = session.detection(TEST_TIMEOUT).patience(TEST_TIMEOUT);
+    }
     let session = session.await.unwrap();
     reply("ready");
 

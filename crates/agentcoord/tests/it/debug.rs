@@ -82,7 +82,7 @@ async fn debug_is_short_and_hides_the_password() {
         "+@all",
     ]);
     let url = server.url().replace("://", &format!("://app:{PASSWORD}@"));
-    let env = TestEnv::with_redis_at(&url);
+    let env = TestEnv::with_redis_at(&url).patient();
     let client = env.session("agent").await.unwrap();
     let connection = client.connection();
 

@@ -102,7 +102,7 @@ async fn event_reaches_a_waiting_stream_without_a_poll() {
 #[tokio::test]
 async fn stream_follows_a_backend_switch() {
     let server = RedisServer::start();
-    let env = TestEnv::with_redis_at(&server.url());
+    let env = TestEnv::with_redis_at(&server.url()).patient();
     let one = env.session("one").await.unwrap();
     one.log_decision("test", "before", "x").await.unwrap();
     let connection = one.connection().clone();
@@ -145,7 +145,7 @@ async fn stream_follows_a_backend_switch() {
 #[tokio::test]
 async fn cursor_older_than_the_log_gets_a_gap() {
     let server = RedisServer::start();
-    let env = TestEnv::with_redis_at(&server.url());
+    let env = TestEnv::with_redis_at(&server.url()).patient();
     let ada = env.session("ada").await.unwrap();
     for number in 0..10 {
         ada.log_decision("test", format!("{number}"), "because").await.unwrap();

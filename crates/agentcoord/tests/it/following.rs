@@ -44,7 +44,7 @@ async fn measure_follower(server: &RedisServer, coord: &CoordinationClient, id: 
 #[tokio::test]
 async fn neither_a_wait_nor_a_watcher_downloads_other_tasks_events() {
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let coord = env.session("web").await.unwrap();
 
     let id = add_task(&coord, "unfollowed").await;
@@ -67,7 +67,7 @@ async fn neither_a_wait_nor_a_watcher_downloads_other_tasks_events() {
 #[tokio::test]
 async fn only_the_changes_that_someone_is_following_are_published() {
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let coord = env.session("web").await.unwrap();
     let unfollowed = add_task(&coord, "unfollowed").await;
     let awaited = add_task(&coord, "awaited").await;
@@ -100,7 +100,7 @@ async fn only_the_changes_that_someone_is_following_are_published() {
 #[tokio::test]
 async fn a_wait_follows_its_ancestors_and_leaves_no_subscription_behind() {
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let coord = env.session("web").await.unwrap();
     let [first, _, last] = create_chain(&coord).await;
     let waiting = start_waiting(&coord, &[&last]).await;
@@ -115,7 +115,7 @@ async fn a_wait_follows_its_ancestors_and_leaves_no_subscription_behind() {
 async fn changes_that_nobody_announces_are_still_found() {
     let server = RedisServer::start();
     server.command(&["ACL", "SETUSER", "default", "-publish"]);
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let coord = env.session("web").await.unwrap();
     let id = add_task(&coord, "chat").await;
     let task = coord.claim_task_by_id(&id).await.unwrap();
@@ -140,7 +140,7 @@ async fn changes_that_nobody_announces_are_still_found() {
 #[tokio::test]
 async fn followers_miss_nothing_while_a_large_wait_comes_and_goes() {
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let coord = env.session("web").await.unwrap();
     let id = add_task(&coord, "chat").await;
     let task = coord.claim_task_by_id(&id).await.unwrap();

@@ -92,7 +92,7 @@ async fn list_tagged(coord: &CoordinationClient, tags: &[&str], limit: usize) ->
 #[tokio::test]
 async fn listing_a_tag_reads_no_other_task() {
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let coord = env.session("shop").await.unwrap();
 
     let mut own = schedule(&coord, "support", 3, 2).await;
@@ -111,7 +111,7 @@ async fn listing_a_tag_reads_no_other_task() {
 #[tokio::test]
 async fn pages_of_a_tag_include_the_tasks_from_before_an_upgrade() {
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let coord = env.session("shop").await.unwrap();
     let early = schedule(&coord, "support", 3, 2).await;
     schedule(&coord, "job", 3, 250).await;
@@ -135,7 +135,7 @@ async fn pages_of_a_tag_include_the_tasks_from_before_an_upgrade() {
 #[tokio::test]
 async fn pruning_leaves_nothing_of_a_tags_list() {
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let coord = env.session("shop").await.unwrap();
     for key in schedule(&coord, "support", 3, 40).await {
         coord.cancel_task(&key, None).await.unwrap();

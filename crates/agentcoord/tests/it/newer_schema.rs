@@ -97,7 +97,7 @@ async fn new_epoch_with_a_known_schema_leaves_a_running_worker_alone() {
     outcome.await.unwrap();
 
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let worker = env.session("worker").await.unwrap();
     let namespace = open_namespace(&env, worker.connection());
 

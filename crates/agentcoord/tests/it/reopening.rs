@@ -26,8 +26,8 @@ async fn serve(mut coord: agentcoord::CoordinationClient) -> agentcoord::Result<
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn loop_that_reopens_survives_an_empty_restart_and_stops_when_evicted() {
     let mut server = RedisServer::start();
-    let host = TestEnv::shared_at(&server.url());
-    let old_lead = host.session("lead").patience(TEST_TIMEOUT).await.unwrap();
+    let host = TestEnv::shared_at(&server.url()).patient();
+    let old_lead = host.session("lead").await.unwrap();
     let child = host.session("child").parent(old_lead.owner()).await.unwrap();
     let service = host.session("service").await.unwrap();
     assert_eq!(old_lead.reopen().await.unwrap().session_id(), old_lead.session_id());
@@ -61,8 +61,8 @@ async fn loop_that_reopens_survives_an_empty_restart_and_stops_when_evicted() {
 async fn worker_continues_under_its_name_after_a_partition() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let near = TestEnv::shared_at(&server.url());
-    let far = TestEnv::shared_at(&proxy.url());
+    let near = TestEnv::shared_at(&server.url()).patient();
+    let far = TestEnv::shared_at(&proxy.url()).patient();
     let first = near.session("worker").await.unwrap();
     let second = far.session("worker").ttl(Duration::from_secs(2)).await.unwrap();
     let _lock = second.lock_file("a").await.unwrap();
@@ -89,8 +89,8 @@ async fn count_tasks(client: &agentcoord::CoordinationClient) -> usize {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn schedule_outlives_the_session_that_started_it() {
     let mut server = RedisServer::start();
-    let host = TestEnv::shared_at(&server.url());
-    let old = host.session("service").patience(TEST_TIMEOUT).await.unwrap();
+    let host = TestEnv::shared_at(&server.url()).patient();
+    let old = host.session("service").await.unwrap();
     old.schedule("tick", "* * * * * *", "Tick").await.unwrap();
 
     server.restart_empty();
@@ -105,8 +105,8 @@ async fn schedule_outlives_the_session_that_started_it() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn service_continues_in_a_new_session_until_it_is_closed() {
     let mut server = RedisServer::start();
-    let host = TestEnv::shared_at(&server.url());
-    let first = host.session("service").patience(TEST_TIMEOUT).await.unwrap();
+    let host = TestEnv::shared_at(&server.url()).patient();
+    let first = host.session("service").await.unwrap();
     let coord = ReopeningClient::new(first.clone());
     let worker = tokio::spawn(coord.worker([]).run(async |task| Ok(task.title().to_uppercase())));
 

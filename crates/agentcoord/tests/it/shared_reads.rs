@@ -7,7 +7,7 @@ use agentcoord::flow::Scheduler;
 use agentcoord::task::{TaskStatus, TaskWatch};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::{Traffic, count_connections};
-use agentcoord_testkit::wait;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use futures_util::future::join_all;
 
 use crate::support::test_env::TestEnv;
@@ -53,7 +53,7 @@ async fn a_slow_watcher_misses_nothing_and_holds_up_no_other(env: &TestEnv) {
 #[tokio::test]
 async fn watchers_share_a_connection() {
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let agent = env.session("web").await.unwrap();
 
     let mut watches = Vec::new();
@@ -77,7 +77,7 @@ async fn watchers_share_a_connection() {
 async fn a_watcher_continues_after_a_failover() {
     let mut server = RedisServer::start();
     let env = TestEnv::with_redis_at(&server.url());
-    let agent = env.session("web").await.unwrap();
+    let agent = env.session("web").patience(TEST_TIMEOUT).await.unwrap();
     let id = agent.create_task("chat").await.unwrap().key;
     let task = agent.claim_task([]).await.unwrap().unwrap();
     let mut watch = agent.watch_task(&id).await.unwrap();
@@ -94,7 +94,7 @@ async fn schedules_share_one_check_and_each_notices_its_removal() {
     const SCHEDULES: usize = 20;
 
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let agent = env.session("cron").await.unwrap();
     let connection = agent.connection();
 

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use agentcoord::core::agent::EvictAgent;
 use agentcoord::core::ids::Csn;
@@ -37,14 +36,9 @@ impl Fixture {
     async fn new() -> Self {
         let server = RedisServer::start();
         let proxy = Arc::new(FaultProxy::start(server.port()));
-        let env = TestEnv::with_redis_at(&server.url());
+        let env = TestEnv::with_redis_at(&server.url()).patient();
         let lead = env.session("lead").await.unwrap();
-        let agent = env
-            .session("worker")
-            .redis_url(proxy.url())
-            .patience(Duration::from_secs(60))
-            .await
-            .unwrap();
+        let agent = env.session("worker").redis_url(proxy.url()).await.unwrap();
 
         let titles = (0..SLOTS).map(|n| NewTask::titled(format!("task {n}")));
         let created = lead.create_tasks(titles.collect()).await.unwrap();
@@ -210,7 +204,7 @@ async fn worker_stops_when_evicted_with_completions_queued() {
 async fn outcome_of_a_dropped_worker_is_refused_once_its_lock_is_revoked() {
     let server = RedisServer::start();
     let proxy = Arc::new(FaultProxy::start(server.port()));
-    let env = TestEnv::with_redis_at(&server.url());
+    let env = TestEnv::with_redis_at(&server.url()).patient();
     let lead = env.session("lead").await.unwrap();
     let session = env.session("worker").redis_url(proxy.url()).await.unwrap();
 

@@ -315,7 +315,7 @@ async fn crash_once(env: &TestEnv, key: &str) {
 #[tokio::test]
 async fn crash_does_not_count_against_a_task_that_was_about_to_be_put_back() {
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let lead = env.session("lead").await.unwrap();
     let suspect = create_tasks(&lead, &["suspect"]).await.remove(0);
     crash_once(&env, &suspect).await;
@@ -323,7 +323,7 @@ async fn crash_does_not_count_against_a_task_that_was_about_to_be_put_back() {
     // With a second slot that's claiming too, the worker has to put the task back first.
     let proxy = FaultProxy::start(server.port());
     proxy.hold_requests(Requests::containing("task/release"));
-    let host = TestEnv::shared_at(&proxy.url());
+    let host = TestEnv::shared_at(&proxy.url()).patient();
     let agent = host.session("worker").await.unwrap();
     let working = tokio::spawn(agent.worker([]).concurrency(2).run(|_| async { Ok(()) }));
     wait::until_async("the worker to put the task back", async || proxy.held() > 0).await;

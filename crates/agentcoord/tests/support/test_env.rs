@@ -14,8 +14,10 @@ pub(crate) struct TestEnv {
     pub(crate) dir: tempfile::TempDir,
     pub(crate) redis_url: Option<String>,
     pub(crate) backend: BackendChoice,
+    /// Whether a slow reply from Redis is never taken for an outage.
+    pub(crate) is_patient: bool,
     /// Killed on drop. A static server would outlive the tests.
-    server: Option<RedisServer>,
+    _server: Option<RedisServer>,
 }
 
 impl TestEnv {
@@ -24,7 +26,8 @@ impl TestEnv {
             dir: tempfile::tempdir().unwrap(),
             redis_url: None,
             backend: BackendChoice::Sqlite,
-            server: None,
+            is_patient: false,
+            _server: None,
         }
     }
 
@@ -33,8 +36,8 @@ impl TestEnv {
         let server = RedisServer::start();
         let url = server.url();
         Self {
-            server: Some(server),
-            ..Self::with_redis_at(&url)
+            _server: Some(server),
+            ..Self::with_redis_at(&url).patient()
         }
     }
 
@@ -52,7 +55,8 @@ impl TestEnv {
             dir: tempfile::tempdir().unwrap(),
             redis_url: Some(url.to_owned()),
             backend: BackendChoice::Auto,
-            server: None,
+            is_patient: false,
+            _server: None,
         }
     }
 
@@ -64,10 +68,13 @@ impl TestEnv {
         }
     }
 
-    /// Returns whether the test can't stop Redis. Only a busy machine can then delay a reply, and that mustn't count as
-    /// an outage.
-    fn owns_redis(&self) -> bool {
-        self.server.is_some()
+    /// Waits for Redis however long it takes. Use this unless the test expects a failover or an error, because a busy
+    /// machine can delay a reply for long enough to cause either.
+    pub(crate) fn patient(self) -> Self {
+        Self {
+            is_patient: true,
+            ..self
+        }
     }
 
     pub(crate) fn config(&self) -> Config {
@@ -75,7 +82,7 @@ impl TestEnv {
         config.redis_url.clone_from(&self.redis_url);
         config.backend = self.backend;
         config.namespace = (self.backend == BackendChoice::Redis).then(|| SHARED.to_owned());
-        if self.owns_redis() {
+        if self.is_patient {
             config.detection = TEST_TIMEOUT;
             config.patience = TEST_TIMEOUT;
         }
@@ -96,7 +103,7 @@ impl TestEnv {
         if let Some(url) = &self.redis_url {
             builder = builder.redis_url(url);
         }
-        if self.owns_redis() {
+        if self.is_patient {
             builder = builder.detection(TEST_TIMEOUT).patience(TEST_TIMEOUT);
         }
         builder

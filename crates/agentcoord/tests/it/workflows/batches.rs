@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use agentcoord::core::ids::Csn;
 use agentcoord::workflow::WorkflowError;
@@ -114,9 +113,12 @@ async fn a_step_does_not_start_just_after_its_client_has_cancelled_the_task(env:
 async fn a_cancelled_task_and_a_lost_reply_do_not_affect_the_rest_of_a_batch() {
     let server = RedisServer::start();
     let proxy = Arc::new(FaultProxy::start(server.port()));
-    let (env, host) = (TestEnv::shared_at(&server.url()), TestEnv::shared_at(&proxy.url()));
+    let (env, host) = (
+        TestEnv::shared_at(&server.url()).patient(),
+        TestEnv::shared_at(&proxy.url()).patient(),
+    );
     let lead = env.session("lead").await.unwrap();
-    let agent = host.session("worker").patience(Duration::from_secs(60)).await.unwrap();
+    let agent = host.session("worker").await.unwrap();
     let keys = create_tasks(&lead).await;
     proxy.hold_requests(Requests::containing("workflow_save"));
     proxy.cut_replies(Requests::containing("workflow_save_many").times(1));

@@ -7,7 +7,7 @@ use agentcoord::task::TaskStatus;
 use agentcoord::{Failure, NewTask, Task};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
-use agentcoord_testkit::{TEST_TIMEOUT, wait};
+use agentcoord_testkit::wait;
 use futures_util::stream::{self, FuturesUnordered};
 use futures_util::{FutureExt, StreamExt};
 use tokio::sync::Notify;
@@ -141,9 +141,8 @@ async fn a_replay_keeps_its_order_without_a_step_that_a_deploy_has_removed() {
 async fn a_slow_progress_report_does_not_change_a_replays_order() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let env = TestEnv::with_redis_at(&proxy.url());
-    let session = env.session("worker").detection(TEST_TIMEOUT).patience(TEST_TIMEOUT);
-    let agent = session.await.unwrap();
+    let env = TestEnv::with_redis_at(&proxy.url()).patient();
+    let agent = env.session("worker").await.unwrap();
     agent.create_task("job").await.unwrap();
 
     for delay in [Duration::ZERO, Duration::from_millis(1500)] {

@@ -26,7 +26,7 @@ async fn draft(task: Arc<Task>) -> Result<String, Failure> {
 #[tokio::test]
 async fn a_first_run_reads_no_history() {
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let agent = env.session("worker").await.unwrap();
     let create_each = async || {
         for _ in 0..TASKS {

@@ -11,7 +11,7 @@ use agentcoord::workflow::WorkflowError;
 use agentcoord::{CoordinationClient, Error, Failure, Task};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::count_connections;
-use agentcoord_testkit::{TEST_TIMEOUT, wait};
+use agentcoord_testkit::wait;
 use futures_util::TryStreamExt;
 use futures_util::future::join_all;
 
@@ -224,7 +224,7 @@ async fn check_deletion(env: &TestEnv, count_streams: impl Fn(&CoordinationClien
 #[tokio::test]
 async fn deleting_a_task_deletes_its_stream_from_redis() {
     let server = RedisServer::start();
-    check_deletion(&TestEnv::shared_at(&server.url()), |_| {
+    check_deletion(&TestEnv::shared_at(&server.url()).patient(), |_| {
         let count = server.command(&["EVAL", "return #redis.call('KEYS', '*stream/*')", "0"]);
         count.trim().trim_start_matches(':').parse().unwrap()
     })
@@ -250,8 +250,8 @@ async fn deleting_a_task_deletes_its_stream_from_sqlite() {
 #[tokio::test]
 async fn readers_share_a_connection_and_leave_no_subscriptions() {
     let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
-    let coord = env.session("writer").detection(TEST_TIMEOUT).await.unwrap();
+    let env = TestEnv::shared_at(&server.url()).patient();
+    let coord = env.session("writer").await.unwrap();
     let count_channels = || {
         let count = server.command(&["EVAL", "return #redis.call('PUBSUB', 'CHANNELS', '*stream/*')", "0"]);
         count.trim().trim_start_matches(':').parse::<usize>().unwrap()
