@@ -92,10 +92,16 @@ impl TestDriver {
                 .unwrap_or(NEVER)
                 .clamp(1, self.allowance);
             self.allowance -= skipped;
-            self.client.connection().host().skip_time(skipped);
-            // Otherwise, the next jump would expire the session.
-            self.client.run(Heartbeat::default()).await?;
+            self.skip_time(Duration::from_millis(skipped)).await?;
         }
+    }
+
+    /// Moves the backend's clock ahead in a single jump, which has to be shorter than the session's TTL.
+    pub async fn skip_time(&self, duration: Duration) -> Result<()> {
+        self.client.connection().host().skip_time(millis(duration));
+
+        // Otherwise, the next jump would expire the session.
+        self.client.run(Heartbeat::default()).await.map(drop)
     }
 
     /// Lists the ready tasks that the worker asks for. Any others are left for the test to look at, unless they're

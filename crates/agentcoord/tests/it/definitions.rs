@@ -1,6 +1,7 @@
 //! Typed tasks: routing, timeouts and cleanups.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use agentcoord::Error;
@@ -8,12 +9,17 @@ use agentcoord::prelude::*;
 use agentcoord::task::OutcomeKind;
 use agentcoord::testing::TempWorkspace;
 use agentcoord_testkit::wait;
+use futures_util::poll;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
-use crate::support::show_task;
+use crate::limiter::{limit_tokens, wait_for_oldest_caller};
 use crate::support::test_env::TestEnv;
+use crate::support::{advance_timers, show_task};
+
+/// A handler's timeout, which only passes if a test advances the timers.
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 on_both_backends!(
     a_newer_push_replaces_a_running_review_once_that_is_cleaned_up,
@@ -129,29 +135,38 @@ async fn a_newer_push_replaces_a_running_review_once_that_is_cleaned_up(env: &Te
 async fn a_retry_waits_for_a_timed_out_handler_that_blocks_its_thread() {
     const PARSE: Definition = Definition::new("parse")
         .timeout(Duration::from_millis(200))
-        .max_attempts(2)
+        .max_attempts(100)
         .backoff(Duration::ZERO);
-    static JOURNAL: Mutex<Vec<u32>> = Mutex::new(Vec::new());
+    static JOURNAL: Mutex<Vec<usize>> = Mutex::new(Vec::new());
+    static CALLS: AtomicUsize = AtomicUsize::new(0);
     let env = TestEnv::sqlite();
     let coord = env.session("parser").await.unwrap();
     coord.create_task(PARSE.task(()).unwrap()).await.unwrap();
 
-    let routes = Routes::new().route(PARSE, async |task, ()| {
-        if task.attempt() == 1 {
+    let routes = Routes::new().route(PARSE, async |_, ()| {
+        // On a slow machine, an attempt can time out before its handler is called.
+        let call = CALLS.fetch_add(1, Ordering::SeqCst);
+        if call == 0 {
             // The worker only tries to drop a handler for a second.
             tokio::task::block_in_place(|| std::thread::sleep(Duration::from_secs(2)));
         }
-        JOURNAL.lock().push(task.attempt());
+        JOURNAL.lock().push(call);
         Ok::<_, Failure>(())
     });
     coord.worker([]).until_empty().run_routes(routes).await.unwrap();
 
-    assert_eq!(JOURNAL.lock().first(), Some(&1));
+    assert_eq!(JOURNAL.lock().first(), Some(&0));
+}
+
+/// Never returns, and makes it look as if this much time had passed.
+async fn hang_for(duration: Duration) -> anyhow::Result<()> {
+    advance_timers(duration);
+    std::future::pending().await
 }
 
 async fn a_timeout_is_a_failed_attempt_that_keeps_saved_steps(env: &TestEnv) {
     const PARSE: Definition = Definition::new("parse")
-        .timeout(Duration::from_secs(1))
+        .timeout(TIMEOUT)
         .max_attempts(2)
         .backoff(Duration::ZERO);
     let coord = env.session("parser").await.unwrap();
@@ -160,14 +175,14 @@ async fn a_timeout_is_a_failed_attempt_that_keeps_saved_steps(env: &TestEnv) {
     let routes = Routes::new().route(PARSE, async |task, ()| {
         let attempt = task.step("download", async || anyhow::Ok(task.attempt())).await?;
         assert_eq!(attempt, 1);
-        task.step("parse", std::future::pending::<anyhow::Result<()>>).await
+        task.step("parse", || hang_for(TIMEOUT)).await
     });
     let summary = coord.worker([]).until_empty().run_routes(routes).await.unwrap();
 
     let task = show_task(&coord, created.id()).await.task;
     assert_eq!((summary.retried, summary.failed), (1, 1));
     assert_eq!((task.status, task.crashes), (TaskStatus::Dead, 0));
-    assert_eq!(task.error.as_deref(), Some("timed out after 1s, in step `parse`"));
+    assert_eq!(task.error.as_deref(), Some("timed out after 120s, in step `parse`"));
 }
 
 async fn a_cleanup_has_its_own_attempts_and_timeout(env: &TestEnv) {
@@ -204,34 +219,51 @@ async fn a_default_group_limit_only_applies_in_a_group(env: &TestEnv) {
 }
 
 async fn time_in_a_limiter_does_not_count_towards_a_timeout(env: &TestEnv) {
-    const ASK: Definition = Definition::new("ask").timeout(Duration::from_secs(1)).max_attempts(1);
+    const ASK: Definition = Definition::new("ask").timeout(TIMEOUT).max_attempts(1);
     let coord = env.session("asker").await.unwrap();
     coord.create_task(ASK.task(()).unwrap()).await.unwrap();
+    let mut earlier_call = limit_tokens(&coord).take(10).await.unwrap();
 
     let routes = Routes::new().route(ASK, async |task, ()| {
-        let limiter = task.client().limiter("model", Duration::from_millis(1_500)).requests(1);
-        limiter.take(0).await?;
-        limiter.take(0).await.map(drop)
+        limit_tokens(task.client()).take(10).await.map(drop)
     });
-    let summary = coord.worker([]).until_empty().run_routes(routes).await.unwrap();
-    assert_eq!(summary.completed, 1);
+    let holding_up = async {
+        wait_for_oldest_caller(&coord).await;
+        advance_timers(2 * TIMEOUT);
+        earlier_call.used(0).await;
+    };
+
+    let (summary, ()) = tokio::join!(coord.worker([]).until_empty().run_routes(routes), holding_up);
+    assert_eq!(summary.unwrap().completed, 1);
 }
 
 async fn replayed_timeouts_do_not_count_towards_a_timeout(env: &TestEnv) {
-    const CHAT: Definition = Definition::new("chat")
-        .timeout(Duration::from_millis(1_900))
-        .max_attempts(1);
+    const CHAT: Definition = Definition::new("chat").timeout(TIMEOUT).max_attempts(1);
+    const STEP_TIMEOUT: Duration = Duration::from_secs(TIMEOUT.as_secs() * 2 / 5);
     let coord = env.session("chatter").await.unwrap();
     coord.create_task(CHAT.task(()).unwrap()).await.unwrap();
+    let turns_begun = Arc::new(AtomicUsize::new(0));
 
     // The last run waits out all three timeouts again.
-    let routes = Routes::new().route(CHAT, async |task, ()| {
-        for turn in 0..3 {
-            let slow = task.step(format!("ask-{turn}"), std::future::pending::<anyhow::Result<()>>);
-            assert!(tokio::time::timeout(Duration::from_millis(700), slow).await.is_err());
-            task.sleep(format!("rest-{turn}"), Duration::from_millis(50)).await?;
+    let routes = Routes::new().route(CHAT, move |task, ()| {
+        let turns_begun = Arc::clone(&turns_begun);
+        async move {
+            // This loads the history, so a single poll takes a replayed step to where it waits.
+            task.step("greet", async || anyhow::Ok(())).await?;
+
+            for turn in 0..3 {
+                let is_replay = turns_begun.fetch_max(turn + 1, Ordering::SeqCst) > turn;
+                let slow = task.step(format!("ask-{turn}"), || hang_for(STEP_TIMEOUT));
+                let mut slow = Box::pin(tokio::time::timeout(STEP_TIMEOUT, slow));
+                if is_replay {
+                    assert!(poll!(&mut slow).is_pending());
+                    advance_timers(STEP_TIMEOUT);
+                }
+                assert!(slow.await.is_err());
+                task.sleep(format!("rest-{turn}"), Duration::from_millis(50)).await?;
+            }
+            anyhow::Ok(())
         }
-        anyhow::Ok(())
     });
     let summary = coord.worker([]).until_empty().run_routes(routes).await.unwrap();
     assert_eq!(summary.completed, 1);

@@ -28,12 +28,12 @@ on_both_backends!(
 );
 
 /// Returns a limiter that earns one token an hour.
-fn limit_tokens(client: &CoordinationClient) -> Limiter {
+pub(crate) fn limit_tokens(client: &CoordinationClient) -> Limiter {
     client.limiter("model", HOUR * 100).tokens(100).burst(Duration::ZERO)
 }
 
 /// Waits until a caller that can't wait would be behind another one.
-async fn wait_for_oldest_caller(client: &CoordinationClient) {
+pub(crate) async fn wait_for_oldest_caller(client: &CoordinationClient) {
     let probe = AdmitCalls::new("model", "probe", vec![WaitingCall::default()]);
     wait::until_async("the limiter to remember a caller", async || {
         client.run(probe.clone()).await.unwrap().is_behind

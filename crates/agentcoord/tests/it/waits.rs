@@ -15,7 +15,7 @@ use agentcoord_testkit::{TEST_TIMEOUT, wait};
 use tokio::task::JoinSet;
 
 use crate::support::test_env::TestEnv;
-use crate::support::without_timers;
+use crate::support::{ENDLESS_TTL, without_timers};
 
 on_both_backends!(
     long_wait_does_not_block_other_requests,
@@ -129,11 +129,12 @@ async fn wait_dropped_after_many_requests_is_withdrawn(env: &TestEnv) {
 async fn request_dropped_during_an_outage_is_withdrawn_after_it() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let env = TestEnv::shared_at(&server.url());
+    let env = TestEnv::shared_at(&server.url()).patient();
     let direct = env.session("near").await.unwrap();
     let proxied = env
         .session("far")
         .redis_url(proxy.url())
+        .ttl(ENDLESS_TTL)
         .patience(Duration::from_millis(100))
         .await
         .unwrap();
@@ -148,7 +149,7 @@ async fn request_dropped_during_an_outage_is_withdrawn_after_it() {
 
     proxy.heal();
     // This wait is much shorter than the proxied session's TTL.
-    let lock = direct.lock_file("a").wait(Duration::from_secs(15)).await.unwrap();
+    let lock = direct.lock_file("a").wait(TEST_TIMEOUT).await.unwrap();
     lock.release().await.unwrap();
     let lock = with_timeout(proxied.lock_file("b").into_future()).await.unwrap();
     lock.release().await.unwrap();
@@ -161,7 +162,7 @@ async fn request_dropped_during_an_outage_is_withdrawn_after_it() {
 async fn task_created_while_subscribing_is_claimed_immediately() {
     let server = RedisServer::start();
     let proxy = FaultProxy::start(server.port());
-    let env = TestEnv::with_redis_at(&server.url());
+    let env = TestEnv::with_redis_at(&server.url()).patient();
     let lead = env.session("lead").await.unwrap();
     let agent = Arc::new(env.session("agent").redis_url(proxy.url()).await.unwrap());
     let claim = |tag: &'static str| {

@@ -18,7 +18,7 @@ use tokio::sync::{Barrier, Notify, mpsc, oneshot};
 
 use crate::child::Process;
 use crate::support::test_env::TestEnv;
-use crate::support::{show_task, wait_for_claimant};
+use crate::support::{ENDLESS_TTL, SKIPPED_LEASE, show_task, skip_backend_time, wait_for_claimant};
 
 on_both_backends!(
     worker_runs_new_tasks_and_stores_their_results,
@@ -424,23 +424,20 @@ async fn dropped_worker_releases_running_tasks(env: &TestEnv) {
 }
 
 async fn lost_claim_drops_the_handler_and_writes_nothing(env: &TestEnv) {
-    let agent = env.session("worker").await.unwrap();
+    let agent = env.session("worker").ttl(ENDLESS_TTL).await.unwrap();
     let keys = create_tasks(&agent, &["hangs"]).await;
     let (guard, dropped) = DropSignal::new();
     let guard = Mutex::new(Some(guard));
 
-    let worker = agent
-        .worker([])
-        .lease(Duration::from_millis(100))
-        .limit(2)
-        .run(move |_| {
-            let guard = guard.lock().unwrap().take();
-            async move {
-                std::future::pending::<()>().await;
-                drop(guard);
-                Ok(())
-            }
-        });
+    let worker = agent.worker([]).lease(SKIPPED_LEASE).limit(2).run(move |task| {
+        let guard = guard.lock().unwrap().take();
+        async move {
+            skip_backend_time(task.client(), SKIPPED_LEASE).await;
+            std::future::pending::<()>().await;
+            drop(guard);
+            Ok(())
+        }
+    });
 
     assert_eq!(
         worker.await.unwrap(),
@@ -451,7 +448,6 @@ async fn lost_claim_drops_the_handler_and_writes_nothing(env: &TestEnv) {
     );
     dropped.await.expect("the handler is dropped");
 
-    // This worker has no lease, so it completes the task however slow the machine is.
     let summary = agent.worker([]).limit(1).run(|_| async { Ok(()) }).await.unwrap();
     assert_eq!(
         summary,
@@ -517,7 +513,7 @@ async fn outcome_is_counted_even_if_its_response_is_lost() {
     let server = RedisServer::start();
     let proxy = Arc::new(FaultProxy::start(server.port()));
     // With no time to retry, the first lost response leaves the outcome unknown.
-    let env = TestEnv::with_redis_at(&server.url());
+    let env = TestEnv::with_redis_at(&server.url()).patient();
     let agent = env
         .session("worker")
         .redis_url(proxy.url())

@@ -8,10 +8,10 @@ use agentcoord::core::op::Actor;
 use agentcoord::core::task::{AssignTask, CompleteTask, DelegateTask, TaskReason, TaskStatus};
 use agentcoord::worker::WorkerSummary;
 use agentcoord::{CoordinationClient, Failure, NewTask, Task};
-use tokio::sync::mpsc;
+use tokio::sync::{Barrier, mpsc};
 
-use crate::support::show_task;
 use crate::support::test_env::TestEnv;
+use crate::support::{ENDLESS_TTL, SKIPPED_LEASE, advance_timers, show_task, skip_backend_time};
 use crate::worker::create_tasks;
 
 on_both_backends!(
@@ -24,7 +24,6 @@ on_both_backends!(
 
 async fn handler_that_settles_its_own_task_keeps_running_and_is_counted(env: &TestEnv) {
     let agent = env.session("worker").await.unwrap();
-    let lease = Duration::from_secs(1);
     let task = |title| NewTask::titled(title).backoff(Duration::from_secs(3_600));
     let tasks = vec![
         task("done"),
@@ -36,22 +35,32 @@ async fn handler_that_settles_its_own_task_keeps_running_and_is_counted(env: &Te
     agent.create_tasks(tasks).await.unwrap();
     let finished = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&finished);
+    let settled = Arc::new(Barrier::new(5));
 
-    let worker = agent.worker([]).concurrency(5).limit(5).lease(lease).run(move |task| {
-        let finished = Arc::clone(&counter);
-        async move {
-            match task.title() {
-                "done" => task.complete("mine").await?,
-                "fatal" => drop(task.fail(Failure::fatal("no")).await?),
-                "snooze" => task.snooze(Duration::from_secs(3_600), "later").await?,
-                _ => drop(task.fail(Failure::retry("no")).await?),
+    let worker = agent
+        .worker([])
+        .concurrency(5)
+        .limit(5)
+        .lease(SKIPPED_LEASE)
+        .run(move |task| {
+            let finished = Arc::clone(&counter);
+            let settled = Arc::clone(&settled);
+            async move {
+                match task.title() {
+                    "done" => task.complete("mine").await?,
+                    "fatal" => drop(task.fail(Failure::fatal("no")).await?),
+                    "snooze" => task.snooze(Duration::from_secs(3_600), "later").await?,
+                    _ => drop(task.fail(Failure::retry("no")).await?),
+                }
+                // The worker checks on the claim by the time that the lease would have expired.
+                if settled.wait().await.is_leader() {
+                    advance_timers(SKIPPED_LEASE);
+                }
+                tokio::time::sleep(Duration::from_millis(200)).await;
+                finished.fetch_add(1, Ordering::Relaxed);
+                Ok("ignored")
             }
-            // The worker checks on the claim when the lease would have expired.
-            tokio::time::sleep(lease + Duration::from_millis(200)).await;
-            finished.fetch_add(1, Ordering::Relaxed);
-            Ok("ignored")
-        }
-    });
+        });
 
     let expected = WorkerSummary {
         completed: 1,
@@ -112,17 +121,17 @@ async fn handler_is_dropped_when_its_task_is_unassigned(env: &TestEnv) {
 }
 
 async fn task_whose_lease_expires_for_the_last_time_counts_as_failed(env: &TestEnv) {
-    let agent = env.session("worker").await.unwrap();
+    let agent = env.session("worker").ttl(ENDLESS_TTL).await.unwrap();
     let keys = create_tasks(&agent, &["hangs"]).await;
 
-    let worker = agent.worker([]).lease(Duration::from_millis(50)).until_empty();
-    let summary = worker
-        .run(|_| std::future::pending::<Result<(), Failure>>())
-        .await
-        .unwrap();
+    let worker = agent.worker([]).lease(SKIPPED_LEASE).until_empty();
+    let summary = worker.run(async |task| {
+        skip_backend_time(task.client(), SKIPPED_LEASE).await;
+        std::future::pending::<Result<(), Failure>>().await
+    });
 
-    // A claim that expires before the worker has restarted the task is lost too, but doesn't count as a crash.
-    assert!(summary.lost >= 3 && summary.failed == 1, "{summary:?}");
+    let summary = summary.await.unwrap();
+    assert_eq!((summary.lost, summary.failed), (3, 1));
     let task = show_task(&agent, &keys[0]).await.task;
     assert_eq!((task.status, task.crashes), (TaskStatus::Dead, 3));
 }

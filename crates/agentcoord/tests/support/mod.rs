@@ -6,11 +6,12 @@ pub(crate) mod task_waits;
 pub(crate) mod test_env;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::core::task::{Task, TaskDetail};
 use agentcoord::task::Definition;
-use agentcoord::testing::{TempWorkspace, WorkflowTest};
+use agentcoord::testing::{TempWorkspace, TestDriver, WorkflowTest};
 use agentcoord::worker::Routes;
 use agentcoord::{CoordinationClient, Failure, NewTask};
 use agentcoord_testkit::{TEST_TIMEOUT, wait};
@@ -33,6 +34,12 @@ macro_rules! on_both_backends {
 
 /// The tag that [`start_workflow`] serves.
 pub(crate) const WORKFLOW: &str = "workflow";
+
+/// A lease that only runs out if a test [skips past it](skip_backend_time).
+pub(crate) const SKIPPED_LEASE: Duration = Duration::from_secs(600);
+
+/// A session TTL that outlasts any test, even one that skips time.
+pub(crate) const ENDLESS_TTL: Duration = Duration::from_secs(86_400);
 
 /// Lets a worker run an `async move` closure, by cloning it for each task.
 pub(crate) fn cloning<H, F, T, E>(
@@ -93,4 +100,17 @@ pub(crate) async fn without_timers<T>(work: impl Future<Output = T>) -> T {
     };
     tokio::time::resume();
     output
+}
+
+/// Moves the backend's clock ahead, which expires leases. `client` needs an [`ENDLESS_TTL`].
+pub(crate) async fn skip_backend_time(client: &CoordinationClient, duration: Duration) {
+    TestDriver::new(client.clone()).skip_time(duration).await.unwrap();
+}
+
+/// Moves Tokio's clock ahead, which fires this runtime's timers. The backend's clock doesn't change.
+pub(crate) fn advance_timers(duration: Duration) {
+    tokio::time::pause();
+    // The clock moves in the first poll, and all that's left is a yield, during which it mustn't stay paused.
+    tokio::time::advance(duration).now_or_never();
+    tokio::time::resume();
 }

@@ -10,6 +10,7 @@ use agentcoord::workflow::WorkflowError;
 use agentcoord::{Failure, Task};
 
 use super::{ask_model, awaited_request, run_once, step_names, vote};
+use crate::support::find_task;
 use crate::support::test_env::TestEnv;
 
 on_both_backends!(
@@ -128,8 +129,10 @@ async fn retry_asks_again_after_an_expiry_or_a_cancellation(env: &TestEnv) {
 
     let agent = env.session("worker").await.unwrap();
     let id = agent.create_task("job").await.unwrap().key;
-    run_once(&agent, &id, |task| ask(task, Duration::from_millis(50))).await;
-    let task = run_once(&agent, &id, |task| ask(task, Duration::from_millis(50))).await;
+    // This takes two runs, unless the request has expired by the time that the first one looks at it.
+    let worker = agent.worker([]).until_empty();
+    worker.run(|task| ask(task, Duration::from_millis(50))).await.unwrap();
+    let task = find_task(&agent, &id).await;
     assert!(task.error.as_ref().unwrap().ends_with("expired"), "{task:?}");
 
     for requests in [2, 3] {
