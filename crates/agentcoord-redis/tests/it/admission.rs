@@ -14,7 +14,7 @@ use agentcoord_testkit::wait;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 
-use crate::server::{Client, Server, acquire, expect_unavailable};
+use crate::server::{Client, DEADLINES, Server, acquire, expect_unavailable};
 
 /// Connects another client, whose admission is modified by `change`, and returns the result of its first call.
 async fn try_admission(server: &Server, client: &Client, change: impl Fn(&mut Admission)) -> Result<()> {
@@ -67,14 +67,7 @@ async fn open_connection_is_fenced_when_the_epoch_is_raised() {
         run: client.admission.run_id.clone(),
         ..expected.clone()
     };
-    let meta = raise_epoch(
-        &server.url(),
-        &client.namespace,
-        &expected,
-        &desired,
-        Deadlines::default(),
-    )
-    .await;
+    let meta = raise_epoch(&server.url(), &client.namespace, &expected, &desired, DEADLINES).await;
     assert_eq!(meta.unwrap().epoch, to);
 
     let digest = server.digest().await;
@@ -156,7 +149,7 @@ async fn non_redis_server_is_refused() {
 
     let url = RedisUrl::parse(&format!("redis://127.0.0.1:{port}")).unwrap();
     let clock = client.boot.clone();
-    let engine = RedisEngine::new(url, "any", client.admission.clone(), Deadlines::default(), clock).unwrap();
+    let engine = RedisEngine::new(url, "any", client.admission.clone(), DEADLINES, clock).unwrap();
     let error = engine.state().await.unwrap_err();
     assert!(
         matches!(
@@ -187,28 +180,14 @@ async fn lost_reply_is_an_unknown_outcome_and_a_later_request_succeeds() {
 
     let call = client.encode(&ann, acquire("a"));
 
-    let mut busy = server.connection().await;
-    // The server sleeps past the deadline, then runs the command that was sent.
-    let sleeping = tokio::spawn(async move {
-        busy.set_response_timeout(Duration::from_secs(30));
-        let () = redis::cmd("DEBUG")
-            .arg("SLEEP")
-            .arg(3)
-            .query_async(&mut busy)
-            .await
-            .unwrap();
-    });
-    tokio::task::yield_now().await;
-
-    // Heartbeats succeed until the server starts sleeping.
-    let error = wait::until_ok_async("a heartbeat to fail", async || {
-        let result = client.send(&ann, Heartbeat::default()).await;
-        result.err().ok_or("it succeeded")
-    })
-    .await;
+    // The server holds back the heartbeat until after the deadline.
+    let () = server.run(&["CLIENT", "PAUSE", "3600000", "WRITE"]).await;
+    tokio::time::pause();
+    let error = client.send(&ann, Heartbeat::default()).await.unwrap_err();
+    tokio::time::resume();
     assert!(matches!(error, Error::OutcomeUnknown { .. }), "{error:?}");
 
-    sleeping.await.unwrap();
+    let () = server.run(&["CLIENT", "UNPAUSE"]).await;
     let reply = client.engine.step(call).await.unwrap();
     let reply = answer::<AcquireLock>(&reply).unwrap();
     assert!(matches!(reply, Acquire::Granted(_)));
@@ -281,8 +260,13 @@ async fn tls_to_a_plaintext_server_is_a_wrong_address() {
     let client = Client::create(&server).await;
     let url = RedisUrl::parse(&format!("rediss://127.0.0.1:{}", server.port)).unwrap();
 
-    let other = Client::open_at(url, &client.namespace, client.admission.clone());
-    let error = other.engine.state().await.unwrap_err();
+    // The server never answers the handshake, so this has to wait until that times out.
+    let deadlines = Deadlines {
+        connect: Duration::from_secs(5),
+        ..DEADLINES
+    };
+    let engine = RedisEngine::new(url, &client.namespace, client.admission, deadlines, client.boot).unwrap();
+    let error = engine.state().await.unwrap_err();
     assert!(
         matches!(
             &error,
@@ -307,7 +291,6 @@ async fn blocking_function_can_be_killed_as_the_error_suggests() {
 
     let mut busy = server.connection().await;
     let mut admin = server.connection().await;
-    busy.set_response_timeout(Duration::from_secs(30));
     let called = tokio::spawn(async move {
         redis::cmd("FCALL")
             .arg("slow")

@@ -2,12 +2,11 @@
 //! server.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::time::Clock;
-use agentcoord_redis::{Admission, Deadlines, Meta, RedisEngine, RedisUrl, create_namespace, server_info};
+use agentcoord_redis::{Admission, Meta, RedisEngine, RedisUrl, create_namespace, server_info};
 use agentcoord_testkit::actor::Scene;
 use agentcoord_testkit::clock::ManualClock;
 use agentcoord_testkit::harness::{Harness, block_on};
@@ -15,11 +14,8 @@ use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{conformance, differential, downtime, lock_model, size};
 use async_trait::async_trait;
 
-/// Generous timeouts, so that tests don't fail on a busy machine.
-const DEADLINES: Deadlines = Deadlines {
-    connect: Duration::from_secs(10),
-    call: Duration::from_secs(20),
-};
+use crate::server::DEADLINES;
+
 const NAMESPACE: &str = "conformance";
 
 #[derive(Clone)]

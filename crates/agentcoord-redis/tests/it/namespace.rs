@@ -1,55 +1,49 @@
 //! Tests creating, closing and reopening a namespace, and raising its epoch.
 
-use std::time::Duration;
-
 use agentcoord_core::Error;
 use agentcoord_core::ids::Epoch;
 use agentcoord_core::record::{PulseRecord, Shape};
 use agentcoord_core::table::Table;
 use agentcoord_redis::{
-    Deadlines, FailbackWriter, Meta, Role, close_namespace, create_namespace, raise_epoch, reopen_namespace,
-    server_info,
+    FailbackWriter, Meta, Role, close_namespace, create_namespace, raise_epoch, reopen_namespace, server_info,
 };
-use agentcoord_testkit::TEST_TIMEOUT;
 
-use crate::server::{Client, Server, acquire, expect_unavailable};
+use crate::server::{Client, DEADLINES, Server, acquire, expect_unavailable};
 
 #[tokio::test]
 async fn second_creator_gets_the_existing_namespace() {
     let server = Server::start().await;
-    let deadlines = Deadlines::default();
 
-    let before = server_info(&server.url(), "shop", deadlines).await.unwrap();
+    let before = server_info(&server.url(), "shop", DEADLINES).await.unwrap();
     assert_eq!((before.role, before.meta), (Role::Primary, None));
     assert_eq!(before.run_id.len(), 40);
 
     let ours = Meta::new(Epoch(5), "ours", "1", "/home/ann");
     let theirs = Meta::new(Epoch(6), "theirs", "1", "/home/bob");
     assert_eq!(
-        create_namespace(&server.url(), "shop", &ours, deadlines).await.unwrap(),
+        create_namespace(&server.url(), "shop", &ours, DEADLINES).await.unwrap(),
         ours
     );
     assert_eq!(
-        create_namespace(&server.url(), "shop", &theirs, deadlines)
+        create_namespace(&server.url(), "shop", &theirs, DEADLINES)
             .await
             .unwrap(),
         ours
     );
     assert_eq!(
-        server_info(&server.url(), "shop", deadlines).await.unwrap().meta,
+        server_info(&server.url(), "shop", DEADLINES).await.unwrap().meta,
         Some(ours)
     );
-    assert_eq!(server_info(&server.url(), "shop2", deadlines).await.unwrap().meta, None);
+    assert_eq!(server_info(&server.url(), "shop2", DEADLINES).await.unwrap().meta, None);
 }
 
 #[tokio::test]
 async fn epoch_is_raised_by_compare_and_swap_and_never_lowered() {
     let server = Server::start().await;
-    let deadlines = Deadlines::default();
 
     let meta = Meta::new(Epoch(5), "ours", "1", "ann");
-    create_namespace(&server.url(), "shop", &meta, deadlines).await.unwrap();
-    let run = server_info(&server.url(), "shop", deadlines).await.unwrap().run_id;
+    create_namespace(&server.url(), "shop", &meta, DEADLINES).await.unwrap();
+    let run = server_info(&server.url(), "shop", DEADLINES).await.unwrap().run_id;
     let try_raise = async |instance: &str, from, to| {
         let expected = Meta::new(Epoch(from), instance, "1", "ann");
         let desired = Meta {
@@ -57,7 +51,7 @@ async fn epoch_is_raised_by_compare_and_swap_and_never_lowered() {
             run: run.clone(),
             ..expected.clone()
         };
-        raise_epoch(&server.url(), "shop", &expected, &desired, deadlines)
+        raise_epoch(&server.url(), "shop", &expected, &desired, DEADLINES)
             .await
             .unwrap()
             .epoch
@@ -78,7 +72,7 @@ async fn raising_the_epoch_does_not_create_a_missing_namespace() {
         epoch: Epoch(2),
         ..expected.clone()
     };
-    let raised = raise_epoch(&server.url(), "shop", &expected, &desired, Deadlines::default()).await;
+    let raised = raise_epoch(&server.url(), "shop", &expected, &desired, DEADLINES).await;
     assert!(expect_unavailable(raised).contains("does not exist"));
     assert_eq!(server.run::<u64>(&["DBSIZE"]).await, 0);
 }
@@ -90,17 +84,16 @@ async fn closed_namespace_rejects_transactions_and_reopens_only_for_the_same_att
     let (ann, _) = client.register("ann").await;
     let url = server.url();
     let name = client.namespace.as_str();
-    let deadlines = Deadlines::default();
 
     let old = &client.admission;
-    let run = server_info(&url, name, deadlines).await.unwrap().run_id;
+    let run = server_info(&url, name, DEADLINES).await.unwrap().run_id;
     let later = Meta {
         run,
         ..Meta::new(Epoch(old.epoch.0 + 1), &old.instance, "99", &old.owner)
     };
 
-    FailbackWriter::begin(&url, name, 99, deadlines).await.unwrap();
-    let closed = close_namespace(&url, name, &later, 3, deadlines).await.unwrap();
+    FailbackWriter::begin(&url, name, 99, DEADLINES).await.unwrap();
+    let closed = close_namespace(&url, name, &later, 3, DEADLINES).await.unwrap();
     assert_eq!((closed.closed, closed.epoch), (true, later.epoch));
 
     // A delayed request from the previous epoch arrives.
@@ -113,16 +106,16 @@ async fn closed_namespace_rejects_transactions_and_reopens_only_for_the_same_att
     };
     for (attempt, meta) in [(4, &later), (3, &restarted)] {
         assert!(
-            reopen_namespace(&url, name, meta, attempt, deadlines)
+            reopen_namespace(&url, name, meta, attempt, DEADLINES)
                 .await
                 .unwrap()
                 .closed
         );
     }
-    let opened = reopen_namespace(&url, name, &later, 3, deadlines).await.unwrap();
+    let opened = reopen_namespace(&url, name, &later, 3, DEADLINES).await.unwrap();
     assert_eq!(opened, later);
     assert!(
-        !reopen_namespace(&url, name, &later, 3, deadlines).await.unwrap().closed,
+        !reopen_namespace(&url, name, &later, 3, DEADLINES).await.unwrap().closed,
         "reopening should be safe to retry"
     );
 }
@@ -131,15 +124,14 @@ async fn closed_namespace_rejects_transactions_and_reopens_only_for_the_same_att
 async fn generation_flushed_midway_is_not_opened() {
     let server = Server::start().await;
     let url = server.url();
-    let deadlines = Deadlines::default();
 
-    let run = server_info(&url, "shop", deadlines).await.unwrap().run_id;
+    let run = server_info(&url, "shop", DEADLINES).await.unwrap().run_id;
     let desired = Meta {
         run,
         ..Meta::new(Epoch(7), "lineage", "99", "ann")
     };
 
-    let writer = FailbackWriter::begin(&url, "shop", 99, deadlines).await.unwrap();
+    let writer = FailbackWriter::begin(&url, "shop", 99, DEADLINES).await.unwrap();
     writer
         .write_records(Table::Pulse, &[("before".to_owned(), heartbeat_record())])
         .await
@@ -147,7 +139,7 @@ async fn generation_flushed_midway_is_not_opened() {
 
     let () = server.run(&["FLUSHALL"]).await;
     assert!(
-        close_namespace(&url, "shop", &desired, 1, deadlines)
+        close_namespace(&url, "shop", &desired, 1, DEADLINES)
             .await
             .unwrap()
             .closed,
@@ -160,7 +152,7 @@ async fn generation_flushed_midway_is_not_opened() {
         .unwrap();
     writer.write_state(b"the state").await.unwrap();
     assert!(
-        reopen_namespace(&url, "shop", &desired, 1, deadlines)
+        reopen_namespace(&url, "shop", &desired, 1, DEADLINES)
             .await
             .unwrap()
             .closed
@@ -170,19 +162,15 @@ async fn generation_flushed_midway_is_not_opened() {
 #[tokio::test]
 async fn failback_write_times_out_if_the_server_hangs() {
     let server = Server::start().await;
-    let deadlines = Deadlines {
-        call: Duration::from_millis(100),
-        ..Deadlines::default()
-    };
-
-    let writer = FailbackWriter::begin(&server.url(), "shop", 99, deadlines)
+    let writer = FailbackWriter::begin(&server.url(), "shop", 99, DEADLINES)
         .await
         .unwrap();
 
-    // The pause outlasts every timeout. The server accepts connections but doesn't respond.
-    let () = server.run(&["CLIENT", "PAUSE", "60000", "ALL"]).await;
+    // The server accepts connections but doesn't respond.
+    let () = server.run(&["CLIENT", "PAUSE", "3600000", "ALL"]).await;
+    tokio::time::pause();
     let changes = [(Table::Pulse, "one".to_owned(), Some(heartbeat_record()))];
-    let result = tokio::time::timeout(TEST_TIMEOUT, writer.write_changes(&changes))
+    let result = tokio::time::timeout(10 * DEADLINES.call, writer.write_changes(&changes))
         .await
         .expect("the write should time out");
     assert!(matches!(result, Err(Error::Unavailable { .. })), "{result:?}");
@@ -203,10 +191,9 @@ fn heartbeat_record() -> Vec<u8> {
 #[tokio::test]
 async fn only_an_empty_or_older_namespace_owned_by_this_host_is_closed() {
     let server = Server::start().await;
-    let deadlines = Deadlines::default();
 
     let existing = Meta::new(Epoch(7), "lineage", "1", "ann");
-    create_namespace(&server.url(), "shop", &existing, deadlines)
+    create_namespace(&server.url(), "shop", &existing, DEADLINES)
         .await
         .unwrap();
 
@@ -216,13 +203,13 @@ async fn only_an_empty_or_older_namespace_owned_by_this_host_is_closed() {
         Meta::new(Epoch(9), "another", "2", "ann"),
         Meta::new(Epoch(9), "lineage", "2", "bob"),
     ] {
-        let actual = close_namespace(&server.url(), "shop", &mismatched, 1, deadlines)
+        let actual = close_namespace(&server.url(), "shop", &mismatched, 1, DEADLINES)
             .await
             .unwrap();
         assert_eq!(actual, existing, "{mismatched:?}");
     }
 
-    let empty = close_namespace(&server.url(), "empty", &existing, 1, deadlines)
+    let empty = close_namespace(&server.url(), "empty", &existing, 1, DEADLINES)
         .await
         .unwrap();
     assert!(empty.closed && empty.instance == existing.instance);

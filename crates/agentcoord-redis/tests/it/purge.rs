@@ -5,12 +5,12 @@ use agentcoord_core::agent::Deregister;
 use agentcoord_core::engine::Engine;
 use agentcoord_core::op::Actor;
 use agentcoord_core::task::{CreateTasks, NewTask};
-use agentcoord_redis::{Deadlines, Meta, RetireOutcome, purge_namespace, retire_namespace, server_info};
+use agentcoord_redis::{Meta, RetireOutcome, purge_namespace, retire_namespace, server_info};
 
-use crate::server::{Client, Server, acquire, expect_unavailable, register};
+use crate::server::{Client, DEADLINES, Server, acquire, expect_unavailable, register};
 
 async fn read_meta(server: &Server, client: &Client) -> Meta {
-    server_info(&server.url(), &client.namespace, Deadlines::default())
+    server_info(&server.url(), &client.namespace, DEADLINES)
         .await
         .unwrap()
         .meta
@@ -54,10 +54,10 @@ async fn purge_deletes_every_generation_but_not_other_namespaces() {
     let neighbor_keys = list_keys(&server, &neighbor).await.len();
 
     let meta = read_meta(&server, &client).await;
-    let outcome = retire_namespace(&server.url(), &client.namespace, &meta, false, Deadlines::default()).await;
+    let outcome = retire_namespace(&server.url(), &client.namespace, &meta, false, DEADLINES).await;
     assert_eq!(outcome.unwrap(), RetireOutcome::Closed(3));
 
-    let deleted = purge_namespace(&server.url(), &client.namespace, &meta.instance, Deadlines::default())
+    let deleted = purge_namespace(&server.url(), &client.namespace, &meta.instance, DEADLINES)
         .await
         .unwrap();
     assert!(deleted > 700, "{deleted}");
@@ -74,8 +74,7 @@ async fn namespace_with_a_live_session_is_not_closed() {
     let (ann, _) = client.register("ann").await;
 
     let meta = read_meta(&server, &client).await;
-    let try_retire =
-        async || retire_namespace(&server.url(), &client.namespace, &meta, false, Deadlines::default()).await;
+    let try_retire = async || retire_namespace(&server.url(), &client.namespace, &meta, false, DEADLINES).await;
     assert_eq!(try_retire().await.unwrap(), RetireOutcome::HasSessions(1));
 
     let _granted = client.send(&ann, acquire("a")).await.unwrap();
@@ -84,7 +83,7 @@ async fn namespace_with_a_live_session_is_not_closed() {
         instance: "another instance".to_owned(),
         ..meta.clone()
     };
-    let outcome = retire_namespace(&server.url(), &client.namespace, &other, true, Deadlines::default()).await;
+    let outcome = retire_namespace(&server.url(), &client.namespace, &other, true, DEADLINES).await;
     assert_eq!(outcome.unwrap(), RetireOutcome::Changed);
     let _granted = client.send(&ann, acquire("b")).await.unwrap();
 }
@@ -95,8 +94,7 @@ async fn retired_namespace_rejects_reads_and_writes_until_it_is_purged() {
     let client = create_large_namespace(&server).await;
 
     let meta = read_meta(&server, &client).await;
-    let try_retire =
-        async || retire_namespace(&server.url(), &client.namespace, &meta, false, Deadlines::default()).await;
+    let try_retire = async || retire_namespace(&server.url(), &client.namespace, &meta, false, DEADLINES).await;
     assert_eq!(try_retire().await.unwrap(), RetireOutcome::Closed(3));
 
     // Suppose that the deletion is interrupted here. New requests are refused, and the next attempt finishes the job.
@@ -117,7 +115,7 @@ async fn retired_namespace_rejects_reads_and_writes_until_it_is_purged() {
     assert!(matches!(newcomer.engine.admit().await, Err(Error::Fenced { .. })));
     assert_eq!(try_retire().await.unwrap(), RetireOutcome::Closed(0));
 
-    purge_namespace(&server.url(), &client.namespace, &meta.instance, Deadlines::default())
+    purge_namespace(&server.url(), &client.namespace, &meta.instance, DEADLINES)
         .await
         .unwrap();
     assert_eq!(server.run::<usize>(&["DBSIZE"]).await, 0);

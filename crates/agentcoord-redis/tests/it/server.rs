@@ -5,7 +5,6 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use agentcoord_core::agent::{Register, Registered, SessionKind};
 use agentcoord_core::engine::Engine;
@@ -15,7 +14,13 @@ use agentcoord_core::op::{Actor, Call, Op, Verb, answer};
 use agentcoord_core::time::{Clock, Reading};
 use agentcoord_core::{Error, Result};
 use agentcoord_redis::{Admission, Deadlines, Meta, RedisEngine, RedisUrl, create_namespace, server_info};
-use agentcoord_testkit::wait;
+use agentcoord_testkit::{TEST_TIMEOUT, wait};
+
+/// Timeouts that only catch a hang. To reach one, a test pauses Tokio's clock.
+pub(crate) const DEADLINES: Deadlines = Deadlines {
+    connect: TEST_TIMEOUT,
+    call: TEST_TIMEOUT,
+};
 
 /// A running server.
 pub(crate) struct Server {
@@ -62,7 +67,7 @@ impl Server {
                 if has_exited {
                     return Ok(false);
                 }
-                server_info(url, "any", Deadlines::default()).await.map(|_| true)
+                server_info(url, "any", DEADLINES).await.map(|_| true)
             }
         })
         .await
@@ -74,7 +79,14 @@ impl Server {
 
     pub(crate) async fn connection(&self) -> redis::aio::MultiplexedConnection {
         let client = redis::Client::open(format!("redis://127.0.0.1:{}", self.port)).unwrap();
-        client.get_multiplexed_async_connection().await.unwrap()
+        // By default, the client only waits half a second for a reply.
+        let config = redis::AsyncConnectionConfig::new()
+            .set_connection_timeout(Some(TEST_TIMEOUT))
+            .set_response_timeout(Some(TEST_TIMEOUT));
+        client
+            .get_multiplexed_async_connection_with_config(&config)
+            .await
+            .unwrap()
     }
 
     /// Runs a command, such as `["GET", "key"]`.
@@ -167,14 +179,9 @@ impl Client {
     pub(crate) async fn create_at(url: RedisUrl) -> Self {
         let namespace = format!("ns-{}", Id::random());
         let meta = Meta::new(Epoch(7), Id::random().to_string(), "1", "owner");
-        let meta = create_namespace(&url, &namespace, &meta, Deadlines::default())
-            .await
-            .unwrap();
+        let meta = create_namespace(&url, &namespace, &meta, DEADLINES).await.unwrap();
 
-        let run_id = server_info(&url, &namespace, Deadlines::default())
-            .await
-            .unwrap()
-            .run_id;
+        let run_id = server_info(&url, &namespace, DEADLINES).await.unwrap().run_id;
         let admission = Admission {
             run_id,
             instance: meta.instance,
@@ -194,12 +201,7 @@ impl Client {
     /// Like [`Self::open`], but connects to the given URL.
     pub(crate) fn open_at(url: RedisUrl, namespace: &str, admission: Admission) -> Self {
         let boot = Arc::new(BootClock::default());
-        // Allow extra time, so that tests don't fail on a busy machine.
-        let deadlines = Deadlines {
-            connect: Duration::from_secs(5),
-            ..Deadlines::default()
-        };
-        let engine = RedisEngine::new(url, namespace, admission.clone(), deadlines, boot.clone()).unwrap();
+        let engine = RedisEngine::new(url, namespace, admission.clone(), DEADLINES, boot.clone()).unwrap();
 
         Self {
             engine,

@@ -2,8 +2,10 @@
 
 use std::path::Path;
 
-use agentcoord_redis::{Deadlines, RedisUrl, server_info, upgrade};
+use agentcoord_redis::{RedisUrl, server_info, upgrade};
 use agentcoord_testkit::redis_server::RedisServer;
+
+use crate::server::DEADLINES;
 
 #[tokio::test]
 async fn failed_conversion_can_be_retried_immediately() {
@@ -13,10 +15,9 @@ async fn failed_conversion_can_be_retried_immediately() {
     assert_eq!(server.command(&["EVAL", corrupt_a_lock, "0"]), "+OK");
 
     let url = RedisUrl::parse(&server.url()).unwrap();
-    let deadlines = Deadlines::default();
     for _ in 0..2 {
-        let info = server_info(&url, "shop", deadlines).await.unwrap();
-        let error = upgrade::upgrade(&url, "shop", &info, deadlines)
+        let info = server_info(&url, "shop", DEADLINES).await.unwrap();
+        let error = upgrade::upgrade(&url, "shop", &info, DEADLINES)
             .await
             .unwrap_err()
             .to_string();
@@ -24,7 +25,7 @@ async fn failed_conversion_can_be_retried_immediately() {
     }
 
     for _ in 0..2 {
-        let is_deleted = upgrade::delete_leftovers(&url, "shop", deadlines).await.unwrap();
+        let is_deleted = upgrade::delete_leftovers(&url, "shop", DEADLINES).await.unwrap();
         assert!(
             !is_deleted,
             "the namespace is closed, so nothing in it is known to be left over"
