@@ -376,6 +376,12 @@ mod tests {
         drop(guard);
         // The thread is still waiting. It takes the locks and releases them at once, because its caller has given up.
         drop(new_lock(dir.path(), LOCK_TIMEOUT).lock().expect("free again"));
+
+        // The thread may only get to the locks now, so this has to be able to wait for it.
+        let waiter = FairFileLock {
+            timeout: LOCK_TIMEOUT,
+            ..waiter
+        };
         drop(waiter.lock().expect("free again"));
     }
 

@@ -37,18 +37,18 @@ impl<T: Send + 'static> Watchdog<T> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use agentcoord_testkit::TEST_TIMEOUT;
 
-    const GENEROUS_LIMIT: Duration = Duration::from_secs(6);
+    use super::*;
 
     #[test]
     fn finished_work_gives_its_result() {
-        assert_eq!(Watchdog::spawn(|| 1).wait(GENEROUS_LIMIT), Some(1));
+        assert_eq!(Watchdog::spawn(|| 1).wait(TEST_TIMEOUT), Some(1));
     }
 
     #[test]
     fn panic_gives_no_result() {
-        assert_eq!(Watchdog::<u8>::spawn(|| panic!("a bug")).wait(GENEROUS_LIMIT), None);
+        assert_eq!(Watchdog::<u8>::spawn(|| panic!("a bug")).wait(TEST_TIMEOUT), None);
     }
 
     #[test]
