@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::Stdio;
 
+use agentcoord_testkit::wait;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
@@ -339,8 +340,14 @@ fn sharing_a_slot_has_no_effect_and_says_so() {
 
 #[test]
 fn quick_command_releases_its_slot_on_post_tool_use() {
-    let (_repositories, [one, other]) = two_repositories();
+    let (repositories, [one, other]) = two_repositories();
+    let registry = repositories[0].neighbour("home").join("state/agentcoord/machine/turns");
+    let read_keepers = || std::fs::read_to_string(&registry).unwrap_or_default();
+
     assert_eq!(call_shell_hook(&one, "first", "make"), "");
+    wait::until("the keeper to watch for the command", || {
+        read_keepers().contains("make")
+    });
     assert_eq!(
         other
             .run(&["locks", "run", "@machine/build", "--wait", "0", "--", "true"])
@@ -356,9 +363,12 @@ fn quick_command_releases_its_slot_on_post_tool_use() {
         hook(&one, &["hook", "claude-code"], event.to_string().as_bytes()).exit,
         0
     );
+
+    // Without the event, the keeper would soon lend out the slot, but it would stay for longer than this waits.
+    wait::until("the keeper to exit", || read_keepers().trim() == "[]");
     assert_eq!(
         other
-            .run(&["locks", "run", "@machine/build", "--wait", "5s", "--", "true"])
+            .run(&["locks", "run", "@machine/build", "--wait", "0", "--", "true"])
             .exit,
         0
     );
