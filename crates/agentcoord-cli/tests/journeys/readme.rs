@@ -8,6 +8,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use agentcoord_testkit::TEST_TIMEOUT;
 use agentcoord_testkit::redis_server::RedisServer;
 
 use crate::support::manual::{code_blocks, read_file, repo_root};
@@ -142,6 +143,8 @@ fn run_steps(page: &str, steps: &[Step], variables: &[(&str, &str)]) -> Vec<Stri
         .env("USER", "ada")
         .env("LOGNAME", "ada")
         .env("COLUMNS", "100")
+        // A busy machine mustn't look like a Redis outage.
+        .env("AGENTCOORD_DETECTION", format!("{}s", TEST_TIMEOUT.as_secs()))
         .envs(variables.iter().copied())
         .output()
         .unwrap();
