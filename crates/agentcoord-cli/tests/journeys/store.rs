@@ -28,13 +28,16 @@ fn one_shot_commands_fail_over_and_back_without_losing_data() {
     let repository = Repository::new();
     let terminal = repository.bare().variable("AGENTCOORD_REDIS_URL", &server.url());
     let terminal = terminal.variable("AGENTCOORD_RETURN_AFTER", "200ms");
+    // Only the command that meets the outage may fail over, or a busy machine could cause one too.
+    let ben = terminal.agent("ben");
+    let terminal = terminal.variable("AGENTCOORD_DETECTION", "5m");
 
     let ann = terminal.agent("ann");
     let token = ann.data(&["locks", "acquire", "a"])["token"].clone();
     terminal.data(&["tasks", "add", "First", "--description", "a long text"]);
 
     server.kill9();
-    let output = terminal.agent("ben").run(&["locks", "acquire", "a"]);
+    let output = ben.run(&["locks", "acquire", "a"]);
     assert_eq!(output.exit, 4, "{}", output.stderr);
     assert!(
         output.stderr.starts_with("warning: using SQLite until"),
