@@ -33,9 +33,13 @@ def kinds():
 
 
 def break_everything(service):
-    for tag, number in {"summary": 500, "support": 20, "mail": 7, "crawl": 1, "billing": 1}.items():
+    backlog = {"summary": 500, "support": 20, "mail": 7, "crawl": 1, "billing": 1}
+    # The workers come first, or one that's slow to start would be an incident of its own.
+    workers = {tag: service.start_worker(tag) for tag in backlog}
+    eventually(lambda: {agent["name"] for agent in data("agents")["items"]} >= set(backlog))
+    for tag, number in backlog.items():
         create(tag, number)
-    workers = {tag: service.start_worker(tag) for tag in ["summary", "support", "mail", "crawl", "billing"]}
+
     eventually(lambda: count("--tag=mail", "--status=active") and count("--tag=billing", "--status=done"))
     workers["mail"].kill()
     workers["mail"].wait()
@@ -92,7 +96,8 @@ def test_drill(service, agentcoord, monkeypatch):
 
     data("--as", "web", "approvals", "request", "test", "the last one")
     sent = take_until(notifications, "the last one")
-    assert [sum(text in one for one in sent) for text in ["503 over", "Send this reply", "no worker"]] == [1, 20, 1]
+    counts = [sum(text in one for one in sent) for text in ["503 over", "Send this reply", "no worker"]]
+    assert counts == [1, 20, 1], "\n".join(sent)
 
 
 def test_healthy_service_raises_no_incident(service, agentcoord, monkeypatch):

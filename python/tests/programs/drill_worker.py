@@ -32,7 +32,8 @@ def handle(task):
 
 with CoordinationClient.session(TAG) as coord:
     # A worker would back off long before this many failures.
-    while TAG == "summary" and not Path("fixed").exists() and (task := coord.claim_task(TAG)):
+    for _ in range(500 if TAG == "summary" else 0):
+        task = coord.claim_task(TAG, wait=3600)
         try:
             handle(task)
         except ConnectionError as error:
