@@ -207,10 +207,12 @@ fn labels_work_wherever_ids_do_but_ids_take_precedence() {
         .expect("ann", 2, "agentcoord tasks show T9")
         .assert_mentions(&["no task has the ID or label `T9`", "list the tasks"]);
 
-    // An ID that starts with a letter and digits is also a label.
-    let script = "until id=$(agentcoord tasks add other -o id | grep '^[a-f][0-9][0-9]'); do :; done
-        label=$(echo $id | cut -c 1-3); agentcoord tasks add \"$label Decoy\" > /dev/null
-        agentcoord tasks show $label 2>&1 || true";
+    // An ID that starts with a letter and digits is also a label. No other task's random ID may start like it.
+    let script = "decoy=$(agentcoord tasks add Decoy -o id)
+        until label=$(agentcoord tasks add other -o id | grep -o '^[a-f][0-9][0-9]') &&
+            agentcoord tasks show $label > /dev/null 2>&1; do :; done
+        agentcoord tasks edit $decoy --title \"$label Decoy\" > /dev/null
+        agentcoord tasks show $label";
     assert!(project.sh("ann", script).contains("other"));
 
     let script =
