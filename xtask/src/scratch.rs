@@ -1,6 +1,7 @@
-//! Keeps the files of the slower tests in memory. They create and delete thousands of repositories.
+//! Keeps the Rust tests' files in memory. They create thousands of workspaces, and on a busy disk, one sync can take
+//! seconds.
 //!
-//! The first tier doesn't use this, so the backends are still tested on a real disk.
+//! The Python tests don't use this, so both backends are still tested on a real disk.
 
 use rustix::fs::{Access, access, statvfs};
 

@@ -172,7 +172,7 @@ fn run_named(binary: &str, tests: &[(&str, &str)], variables: &[(&str, String)])
     for (package, test) in tests {
         report::stage(test);
         let mut cargo = command::cargo(&["test", "--quiet", "--package", package, "--test", binary]);
-        cargo.args(test::OPTIMIZED).args(["--", test, "--exact", "--nocapture"]);
+        cargo.args(["--", test, "--exact", "--nocapture"]);
         command::run(cargo.envs([test::FULL_SIZE]).envs(variables.iter().cloned()))?;
     }
     Ok(())

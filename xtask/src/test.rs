@@ -19,9 +19,6 @@ use crate::{command, lint, prerequisites, report, scratch, servers, setup};
 /// Runs the models and randomized tests at full size; see `size.rs` in the testkit.
 pub(crate) const FULL_SIZE: (&str, &str) = ("AGENTCOORD_TEST_SIZE", "full");
 
-/// Cargo's options for the models and the soaks, which spend long enough in the rules to pay for another build.
-pub(crate) const OPTIMIZED: [&str; 1] = ["--config=profile.test.package.agentcoord-core.opt-level=1"];
-
 /// Matches the model tests. At full size, [`models`] runs these and [`at_full_size`] runs the rest.
 const MODELS: &str = "_model::";
 
@@ -150,7 +147,7 @@ pub(crate) fn build() -> Result<()> {
 pub(crate) fn quick() -> Result<()> {
     let slow = list_slow();
     let filters = [Filter::ALL.except(&slow).outside(CLI), Filter::ALL.within(CLI)];
-    let mut tests = runner(&filters)?.without_slow_binaries();
+    let mut tests = runner(&filters)?.without_slow_binaries().envs(scratch::in_memory());
     if command::installed(setup::SERVER) && setup::require_redis().is_err() {
         // With a server that's too old, many tests would wait for their deadlines. Without one, they fail at once.
         tests = tests.env("PATH", servers::put_on_path("false")?);
@@ -190,7 +187,7 @@ pub(crate) fn doctests() -> Result<()> {
 
 /// Checks the models exhaustively.
 pub(crate) fn models() -> Result<()> {
-    full_size_runner(&[MODELS])?.built_with(&OPTIMIZED).run()
+    full_size_runner(&[MODELS])?.run()
 }
 
 /// Runs the other tests that have two sizes at full size, which gives the randomized ones more seeds.

@@ -32,7 +32,6 @@ pub(super) struct Runner<'a> {
     /// A test runs if any of these selects it.
     filters: Vec<Filter<'a>>,
     targets: &'a [&'a str],
-    build_options: &'a [&'a str],
     variables: Vec<(&'static str, OsString)>,
 }
 
@@ -41,7 +40,6 @@ impl<'a> Runner<'a> {
         Self {
             filters: filters.to_vec(),
             targets: &ALL_BINARIES,
-            build_options: &[],
             variables: Vec::new(),
         }
     }
@@ -49,10 +47,6 @@ impl<'a> Runner<'a> {
     pub(super) fn without_slow_binaries(self) -> Self {
         let targets = &[QUICK_BINARIES];
         Self { targets, ..self }
-    }
-
-    pub(super) fn built_with(self, build_options: &'a [&'a str]) -> Self {
-        Self { build_options, ..self }
     }
 
     pub(super) fn env(mut self, name: &'static str, value: impl Into<OsString>) -> Self {
@@ -79,7 +73,7 @@ impl<'a> Runner<'a> {
         for filter in &self.filters {
             nextest.args(["-E", &filter.for_nextest()]);
         }
-        command::run(nextest.args(self.targets).args(self.build_options).envs(self.variables))
+        command::run(nextest.args(self.targets).envs(self.variables))
     }
 
     fn run_each_binary(self) -> Result<()> {
@@ -89,8 +83,7 @@ impl<'a> Runner<'a> {
             "--no-run",
             "--message-format=json-render-diagnostics",
         ]);
-        build.args(self.targets).args(self.build_options);
-        let artifacts = command::parse_artifacts(&command::output(&mut build)?);
+        let artifacts = command::parse_artifacts(&command::output(build.args(self.targets))?);
         let binaries: Vec<&Value> = artifacts
             .iter()
             .filter(|artifact| artifact["profile"]["test"] == true)
