@@ -6,6 +6,7 @@
 mod filter;
 mod runner;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::process::Command;
 
@@ -14,6 +15,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use self::filter::Filter;
 use self::runner::Runner;
+use crate::tidy::tree::Tree;
 use crate::{command, lint, prerequisites, report, scratch, servers, setup};
 
 /// Runs the models and randomized tests at full size; see `size.rs` in the testkit.
@@ -181,8 +183,32 @@ fn run_end_to_end(filters: &[Filter<'_>]) -> Result<()> {
 }
 
 pub(crate) fn doctests() -> Result<()> {
-    // Cargo would warn that a `cdylib` can't have documentation tests.
-    command::run(command::cargo(&["test", "--workspace", "--doc"]).arg("--exclude=agentcoord-python"))
+    // Rustdoc takes half a second to find nothing in a crate. The CLI and xtask keep the features of the other builds.
+    let mut packages = BTreeSet::from([CLI, "xtask"]);
+    let tree = Tree::read()?;
+    for file in tree.rust().filter(|file| may_have_doctests(&file.text)) {
+        packages.extend(
+            file.path
+                .strip_prefix("crates/")
+                .and_then(|path| path.split('/').next()),
+        );
+    }
+
+    let options = packages.iter().map(|name| format!("--package={name}"));
+    command::run(command::cargo(&["test", "--doc"]).args(options))
+}
+
+/// Returns whether a source file includes a page in its documentation, or has a code block there that may be Rust.
+fn may_have_doctests(source: &str) -> bool {
+    let comments = source
+        .lines()
+        .map(str::trim_start)
+        .filter_map(|line| line.strip_prefix("///").or(line.strip_prefix("//!")));
+    let mut openings = comments
+        .filter_map(|comment| comment.trim().strip_prefix("```"))
+        .step_by(2);
+
+    source.contains("doc = include_str!") || openings.any(|language| !["ini", "json", "text"].contains(&language))
 }
 
 /// Checks the models exhaustively.
@@ -285,7 +311,7 @@ mod tests {
     #[test]
     fn each_test_that_has_two_sizes_runs_at_full_size() {
         let filters = [&FUZZERS[..], &HISTORIES, &SIZED, &[MODELS]].concat();
-        let tree = crate::tidy::tree::Tree::read().expect("the repository");
+        let tree = Tree::read().expect("the repository");
         let mut checked = 0;
 
         for file in tree.rust().filter(|file| file.path.starts_with("crates/")) {
@@ -314,6 +340,20 @@ mod tests {
             }
         }
         assert!(checked >= filters.len(), "only {checked} tests have two sizes");
+    }
+
+    #[test]
+    fn only_files_without_rust_in_their_documentation_are_skipped() {
+        let text = "//! ```text\n//! a\n//! ```\n";
+        assert!(!may_have_doctests(text));
+
+        for rust in [
+            "    /// ```\n    /// ```",
+            "/// ```no_run\n/// ```",
+            "#[doc = include_str!(\"a.md\")]",
+        ] {
+            assert!(may_have_doctests(&format!("{text}{rust}")), "{rust}");
+        }
     }
 
     #[test]
