@@ -60,7 +60,8 @@ def refund_by_returning(task, service, *, is_risky):
 
 async def refund_in_branches(task, service, *, is_risky):
     if is_risky:
-        await asyncio.gather(task.approval("review", "Refund it"), task.step("summary", str))
+        # If the step came second, a stalled event loop might only start it in the replay.
+        await asyncio.gather(task.step("summary", str), task.approval("review", "Refund it"))
     await asyncio.gather(service.step(task, "pay"), service.step(task, "mail"))
 
 

@@ -109,10 +109,14 @@ def test_a_wait_that_is_raced_against_steps_fails_the_task(coord, is_cancelled):
             for number in range(2):
                 await task.step(f"turn-{number}", asyncio.sleep, 0.05)
 
-        racing = [asyncio.ensure_future(take_turns()), asyncio.ensure_future(task.receive("stop"))]
+        # Without a step that's always running, the wait would begin if the event loop stalled between two turns.
+        is_decided = asyncio.Event()
+        slowest = task.step("slowest", is_decided.wait)
+        racing = [asyncio.ensure_future(branch) for branch in (slowest, take_turns(), task.receive("stop"))]
         await asyncio.wait(racing, return_when=asyncio.FIRST_COMPLETED)
         if is_cancelled:
-            racing[1].cancel()
+            racing[2].cancel()
+        is_decided.set()
 
     task = run(coord, handle)
     assert task.status == "failed" and "dropped `stop`" in task.error and "timeout of zero" in task.error
