@@ -17,8 +17,9 @@ use crate::operations::tasks::tick::{SkippedTask, Ticked, TickedPlan, tick_plans
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Only the checkboxes change, and nothing is ever unchecked. An item is skipped if it has been reworded, moved to \
-another section or removed, or if it looks the same as another item. A task is also skipped if half or more of the \
-plan has been replaced since it was completed. The command lists anything it skips.
+another section or removed, or if it looks the same as another item. A task is also skipped if the file seems to hold \
+a new plan, because half or more of the items that had been imported when it was completed have been replaced. The \
+command lists anything it skips, so that you can check it off by hand.
 
 A plan outside the worktree isn't found automatically, so pass the same path that you gave to `tasks import`.
 
