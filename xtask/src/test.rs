@@ -1,7 +1,7 @@
 //! Runs the Rust tests.
 //!
-//! Every test command selects the whole workspace. Cargo unifies features across the selected packages, so selecting
-//! fewer would rebuild most dependencies.
+//! Every test command selects the whole workspace, or at least the CLI, which depends on nearly all of it. Cargo unifies
+//! features across the selected packages, so selecting fewer would rebuild most dependencies.
 
 mod filter;
 mod runner;
