@@ -25,7 +25,7 @@ const ROOT: [&str; 9] = [
 const FOLDERS: [&str; 7] = ["compat", "crates", "docs", "examples", "packaging", "python", "xtask"];
 
 /// Directories that our examples and containers use too, so a mention says nothing about anyone's machine.
-const EXAMPLE_DIRS: [&str; 7] = ["/", "/app", "/src", "/tmp", "/home/ada", "/home/ann", "/home/bob"];
+const EXAMPLE_DIRS: [&str; 5] = ["/", "/tmp", "/home/ada", "/home/ann", "/home/bob"];
 
 /// Package registry hosts. Each machine configures for itself where its packages come from.
 const HOSTS: [&str; 6] = [
@@ -62,7 +62,15 @@ pub(super) fn changelog(tree: &Tree) -> Result<Vec<String>> {
 
 /// Finds package registry hosts, and paths in this machine's checkout or home directory.
 pub(super) fn no_foreign_places(tree: &Tree) -> Result<Vec<String>> {
-    let own_dirs: Vec<PathBuf> = env::home_dir().into_iter().chain([command::root()]).collect();
+    let mut own_dirs: Vec<PathBuf> = env::home_dir().into_iter().collect();
+    // A top-level checkout, such as a container's, has a name that many unrelated paths contain.
+    if command::root().parent() != Some(Path::new("/")) {
+        own_dirs.push(command::root());
+    }
+    find_places(tree, &own_dirs)
+}
+
+fn find_places(tree: &Tree, own_dirs: &[PathBuf]) -> Result<Vec<String>> {
     let words: Vec<String> = own_dirs
         .iter()
         .filter(|dir| !EXAMPLE_DIRS.iter().any(|example| *dir == Path::new(example)))
@@ -139,12 +147,11 @@ mod tests {
     #[test]
     fn no_file_names_a_machine_or_a_registry() {
         holds(no_foreign_places);
-        let path = format!("cd {}\n", command::root().join("x").display());
         let host = format!("https://{}/x\n", HOSTS[0]);
         assert_eq!(
             finds(
-                no_foreign_places,
-                &[("a.md", &path), ("b.toml", &host), ("Cargo.lock", &host)]
+                |tree| find_places(tree, &["/srv/shop".into()]),
+                &[("a.md", "cd /srv/shop/x\n"), ("b.toml", &host), ("Cargo.lock", &host)]
             ),
             2
         );
