@@ -105,8 +105,8 @@ def test_a_worker_listens_for_lost_claims_even_if_it_never_had_to_wait(home, red
     def channels():
         command = ["redis-cli", "-p", str(redis), "pubsub", "channels", "ac:{listening}:*"]
         names = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
-        # The leader subscribes to its own channel in the background, which can happen at any time.
-        return {name for name in names if not name.endswith(":leader")}
+        # The leader subscribes to its own channels in the background, which can happen at any time.
+        return {name for name in names if not name.endswith(":leader") and ":bound/" not in name}
 
     with CoordinationClient.session("worker", redis_url=f"redis://127.0.0.1:{redis}", namespace="listening") as coord:
         task_id = coord.create_task("ready")

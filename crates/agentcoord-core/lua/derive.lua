@@ -15,6 +15,9 @@ local function count_final(counts, open, final, is_final, sign)
 end
 
 derive.session = {
+    scope = function(process)
+        return process.boot_id .. '/' .. format_int(process.pid_namespace)
+    end,
     entries = function(key, record, emit)
         if not record.ended_at then
             emit('live', record.agent, key)
@@ -22,6 +25,10 @@ derive.session = {
             emit('here', 'agent:' .. record.name, key)
             if record.role then
                 emit('here', 'role:' .. record.role, key)
+            end
+            local process = record.process
+            if process then
+                emit('bound', derive.session.scope(process), format_int(process.pid), format_int(process.started), key)
             end
             emit('due', pad(record.due), 'session', key)
         elseif record.settling then

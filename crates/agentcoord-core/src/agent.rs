@@ -50,6 +50,14 @@ pub struct ProcessIdentity {
     pub pid_namespace: u64,
 }
 
+impl ProcessIdentity {
+    /// Names the boot and the PID namespace. A process can only watch those that have the same scope.
+    #[must_use]
+    pub fn scope(&self) -> String {
+        format!("{}/{}", self.boot_id, self.pid_namespace)
+    }
+}
+
 /// Registers a new agent, or a new session for an existing one.
 ///
 /// # Behavior
@@ -119,6 +127,9 @@ impl Verb for Register {
         check::text_opt("working_on", self.working_on.as_deref(), limits::NOTE_BYTES)?;
         check::names("capabilities", &self.capabilities, limits::CAPABILITIES)?;
         check::text("host", &self.host, limits::TITLE_BYTES)?;
+        if let Some(process) = &self.process {
+            check::text("boot_id", &process.boot_id, limits::NAME_BYTES)?;
+        }
         check::duration("ttl", Some(self.ttl))?;
         check::text_opt("metadata", self.metadata.as_deref(), limits::NOTE_BYTES)
     }

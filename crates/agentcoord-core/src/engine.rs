@@ -108,15 +108,14 @@ pub enum Channel {
     TaskEnded(String),
     /// Like [`Self::TaskEnded`], for any other change to a task.
     TaskChanged(String),
-    /// Notifications for the leader: new sessions, and work that's due earlier than it expects.
+    /// Notifications for the leaders, about work that's due earlier than they expect.
     Leader,
+    /// Sessions that have just been bound to a process, by its [scope](crate::agent::ProcessIdentity::scope).
+    Bound(String),
 }
 
 /// The topic of [`Channel::Leader`].
 pub const LEADER: &str = "leader";
-/// A second topic on [`Channel::Leader`], which says that there's a new process to watch. On Redis, the part
-/// before the dash selects the channel.
-pub const NEW_SESSION: &str = "leader-session";
 
 impl Channel {
     /// Returns the channel's name. This is its topic or, for a client, the ID that all of its topics start with.
@@ -130,10 +129,11 @@ impl Channel {
             Self::TaskEnded(key) => format!("ended/{key}"),
             Self::TaskChanged(key) => format!("changed/{key}"),
             Self::Leader => LEADER.to_owned(),
+            Self::Bound(scope) => format!("bound/{scope}"),
         }
     }
 
-    /// Returns the channel that a topic belongs to, or `None` for a topic introduced by a newer version.
+    /// Returns the channel that a topic belongs to, or `None` if it isn't a topic.
     #[must_use]
     pub fn from_topic(topic: &str) -> Option<Self> {
         match topic.split_once('/') {
@@ -142,9 +142,9 @@ impl Channel {
             Some(("thread", key)) => Some(Self::Thread(key.to_owned())),
             Some(("ended", key)) => Some(Self::TaskEnded(key.to_owned())),
             Some(("changed", key)) => Some(Self::TaskChanged(key.to_owned())),
-            // Different versions can share a backend, so an unknown kind of topic isn't an error.
+            Some(("bound", scope)) => Some(Self::Bound(scope.to_owned())),
             Some(_) => None,
-            None if topic == LEADER || topic == NEW_SESSION => Some(Self::Leader),
+            None if topic == LEADER => Some(Self::Leader),
             None => Ticket::from(topic.to_owned()).client().parse().ok().map(Self::Client),
         }
     }

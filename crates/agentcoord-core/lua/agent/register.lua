@@ -94,16 +94,21 @@ local function create_agent(request)
     return key, record
 end
 
+-- Wakes the leaders that can watch a session's process. The rest of a fleet doesn't hear of it.
+local function announce_process(process)
+    if process then
+        wake('bound/' .. derive.session.scope(process))
+    end
+end
+
 local function resume_session(key, record, request)
     record_heartbeat(record.session, true)
 
     local session = edit('session', record.session)
     if session then
         session.working_on = request.working_on or session.working_on
-        if request.process then
-            session.process = request.process
-            wake('leader-session')
-        end
+        session.process = request.process or session.process
+        announce_process(request.process)
         put('session', record.session, session)
     end
 
@@ -165,6 +170,6 @@ return run_transaction(function(request)
     workers.register(request.session, request.kind)
 
     record_heartbeat(request.session, true)
-    wake('leader-session')
+    announce_process(request.process)
     return {agent = key, session = request.session, name = record.name, resumed = false}
 end)

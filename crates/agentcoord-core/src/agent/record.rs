@@ -159,6 +159,9 @@ impl Record for SessionRecord {
             if let Some(role) = &self.role {
                 out.push(index::by_address(&format!("role:{role}"), key));
             }
+            if let Some(process) = &self.process {
+                out.push(index::bound(&process.scope(), process.pid, process.started, key));
+            }
             out.push(index::due(self.due, Table::Session, key));
         } else if self.settling == Some(true) {
             // It's due right away, so that the next transaction releases more of its holdings.

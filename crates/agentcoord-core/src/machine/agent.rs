@@ -4,7 +4,7 @@ use crate::agent::{
     Beat, Deregister, Deregistered, EvictAgent, Evicted, HandlerPulse, Heartbeat, LeaveAgent, PulseRecord, Register,
     Registered, SessionKind, Tick, Ticked, UpdateAgent, WorkerPulse,
 };
-use crate::engine::NEW_SESSION;
+use crate::engine::Channel;
 use crate::error::{Noun, Policy, Refusal};
 use crate::key_table::KeyKind;
 use crate::limits;
@@ -74,7 +74,7 @@ pub(super) fn register(txn: &mut Transaction<'_>, request: Register) -> Transact
     txn.put(request.session.as_str(), &session)?;
     workers::register(txn, request.session.as_str(), &session)?;
     txn.record_heartbeat(&request.session, true)?;
-    txn.wake(NEW_SESSION);
+    announce_process(txn, &session);
 
     Ok(Registered {
         agent: key,
@@ -82,6 +82,13 @@ pub(super) fn register(txn: &mut Transaction<'_>, request: Register) -> Transact
         name: agent.name,
         resumed: false,
     })
+}
+
+/// Wakes the leaders that can watch a session's process. The rest of a fleet doesn't hear of it.
+fn announce_process(txn: &mut Transaction<'_>, session: &SessionRecord) {
+    if let Some(process) = &session.process {
+        txn.wake(Channel::Bound(process.scope()).name());
+    }
 }
 
 /// Continues an agent's live session, instead of starting another one.
@@ -99,7 +106,7 @@ fn resume_session(
         // The conversation may have moved to another terminal, and therefore to another process.
         if request.process.is_some() {
             record.process = request.process;
-            txn.wake(NEW_SESSION);
+            announce_process(txn, &record);
         }
         txn.put(session.as_str(), &record)?;
     }

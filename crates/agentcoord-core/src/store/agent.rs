@@ -8,14 +8,15 @@ use futures_util::future::{try_join, try_join3, try_join4};
 use super::holdings::Holdings;
 use super::{MAX_CANDIDATES, Store, record_keys};
 use crate::agent::{
-    Agent, AgentRegistry, AgentState, EXPIRY_REASON, HungTask, Identity, PulseRecord, SessionKind, Suspect, Suspicion,
+    Agent, AgentRegistry, AgentState, EXPIRY_REASON, HungTask, Identity, ProcessIdentity, PulseRecord, SessionKind,
+    Suspect, Suspicion,
 };
 use crate::error::{Error, Noun, Result};
 use crate::ids::{Id, IdPrefix, Ticket};
 use crate::key_table::KeyKind;
 use crate::lock::LockPath;
 use crate::record::{AgentRecord, KeyRecord, SessionRecord, State, TaskRecord};
-use crate::table::{Keyed, Range, Table, index};
+use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::TaskStatus;
 use crate::time::{LeaseClock, LeaseMs};
 use crate::{boxed, limits};
@@ -225,6 +226,25 @@ impl Store {
         self.read_bound_sessions(record_keys(&live)).await
     }
 
+    /// Lists the live sessions whose processes have the same [scope](ProcessIdentity::scope) as `watcher`. This only
+    /// reads their index entries, so the cost doesn't depend on other machines.
+    pub async fn watchable_sessions(&self, watcher: &ProcessIdentity) -> Result<Vec<(Id, ProcessIdentity)>> {
+        let parse_entry = |entry: &Entry| {
+            let [_, _, pid, started, session] = entry.parts()[..] else {
+                return None;
+            };
+            let process = ProcessIdentity {
+                pid: pid.parse().ok()?,
+                started: started.parse().ok()?,
+                ..watcher.clone()
+            };
+            Some((session.parse().ok()?, process))
+        };
+
+        let entries = self.scan_all(Range::under(&["bound", &watcher.scope()])).await?;
+        Ok(entries.iter().filter_map(parse_entry).collect())
+    }
+
     /// Reads the process-bound sessions that hold a lock conflicting with any of `paths`.
     pub async fn bound_holders(&self, paths: &[LockPath]) -> Result<Vec<(Id, SessionRecord)>> {
         let holders = self.overlapping_holders(paths).await?;
@@ -254,8 +274,9 @@ impl Store {
         self.read_bound_sessions(sessions.into_iter().collect()).await
     }
 
+    /// Reads those of some sessions that are process-bound, and that no transaction has ended yet.
     #[boxed]
-    async fn read_bound_sessions(&self, ids: Vec<String>) -> Result<Vec<(Id, SessionRecord)>> {
+    pub async fn read_bound_sessions(&self, ids: Vec<String>) -> Result<Vec<(Id, SessionRecord)>> {
         let sessions = self.get_keyed::<SessionRecord>(ids).await?;
         let bound = sessions
             .into_iter()

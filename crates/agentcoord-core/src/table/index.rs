@@ -135,6 +135,11 @@ pub fn live(agent: &str, session: &str) -> Entry {
     Entry::of(&["live", agent, session])
 }
 
+/// Live sessions by the process that they're bound to: its scope, its PID and its start time.
+pub fn bound(scope: &str, pid: u32, started: u64, session: &str) -> Entry {
+    Entry::of(&["bound", scope, &pid.to_string(), &started.to_string(), session])
+}
+
 /// Live sessions by their path as [owners](crate::owner).
 pub fn tree(owner: &str, session: &str) -> Entry {
     Entry::of(&["tree", owner, session])

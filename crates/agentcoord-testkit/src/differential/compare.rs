@@ -276,7 +276,7 @@ fn referenced_record(entry: &Entry) -> Option<(Table, String)> {
         ["ready" | "status", ..] => Table::Task,
         ["want", ..] => Table::TaskTicket,
         ["dep" | "needs", ..] => Table::Dependency,
-        ["live" | "here" | "tree", ..] => Table::Session,
+        ["live" | "here" | "tree" | "bound", ..] => Table::Session,
         ["name" | "configured", ..] => Table::Agent,
         ["thread" | "tagged", ..] => Table::Thread,
         ["inbox", ..] => Table::Message,

@@ -29,6 +29,7 @@ on_both_backends!(
     suspended_holder_loses_its_lock_and_is_fenced_off,
     reused_pid_is_recognized_by_its_start_time,
     shell_agent_ends_with_its_bound_process,
+    resumed_shell_agent_outlives_its_former_process,
     process_in_another_pid_namespace_is_tracked_by_its_file_lock,
     hung_agent_is_stuck_but_busy_agent_is_not,
     leader_prunes_records_beyond_the_limit,
@@ -212,6 +213,39 @@ async fn shell_agent_ends_with_its_bound_process(env: &TestEnv) {
     parent.wait().unwrap();
     lock.release().await.unwrap();
     waiter.close().await.unwrap();
+}
+
+async fn resumed_shell_agent_outlives_its_former_process(env: &TestEnv) {
+    let leader = env.session("leader").await.unwrap();
+    let store = leader.store().await.unwrap();
+    let connection = connect_as_command(env).await;
+    let bind = async |name: &str, pid: u32| {
+        let request = shell_agent(name, process::identify(pid));
+        connection.run(&Actor::System, request).await.unwrap().session
+    };
+    let has_ended = async |session: &Id| store.session(session).await.unwrap().unwrap().ended_at.is_some();
+
+    // Once the leader has evicted a later session, it has seen the earlier ones, and dealt with earlier exits.
+    let wait_for_leader = async || {
+        let mut marker = Command::new("sleep").arg("1000").spawn().unwrap();
+        let session = bind("marker", marker.id()).await;
+        marker.kill().unwrap();
+        marker.wait().unwrap();
+        wait::until_async("the marker's eviction", async || has_ended(&session).await).await;
+    };
+
+    let mut former = Command::new("sleep").arg("1000").spawn().unwrap();
+    let session = bind("shell", former.id()).await;
+    wait_for_leader().await;
+    assert_eq!(bind("shell", std::process::id()).await, session);
+    wait_for_leader().await;
+
+    former.kill().unwrap();
+    former.wait().unwrap();
+    wait_for_leader().await;
+    wait_for_leader().await;
+    assert!(!has_ended(&session).await);
+    leader.close().await.unwrap();
 }
 
 async fn process_in_another_pid_namespace_is_tracked_by_its_file_lock(env: &TestEnv) {

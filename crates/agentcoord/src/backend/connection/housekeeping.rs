@@ -1,12 +1,14 @@
 //! What processes do in case there's no leader: evict dead sessions that are blocking a request, process what's due,
 //! resolve in-doubt requests, and fail back to Redis.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use agentcoord_core::agent::{Agent, EvictAgent, ProcessIdentity, Tick};
 use agentcoord_core::ids::{Id, IdPrefix};
 use agentcoord_core::lock::LockPath;
 use agentcoord_core::op::Actor;
+use agentcoord_core::record::SessionRecord;
 use agentcoord_core::{Error, Result, boxed, limits};
 use agentcoord_fs::process::{self, Liveness, Sight};
 use agentcoord_fs::sessions;
@@ -25,7 +27,7 @@ const MAX_EXIT_WAIT: Duration = Duration::from_secs(5);
 pub(crate) enum Blockers {
     /// Holders of any of these paths.
     Holders(Vec<LockPath>),
-    /// The worker on this task, or every process that could be one if `None`.
+    /// The worker on this task, or every process on this host that could be one if `None`.
     Workers(Option<String>),
 }
 
@@ -143,6 +145,32 @@ impl Connection {
         has_evicted
     }
 
+    /// Finds the live sessions, apart from the `known` ones, whose lock file is no longer locked. That's the only trace
+    /// of a process that died in another container, or before a reboot. If there are none, nothing is read.
+    ///
+    /// It also removes the unlocked files of sessions that have ended.
+    #[boxed]
+    pub(crate) async fn find_unlocked_sessions(&self, known: &HashSet<Id>) -> Result<Vec<(Id, ProcessIdentity)>> {
+        let namespace = self.host().namespace();
+        let is_unlocked = |session: &Id| sessions::liveness(namespace, session) == Liveness::Dead;
+
+        let mut unlocked = sessions::locked_sessions(namespace);
+        unlocked.retain(|session| !known.contains(session) && is_unlocked(session));
+        if unlocked.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let keys = unlocked.iter().map(Id::to_string).collect();
+        let live = extract_processes(self.store().await?.read_bound_sessions(keys).await?);
+        for session in &unlocked {
+            // Check again, because a process that's starting creates its file just before it locks it.
+            if !live.iter().any(|(other, _)| other == session) && is_unlocked(session) {
+                sessions::remove_lock_file(namespace, session);
+            }
+        }
+        Ok(live)
+    }
+
     /// Returns the process's PID if it has definitely exited. If that can't be determined, the session is left to its
     /// TTL.
     fn pid_if_dead(&self, session: &Id, process: Option<&ProcessIdentity>) -> Option<u32> {
@@ -190,23 +218,33 @@ impl Connection {
 async fn evict_blocking(connection: &Connection, blockers: &Blockers) -> Result<usize> {
     let store = connection.store().await?;
     let blocking_sessions = match blockers {
-        Blockers::Holders(paths) => store.bound_holders(paths).await?,
-        Blockers::Workers(None) => store.bound_sessions().await?,
-        Blockers::Workers(Some(id)) => store.bound_workers(Some(&IdPrefix::parse("task", id)?)).await?,
+        Blockers::Holders(paths) => extract_processes(store.bound_holders(paths).await?),
+        Blockers::Workers(Some(id)) => {
+            extract_processes(store.bound_workers(Some(&IdPrefix::parse("task", id)?)).await?)
+        }
+        Blockers::Workers(None) => {
+            let mut local = store.watchable_sessions(&process::own_identity()).await?;
+            let watchable = local.iter().map(|(session, _)| session.clone()).collect();
+            local.extend(connection.find_unlocked_sessions(&watchable).await?);
+            local
+        }
     };
 
     let mut evicted = 0;
-    for (session, record) in blocking_sessions {
-        if let Some(process) = &record.process {
-            wait_if_dying(process).await;
-        }
-        if let Some(pid) = connection.pid_if_dead(&session, record.process.as_ref())
+    for (session, process) in blocking_sessions {
+        wait_if_dying(&process).await;
+        if let Some(pid) = connection.pid_if_dead(&session, Some(&process))
             && connection.evict(&session, pid).await?
         {
             evicted += 1;
         }
     }
     Ok(evicted)
+}
+
+fn extract_processes(sessions: Vec<(Id, SessionRecord)>) -> Vec<(Id, ProcessIdentity)> {
+    let with_process = |(session, record): (Id, SessionRecord)| Some((session, record.process?));
+    sessions.into_iter().filter_map(with_process).collect()
 }
 
 /// `kill -9` returns before its victim is gone, and the program may be started again at once.

@@ -1,21 +1,24 @@
 //! The leader's upkeep: it evicts the sessions of dead processes, processes deadlines that are due, deletes old
 //! records, and seals the audit log.
 //!
-//! Every container of a service is a leader, so a check that finds nothing to do only reads the state.
+//! Every container of a service is a leader, so a check that finds nothing to do only reads the state. A leader
+//! only reads and hears about the sessions whose processes it can see, so a process's start or exit costs the other
+//! machines nothing.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use agentcoord_core::agent::{ProcessIdentity, Tick};
-use agentcoord_core::engine::{Channel, LEADER, NEW_SESSION};
+use agentcoord_core::engine::{Channel, LEADER};
 use agentcoord_core::ids::{Csn, Id};
 use agentcoord_core::op::Actor;
-use agentcoord_core::record::{SessionRecord, State};
+use agentcoord_core::record::State;
 use agentcoord_core::{Result, boxed, limits};
 use agentcoord_fs::process::{self, Liveness, Sight, own_identity};
 use agentcoord_fs::sessions;
 use agentcoord_system::processes::{self, End};
 use agentcoord_system::spawn::spawn;
+use futures_util::future::try_join;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -32,7 +35,7 @@ const BUSY_DELAY: Duration = Duration::from_millis(5);
 const PRUNE_BATCH_DELAY: Duration = Duration::from_millis(50);
 /// The maximum number of ticks per check.
 const MAX_TICKS: usize = 16;
-/// How often the sessions on a shared server are read again if there's no sign that they've changed.
+/// How often the sessions on a shared server are listed again, in case an announcement was lost.
 const SHARED_REREAD_INTERVAL: Duration = Duration::from_secs(15 * 60);
 /// Redis's memory is checked after this many events, and before each prune.
 const EVENTS_PER_MEMORY_CHECK: u64 = 256;
@@ -51,44 +54,46 @@ impl Drop for WatchedProcess {
 
 struct Leader<'a> {
     connection: &'a Connection,
+    own: ProcessIdentity,
     watched: HashMap<ProcessIdentity, WatchedProcess>,
     exits: mpsc::UnboundedSender<ProcessIdentity>,
     /// The serial number of the opened backend on which wake-ups are subscribed.
     subscribed: Option<u64>,
     /// When to next check for outdated records.
     prune_at: Instant,
-    /// When to next read all the sessions. Every session has deadlines, so reading them all at each deadline would take
-    /// quadratic time.
+    /// When to next list the sessions in this process's scope.
     sessions_at: Instant,
-    /// The number of live sessions when they were last read.
-    session_count: i64,
+    /// The sessions in that list.
+    listed: HashSet<Id>,
     /// The processes that can't be watched, by session.
     polled: HashMap<Id, ProcessIdentity>,
-    /// When to next check on those.
+    /// When to next check on those, and on the lock files of other containers' sessions.
     poll_at: Instant,
     /// The newest event when Redis's memory was last checked.
     memory_checked_at: Csn,
-    has_removed_stale_lock_files: bool,
 }
 
 #[boxed(?Send)]
 pub(super) async fn run(connection: &Connection, mut candidacy_count: watch::Receiver<usize>) {
     let (exit_sender, mut exits) = mpsc::unbounded_channel();
     let mut wake_ups = connection.notifications().subscribe(LEADER);
-    let mut new_sessions = connection.notifications().subscribe(NEW_SESSION);
+    let own = own_identity();
+    let mut new_sessions = connection
+        .notifications()
+        .subscribe(&Channel::Bound(own.scope()).name());
     let now = Instant::now();
     let mut leader = Leader {
         connection,
+        own,
         watched: HashMap::new(),
         exits: exit_sender,
         subscribed: None,
         prune_at: now,
         sessions_at: now,
-        session_count: 0,
+        listed: HashSet::new(),
         polled: HashMap::new(),
         poll_at: now,
         memory_checked_at: Csn(0),
-        has_removed_stale_lock_files: false,
     };
 
     loop {
@@ -121,28 +126,25 @@ impl Leader<'_> {
 
         // Subscribe before reading the sessions, so that the backend announces any that start later.
         if self.subscribed != Some(opened.serial) {
-            opened.wakes.subscribe(&Channel::Leader).await?;
+            let bound = Channel::Bound(self.own.scope());
+            try_join(opened.wakes.subscribe(&Channel::Leader), opened.wakes.subscribe(&bound)).await?;
             self.subscribed = Some(opened.serial);
             self.sessions_at = Instant::now();
         }
 
-        let mut state = self.connection.store().await?.state().await?;
-        if self.poll_at <= Instant::now() {
+        let is_poll_due = self.poll_at <= Instant::now();
+        if is_poll_due {
             self.poll_at = Instant::now() + CHECK_INTERVAL;
-            // Ended sessions aren't announced, and an announcement can be lost.
-            if state.counts.sessions != self.session_count {
-                self.sessions_at = Instant::now();
-            }
-            for (session, process) in std::mem::take(&mut self.polled) {
-                self.watch(&session, &process).await;
-            }
         }
         if self.sessions_at <= Instant::now() {
-            self.read_sessions(&opened).await?;
-            self.session_count = state.counts.sessions;
-            // An eviction may have left work to do.
-            state = opened.store.state().await?;
+            self.list_sessions(&opened).await?;
         }
+        if is_poll_due {
+            self.poll_sessions().await?;
+        }
+
+        // Read this last, because an eviction may have left work to do.
+        let state = self.connection.store().await?.state().await?;
 
         let has_log_grown = state.csn.0.abs_diff(self.memory_checked_at.0) >= EVENTS_PER_MEMORY_CHECK;
         if has_log_grown || self.prune_at <= Instant::now() {
@@ -157,9 +159,10 @@ impl Leader<'_> {
         Ok(delay.min(self.poll_at.saturating_duration_since(Instant::now())))
     }
 
-    /// Reads the live sessions, and watches their processes.
-    async fn read_sessions(&mut self, opened: &Opened) -> Result<()> {
-        let sessions: HashMap<Id, SessionRecord> = opened.store.bound_sessions().await?.into_iter().collect();
+    /// Lists the live sessions in this process's scope, and watches their processes.
+    async fn list_sessions(&mut self, opened: &Opened) -> Result<()> {
+        let sessions: HashMap<_, _> = opened.store.watchable_sessions(&self.own).await?.into_iter().collect();
+        self.listed = sessions.keys().cloned().collect();
         self.sessions_at = if opened.serving.is_redis_only() {
             Instant::now() + SHARED_REREAD_INTERVAL
         } else {
@@ -167,22 +170,30 @@ impl Leader<'_> {
         };
 
         self.polled.clear();
-        self.watched.retain(|_, watched| {
-            watched.sessions.retain(|session| sessions.contains_key(session));
+        self.watched.retain(|process, watched| {
+            // A conversation that's resumed in another terminal takes its session to another process.
+            watched
+                .sessions
+                .retain(|session| sessions.get(session) == Some(process));
             !watched.sessions.is_empty()
         });
 
-        let own = own_identity();
-        for (session, record) in &sessions {
+        for (session, process) in &sessions {
             // When this process exits, the next leader will notice.
-            if let Some(process) = record.process.as_ref().filter(|process| **process != own) {
+            if *process != self.own {
                 self.watch(session, process).await;
             }
         }
+        Ok(())
+    }
 
-        if !self.has_removed_stale_lock_files {
-            self.remove_stale_lock_files(&sessions);
-            self.has_removed_stale_lock_files = true;
+    /// Checks on the processes that can't be watched.
+    async fn poll_sessions(&mut self) -> Result<()> {
+        let known = self.listed.iter().chain(self.polled.keys()).cloned().collect();
+        let unlocked = self.connection.find_unlocked_sessions(&known).await?;
+
+        for (session, process) in std::mem::take(&mut self.polled).into_iter().chain(unlocked) {
+            self.watch(&session, &process).await;
         }
         Ok(())
     }
@@ -247,16 +258,6 @@ impl Leader<'_> {
 
         let sessions = HashSet::from([session.clone()]);
         self.watched.insert(process.clone(), WatchedProcess { sessions, task });
-    }
-
-    /// Removes the lock files of processes that exited while there was no leader.
-    fn remove_stale_lock_files(&self, live: &HashMap<Id, SessionRecord>) {
-        let namespace = self.connection.host().namespace();
-        for session in sessions::locked_sessions(namespace) {
-            if !live.contains_key(&session) && sessions::liveness(namespace, &session) == Liveness::Dead {
-                sessions::remove_lock_file(namespace, &session);
-            }
-        }
     }
 
     /// Deletes a batch of outdated records, if that's due. Returns the delay until the next batch.
