@@ -10,6 +10,7 @@ mod support;
 mod crashes;
 mod deployments;
 mod failover;
+mod fleet_costs;
 mod group_costs;
 mod key_types;
 mod races;

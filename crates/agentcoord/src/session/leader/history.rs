@@ -1,4 +1,4 @@
-//! Prunes and seals in the background: one transaction at a time for the leader, and on the side for hooks and servers,
+//! Seals the audit log in the background, and does the leader's sealing and pruning on the side for hooks and servers,
 //! which have no session of their own and so never become the leader.
 
 use std::time::{Duration, Instant};
@@ -35,7 +35,7 @@ pub(super) fn prune_interval(connection: &Connection) -> Duration {
 }
 
 /// Runs one transaction of a prune. Returns whether there's more to delete.
-pub(super) async fn prune_batch(connection: &Connection) -> Result<bool> {
+async fn prune_batch(connection: &Connection) -> Result<bool> {
     let retention = retention::longest_limits(connection)?;
     Ok(connection.run(&Actor::System, retention).await?.more)
 }

@@ -7,6 +7,7 @@
 
 mod failover;
 mod history;
+mod pruning;
 mod retention;
 mod upkeep;
 

@@ -24,15 +24,14 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::CHECK_INTERVAL;
-use super::history::{prune_batch, prune_interval, seal_batch};
+use super::history::seal_batch;
+use super::pruning::Pruner;
 use crate::backend::connection::Connection;
 use crate::backend::engine::Opened;
 use crate::backend::engine::room::Occasion;
 
 /// The delay when there's more work due than one check can handle.
 const BUSY_DELAY: Duration = Duration::from_millis(5);
-/// The delay between the transactions of a prune.
-const PRUNE_BATCH_DELAY: Duration = Duration::from_millis(50);
 /// The maximum number of ticks per check.
 const MAX_TICKS: usize = 16;
 /// How often the sessions on a shared server are listed again, in case an announcement was lost.
@@ -59,8 +58,7 @@ struct Leader<'a> {
     exits: mpsc::UnboundedSender<ProcessIdentity>,
     /// The serial number of the opened backend on which wake-ups are subscribed.
     subscribed: Option<u64>,
-    /// When to next check for outdated records.
-    prune_at: Instant,
+    pruner: Pruner,
     /// When to next list the sessions in this process's scope.
     sessions_at: Instant,
     /// The sessions in that list.
@@ -88,7 +86,7 @@ pub(super) async fn run(connection: &Connection, mut candidacy_count: watch::Rec
         watched: HashMap::new(),
         exits: exit_sender,
         subscribed: None,
-        prune_at: now,
+        pruner: Pruner::new(),
         sessions_at: now,
         listed: HashSet::new(),
         polled: HashMap::new(),
@@ -101,7 +99,7 @@ pub(super) async fn run(connection: &Connection, mut candidacy_count: watch::Rec
             tracing::debug!(%error, "the leader's check failed");
             CHECK_INTERVAL
         });
-        let pause = pause.min(leader.prune().await);
+        let pause = pause.min(leader.pruner.prune_if_due(connection).await);
 
         tokio::select! {
             _ = candidacy_count.wait_for(|n| *n == 0) => return,
@@ -145,13 +143,14 @@ impl Leader<'_> {
 
         // Read this last, because an eviction may have left work to do.
         let state = self.connection.store().await?.state().await?;
+        self.pruner.observe(&state.counts);
 
         let has_log_grown = state.csn.0.abs_diff(self.memory_checked_at.0) >= EVENTS_PER_MEMORY_CHECK;
-        if has_log_grown || self.prune_at <= Instant::now() {
+        if has_log_grown || self.pruner.is_about_to_start() {
             self.memory_checked_at = state.csn;
             if opened.make_room(self.connection.host(), Occasion::Routine).await {
                 // There may not be room for another minute's worth of outdated records.
-                self.prune_at = Instant::now();
+                self.pruner.start_now();
             }
         }
 
@@ -258,23 +257,6 @@ impl Leader<'_> {
 
         let sessions = HashSet::from([session.clone()]);
         self.watched.insert(process.clone(), WatchedProcess { sessions, task });
-    }
-
-    /// Deletes a batch of outdated records, if that's due. Returns the delay until the next batch.
-    async fn prune(&mut self) -> Duration {
-        if self.prune_at <= Instant::now() {
-            let has_more = prune_batch(self.connection).await.unwrap_or_else(|error| {
-                tracing::debug!(%error, "could not delete old records");
-                false
-            });
-            let delay = if has_more {
-                PRUNE_BATCH_DELAY
-            } else {
-                prune_interval(self.connection)
-            };
-            self.prune_at = Instant::now() + delay;
-        }
-        self.prune_at.saturating_duration_since(Instant::now())
     }
 
     /// Processes the deadlines that are due, and then seals the audit log. Returns the delay until there's more to do.
