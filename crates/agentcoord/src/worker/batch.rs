@@ -2,15 +2,20 @@
 //! sent immediately, along with any others that are ready. Otherwise it waits for a request to return, and is then sent
 //! with the outcomes that arrived in the meantime.
 //!
+//! A call costs Redis as much as several tasks do. So just after a reply, a batch *lingers* until it's full, as long as
+//! more outcomes are on their way. A lone task has none to wait for, and a slow one finishes after that time is over.
+//!
 //! The slot that finishes first sends the batch, and passes the replies on to the others.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use agentcoord_core::task::{ClaimTask, EndTask, NextTasks, TurnTasks};
 use agentcoord_core::{Error, Result, limits};
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
+use tokio::time::{Instant, timeout_at};
 
 use super::claim_guard::ClaimGuard;
 use crate::backend::connection::{FinishResult, UnreadClaim};
@@ -18,6 +23,8 @@ use crate::session::CoordinationClient;
 
 /// The maximum number of batches in flight per worker. More would mean smaller batches, and a higher cost per task.
 const MAX_IN_FLIGHT: usize = 2;
+/// How long after a reply a batch may linger.
+const LINGER: Duration = Duration::from_millis(2);
 
 /// One slot's contribution to a batch.
 pub(super) struct Entry {
@@ -63,6 +70,8 @@ pub(super) struct Batcher {
     queue: Mutex<Queue>,
     /// Held by the batch that's collecting outcomes.
     collecting: tokio::sync::Mutex<()>,
+    /// Wakes that batch when it should stop lingering.
+    ready: Notify,
 }
 
 #[derive(Default)]
@@ -70,6 +79,19 @@ struct Queue {
     in_flight: usize,
     /// This is empty unless the maximum number of batches is in flight.
     waiting: VecDeque<(Entry, oneshot::Sender<Message>)>,
+    /// The batches in flight that have been sent, and aren't just collecting outcomes.
+    sent: usize,
+    /// How many more outcomes are expected for the tasks that the latest reply handed out.
+    expected: usize,
+    linger_until: Option<Instant>,
+}
+
+impl Queue {
+    /// Returns whether the batch that's collecting outcomes has room for more, and a reason to wait for them. Waiting
+    /// costs nothing while Redis is busy with another batch.
+    fn should_linger(&self, max_len: usize) -> bool {
+        self.waiting.len() + 1 < max_len && (self.expected > 0 || self.sent > 0)
+    }
 }
 
 impl Batcher {
@@ -80,6 +102,7 @@ impl Batcher {
             slots,
             queue: Mutex::default(),
             collecting: tokio::sync::Mutex::default(),
+            ready: Notify::new(),
         }
     }
 
@@ -101,15 +124,45 @@ impl Batcher {
 
     /// Starts a batch with this outcome. If too many are in flight, queues it instead and returns a channel to wait on.
     fn start_or_enqueue(self: &Arc<Self>, entry: Entry) -> Submission {
+        let max_len = self.max_batch_len();
         let mut queue = self.queue.lock();
-        if queue.in_flight < MAX_IN_FLIGHT {
-            queue.in_flight += 1;
-            return Submission::Started(self.new_batch(entry, BatchKind::Shared));
-        }
+        queue.expected = queue.expected.saturating_sub(1);
 
-        let (sender, receiver) = oneshot::channel();
-        queue.waiting.push_back((entry, sender));
-        Submission::Queued(receiver)
+        let submission = if queue.in_flight < MAX_IN_FLIGHT {
+            queue.in_flight += 1;
+            Submission::Started(self.new_batch(entry, BatchKind::Shared))
+        } else {
+            let (sender, receiver) = oneshot::channel();
+            queue.waiting.push_back((entry, sender));
+            Submission::Queued(receiver)
+        };
+
+        if !queue.should_linger(max_len) {
+            self.ready.notify_one();
+        }
+        submission
+    }
+
+    /// Waits for more outcomes, if the latest reply is recent and there's a reason to.
+    async fn linger(&self) {
+        let Some(deadline) = self.queue.lock().linger_until else {
+            return;
+        };
+
+        let max_len = self.max_batch_len();
+        while Instant::now() < deadline && self.queue.lock().should_linger(max_len) {
+            // Either way, the loop looks again.
+            drop(timeout_at(deadline, self.ready.notified()).await);
+        }
+    }
+
+    /// Expects the outcomes of the tasks that a reply has just handed out.
+    fn expect_outcomes(&self, count: usize) {
+        if self.client.connection().was_on_redis() {
+            let mut queue = self.queue.lock();
+            queue.expected = count;
+            queue.linger_until = Some(Instant::now() + LINGER);
+        }
     }
 
     /// Redis can work on one batch while the other's slots run their handlers, provided that the slots are split evenly.
@@ -128,6 +181,7 @@ impl Batcher {
             entries: vec![entry],
             others: Vec::new(),
             kind,
+            is_sent: false,
         }
     }
 }
@@ -140,6 +194,7 @@ struct Batch {
     /// The slots that the other entries belong to.
     others: Vec<oneshot::Sender<Message>>,
     kind: BatchKind,
+    is_sent: bool,
 }
 
 impl Batch {
@@ -172,8 +227,11 @@ impl Batch {
 
             // Slots that received their tasks together often finish together, so give them a chance to join.
             tokio::task::yield_now().await;
+            batcher.linger().await;
             self.take_others();
         }
+        self.batcher.queue.lock().sent += 1;
+        self.is_sent = true;
 
         let client = &self.batcher.client;
         let result = client
@@ -192,6 +250,8 @@ impl Batch {
                 return Err(error);
             }
         };
+
+        self.batcher.expect_outcomes(claims.len());
 
         // Drop this batch now, so that the next one starts before we hand out the replies.
         drop(self);
@@ -242,6 +302,9 @@ impl Drop for Batch {
     fn drop(&mut self) {
         let mut queue = self.batcher.queue.lock();
         queue.in_flight -= 1;
+        queue.sent -= usize::from(self.is_sent);
+        self.batcher.ready.notify_one();
+
         // Solo batches can take the count above the maximum.
         if queue.in_flight >= MAX_IN_FLIGHT {
             return;

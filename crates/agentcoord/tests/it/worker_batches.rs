@@ -13,10 +13,10 @@ use agentcoord::{CoordinationClient, Error, NewTask, Result};
 use agentcoord_testkit::fault_proxy::{FaultProxy, Requests};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
-use tokio::sync::Barrier;
+use tokio::sync::{Barrier, Mutex};
 
-use crate::support::show_task;
 use crate::support::test_env::TestEnv;
+use crate::support::{show_task, without_timers};
 
 const SLOTS: usize = 6;
 
@@ -94,12 +94,6 @@ impl Fixture {
         show_task(&self.lead, key).await
     }
 
-    /// Counts the batches in the event log.
-    async fn count_batches(&self) -> usize {
-        let events = self.lead.store().await.unwrap().events(Csn(0), 1_000).await.unwrap();
-        events.iter().filter(|event| event.verb == TurnTasks::NAME).count()
-    }
-
     /// Waits until every handler has returned, and its slot is waiting for a response.
     async fn wait_until_slots_block(&self) {
         wait::until_async("all slots to block", async || {
@@ -108,6 +102,12 @@ impl Fixture {
         .await;
         yield_to_slots().await;
     }
+}
+
+/// Counts the batches in the event log.
+async fn count_batches(client: &CoordinationClient) -> usize {
+    let events = client.store().await.unwrap().events(Csn(0), 1_000).await.unwrap();
+    events.iter().filter(|event| event.verb == TurnTasks::NAME).count()
 }
 
 /// Gives every slot the chance to queue its completion. They all run on this thread.
@@ -140,7 +140,59 @@ async fn queued_completions_are_batched_and_get_their_own_results() {
         assert_eq!(fixture.show(key).await.result, Some(format!("\"task {n}\"")));
     }
     // The two that were in flight, and at most two for the rest.
-    assert!(fixture.count_batches().await <= 4);
+    assert!(count_batches(&fixture.lead).await <= 4);
+}
+
+/// With the clock stopped, a batch lingers for as long as it has a reason to.
+#[tokio::test]
+async fn handlers_that_finish_one_at_a_time_fill_their_batches() {
+    const TASKS: usize = 500;
+
+    let env = TestEnv::shared();
+    let client = env.session("worker").await.unwrap();
+    let tasks = (0..TASKS).map(|_| NewTask::titled("Send"));
+    client.create_tasks(tasks.collect()).await.unwrap();
+
+    // The handlers take turns, as they do in Python's event loop.
+    let turn = Arc::new(Mutex::new(()));
+    let worker = client.worker([]).concurrency(50).limit(TASKS as u64).run(move |_| {
+        let turn = Arc::clone(&turn);
+        async move {
+            let _turn = turn.lock().await;
+            yield_to_slots().await;
+            Ok(())
+        }
+    });
+    assert_eq!(without_timers(worker).await.unwrap().completed, TASKS as u64);
+
+    // The first 50 tasks weren't handed out by a batch, so each of them may be sent alone.
+    let batches = count_batches(&client).await;
+    assert!(batches <= 50 + TASKS / 20, "{batches}");
+}
+
+#[tokio::test]
+async fn lone_tasks_do_not_linger_for_a_slow_one() {
+    let env = TestEnv::shared();
+    let client = env.session("worker").await.unwrap();
+    client.create_task("Slow").await.unwrap();
+
+    let worker = client.worker([]).concurrency(SLOTS).run(async |task| {
+        if task.title() == "Slow" {
+            std::future::pending::<()>().await;
+        }
+        Ok(())
+    });
+    let one_by_one = async {
+        for _ in 0..10 {
+            let key = client.create_task("Quick").await.unwrap().key;
+            while show_task(&client, &key).await.task.status != TaskStatus::Completed {}
+        }
+    };
+
+    tokio::select! {
+        summary = worker => panic!("the worker has ended: {summary:?}"),
+        () = without_timers(one_by_one) => {}
+    }
 }
 
 #[tokio::test]
