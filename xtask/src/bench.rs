@@ -3,10 +3,11 @@
 
 use anyhow::Result;
 
-use crate::{command, dist, prerequisites};
+use crate::{command, dist, prerequisites, test};
 
 pub(crate) fn run(arguments: &[&str]) -> Result<()> {
     prerequisites::provide()?;
+    test::raise_open_file_limit()?;
     let mut bench = command::cargo(&["bench", "--package", "agentcoord-cli", "--bench", "compare", "--"]);
 
     // Published figures should come from the binary that users get, which is static, half the size and quicker to start.

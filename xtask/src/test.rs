@@ -282,7 +282,7 @@ fn runner<'a>(filters: &[Filter<'a>]) -> Result<Runner<'a>> {
 /// Lets this process and its children open [`OPEN_FILES`] files, or as many as the hard limit allows.
 ///
 /// Under `cargo test`, the tests of a binary share one process, and together they exceed the usual default of 1,024.
-fn raise_open_file_limit() -> Result<()> {
+pub(crate) fn raise_open_file_limit() -> Result<()> {
     let limit = getrlimit(Resource::Nofile);
     let wanted = limit.maximum.map_or(OPEN_FILES, |maximum| maximum.min(OPEN_FILES));
     if limit.current.is_some_and(|current| current < wanted) {

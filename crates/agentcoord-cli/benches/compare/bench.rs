@@ -52,11 +52,12 @@ impl Bench {
     ) {
         let options = &self.options;
         let needs_all = !options.all && rows.iter().any(|(_, row)| row.table.needs_peers);
+        let is_selected = options.rows.is_empty() || options.rows.iter().any(|text| name.contains(text));
         let is_published = rows.iter().any(|(key, _)| page::PUBLISHED.contains(&key.as_str()));
 
         if needs_all {
             self.skipped.push(format!("{name} (with --all)"));
-        } else if options.no_measure || !name.contains(&options.rows) || (options.write_docs && !is_published) {
+        } else if options.no_measure || !is_selected || (options.write_docs && !is_published) {
             self.skipped.push(name.to_owned());
         } else {
             eprintln!("{name}");
@@ -80,7 +81,7 @@ impl Bench {
     /// Prints the results and, if asked, records them. A row that was skipped or failed keeps its recorded figures.
     pub(crate) fn finish(self) -> Outcome<()> {
         if self.results.is_empty() && self.failed.is_empty() && !self.options.no_measure {
-            let text = &self.options.rows;
+            let text = self.options.rows.join(",");
             let names = self.skipped.join(", ");
             return Err(format!("no measurement matches `{text}`; choose from {names}").into());
         }

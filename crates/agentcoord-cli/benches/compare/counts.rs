@@ -12,7 +12,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 use crate::peers::start_node;
 use crate::place::{Place, session};
 use crate::programs::{Hook, database, insert_row, run};
-use crate::tasks::{ON_REDIS, create, work_in_slots};
+use crate::tasks::{ON_REDIS, create, text, work_in_slots};
 use crate::{Outcome, Rounds};
 
 const TASKS: usize = 500;
@@ -119,7 +119,7 @@ pub(crate) async fn count_turn(place: &Place) -> Outcome<Rounds> {
     Ok(vec![[ours / tasks as f64, baseline / tasks as f64]])
 }
 
-/// Compares two builds by instructions per plain task, counted in the worker on SQLite and in the server on Redis.
+/// Compares two builds by instructions per task of `tasks work`, counted in the worker on SQLite and in the server on Redis.
 pub(crate) async fn count_tasks(place: &Place, baseline: &Path) -> Outcome<[Rounds; 2]> {
     let ours = count_tasks_of(place, "ours", &place.program)?;
     let theirs = count_tasks_of(place, "baseline", baseline)?;
@@ -141,7 +141,9 @@ fn count_tasks_of(place: &Place, workspace: &str, program: &Path) -> Outcome<[f6
         command
     };
     let import = |backend: &[&str], count: usize| {
-        let lines = (0..count).map(|number| format!(r#"{{"title": "Task {number} of {count}"}}"#));
+        let payload = text();
+        let lines =
+            (0..count).map(|number| format!(r#"{{"title": "Task {number} of {count}", "payload": "{payload}"}}"#));
         let file = format!("{count}.jsonl");
         std::fs::write(dir.join(&file), lines.collect::<Vec<_>>().join("\n"))?;
         run(command(&[], backend, &["tasks", "import", &file]))

@@ -5,12 +5,10 @@ use std::net::TcpStream;
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
-use agentcoord::NewTask;
-
 use crate::git::git;
 use crate::place::Place;
 use crate::programs::agentcoord;
-use crate::tasks::{ON_SQLITE, create, work_in_slots};
+use crate::tasks::{ON_SQLITE, create, new_task, work_in_slots};
 use crate::{Outcome, Rounds};
 
 /// Requests per round, on each side.
@@ -42,7 +40,9 @@ async fn create_history(place: &Place, workspace: &str, tasks: usize) -> Outcome
     create(&client, tasks - 1).await?;
     work_in_slots(&client, ON_SQLITE, tasks - 1).await?;
 
-    let latest = client.create_task(NewTask::titled(LATEST_TITLE)).await?;
+    let mut latest = new_task()?;
+    LATEST_TITLE.clone_into(&mut latest.title);
+    let latest = client.create_task(latest).await?;
     work_in_slots(&client, 1, 1).await?;
 
     client.close().await?;

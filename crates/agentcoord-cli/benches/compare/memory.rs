@@ -2,16 +2,13 @@
 
 use std::process::Command;
 
-use agentcoord::NewTask;
 use agentcoord_testkit::redis_server::RedisServer;
 use redis::{Client, InfoDict};
 
 use crate::place::{Place, start_redis};
-use crate::tasks::ON_REDIS;
+use crate::tasks::{ON_REDIS, TEXT_BYTES, create, work_in_slots};
 use crate::{Outcome, Rounds};
 
-/// The size of each payload and result.
-const TEXT_BYTES: usize = 200;
 /// How much more memory than an empty server Redis may use after a full prune.
 const MAX_LEFTOVER_BYTES: f64 = 5e6;
 
@@ -21,12 +18,10 @@ pub(crate) async fn through_a_prune(place: &Place) -> Outcome<[Rounds; 4]> {
     let growth = || Outcome::Ok(used_memory(&server)? - empty);
 
     let client = place.on_redis(&server, "worker").await?;
-    let tasks = (0..place.many()).map(|_| NewTask::titled("Add an endpoint").payload("x".repeat(TEXT_BYTES)));
-    client.create_tasks(tasks.collect::<Result<_, _>>()?).await?;
+    create(&client, place.many()).await?;
     let queued = growth()?;
 
-    let worker = client.worker([]).concurrency(ON_REDIS).limit(place.many() as u64);
-    worker.run(|_| async { Ok("x".repeat(TEXT_BYTES)) }).await?;
+    work_in_slots(&client, ON_REDIS, place.many()).await?;
     client.close().await?;
     let completed = growth()?;
 

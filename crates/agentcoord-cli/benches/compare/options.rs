@@ -9,9 +9,9 @@ use crate::library::callers::Load;
 /// Compare AgentCoord with bare Redis and SQLite, with other task queues, and with other ways of working
 #[derive(Parser)]
 pub(crate) struct Options {
-    /// Run only the measurements whose name contains this text
-    #[arg(long, value_name = "TEXT", default_value = "")]
-    pub(crate) rows: String,
+    /// Run only the measurements whose name contains this text, or one of several that are separated by commas
+    #[arg(long, value_name = "TEXT", value_delimiter = ',')]
+    pub(crate) rows: Vec<String>,
     /// Use short rounds and small workspaces, just to see that everything works
     #[arg(long)]
     pub(crate) quick: bool,

@@ -45,6 +45,16 @@ impl Process {
         Ok(self.answers.next().ok_or("a child process exited too early")??)
     }
 
+    /// Tells a [worker](crate::tasks::work_on_order) to close its session, and waits until it has exited.
+    pub(crate) fn finish(mut self) -> Outcome<()> {
+        writeln!(self.orders)?;
+        let status = self.child.wait()?;
+        if !status.success() {
+            return Err(format!("a child process failed: {status}").into());
+        }
+        Ok(())
+    }
+
     pub(crate) fn kill(&mut self) {
         // This fails only when the process has already exited.
         drop(self.child.kill());

@@ -1,17 +1,22 @@
 //! Measures the task queue, alone and against other projects' queues.
+//!
+//! Every task has a definition, and a payload and a result of 200 bytes each. The programs in `benches/peers` give the
+//! other queues the same, and both sides keep their finished tasks.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use agentcoord::backend::BackendChoice;
+use agentcoord::task::Definition;
+use agentcoord::worker::Routes;
 use agentcoord::{CoordinationClient, NewTask};
 use futures_util::future::try_join_all;
-use redis::{Client, InfoDict};
 
 use crate::failover::{require_fallback, wait_for_replica};
 use crate::locks::Messages;
-use crate::peers::start_many_nodes;
+use crate::memory::used_memory;
+use crate::peers::{start_many_nodes, start_node};
 use crate::place::{Place, reaction, session, start_redis, timed};
 use crate::process::Process;
 use crate::{Outcome, Rounds};
@@ -25,12 +30,28 @@ pub(crate) const ON_SQLITE: usize = 64;
 const ON_HOSTS: usize = 20;
 /// Tasks per round. It divides evenly among every number of workers, even with `--quick`.
 const TASKS: usize = 8_000;
+/// The size of each payload and result.
+pub(crate) const TEXT_BYTES: usize = 200;
+/// So few tasks that neither our event log nor BullMQ's has been trimmed.
+const FEW_TASKS: usize = 2_000;
+
+const SUMMARIZE: Definition<String, String> = Definition::new("summarize");
+
+/// Returns a payload or a result.
+pub(crate) fn text() -> String {
+    "x".repeat(TEXT_BYTES)
+}
+
+/// Builds a task that [`work_in_slots`] can run.
+pub(crate) fn new_task() -> Outcome<NewTask<String>> {
+    Ok(SUMMARIZE.task(text())?)
+}
 
 /// Creates tasks with all priorities.
 pub(crate) async fn create(client: &CoordinationClient, number: usize) -> Outcome<()> {
     let priorities = (1..=5).cycle().take(number);
-    let task = |priority| NewTask::titled("Add an endpoint").priority(priority);
-    client.create_tasks(priorities.map(task).collect()).await?;
+    let tasks = priorities.map(|priority| Ok(new_task()?.priority(priority)));
+    client.create_tasks(tasks.collect::<Outcome<_>>()?).await?;
     Ok(())
 }
 
@@ -51,18 +72,19 @@ pub(crate) async fn to_an_idle_worker(place: &Place) -> Outcome<Rounds> {
     let mut messages = Messages::new(&server).await?;
     let ours = async || {
         let waits = async || Ok(store.now().await?.0.task_waiters > 0);
-        let create = async { lead.create_task(NewTask::titled("Add an endpoint")).await.map(drop) };
+        let task = new_task()?;
+        let create = async { lead.create_task(task).await.map(drop) };
         let (taken, task) = reaction(waits, create, worker.claim_task([]).wait(Duration::MAX).into_future()).await?;
-        task.ok_or("no task")?.complete(()).await?;
+        task.ok_or("no task")?.complete(text()).await?;
         Ok(taken)
     };
     let limit = async || {
-        lead.create_task(NewTask::titled("Add an endpoint")).await?;
+        lead.create_task(new_task()?).await?;
         let begun = Instant::now();
         messages.pass().await?;
         let task = worker.claim_task([]).await?.ok_or("no task")?;
         let taken = begun.elapsed();
-        task.complete(()).await?;
+        task.complete(text()).await?;
         Ok(taken)
     };
     place.in_turn(500, ours, limit).await
@@ -78,13 +100,14 @@ pub(crate) async fn crowded(place: &Place) -> Outcome<Rounds> {
         .await
 }
 
-/// Completes tasks with one worker. Its handlers do nothing.
+/// Completes tasks with one worker. Its handlers only return a result.
 pub(crate) async fn work_in_slots(client: &CoordinationClient, slots: usize, tasks: usize) -> Outcome<()> {
+    let routes = Routes::new().route(SUMMARIZE, async |_task, _payload| anyhow::Ok(text()));
     let worked = client
         .worker([])
         .concurrency(slots)
         .limit(tasks as u64)
-        .run(|_| async { Ok(()) })
+        .run_routes(routes)
         .await?;
     if worked.completed == tasks as u64 {
         Ok(())
@@ -126,7 +149,7 @@ pub(crate) async fn on_ten_hosts(place: &Place) -> Outcome<Rounds> {
     Ok(rounds.split_off(1))
 }
 
-/// Completes tasks in a child process.
+/// Completes tasks in a child process, until it reads an empty line.
 pub(crate) async fn work_on_order(dir: PathBuf, redis_url: String) -> Outcome<()> {
     let client = session(dir, "worker")
         .redis_url(redis_url)
@@ -135,7 +158,11 @@ pub(crate) async fn work_on_order(dir: PathBuf, redis_url: String) -> Outcome<()
         .await?;
     println!("ready");
     for line in std::io::stdin().lines() {
-        work_in_slots(&client, 1, line?.trim_start_matches("work ").parse()?).await?;
+        let line = line?;
+        if line.is_empty() {
+            break;
+        }
+        work_in_slots(&client, 1, line.trim_start_matches("work ").parse()?).await?;
         println!("done");
     }
     Ok(client.close().await?)
@@ -180,17 +207,42 @@ async fn beside(
 pub(crate) async fn memory(place: &Place) -> Outcome<Rounds> {
     let server = start_redis();
     let client = place.on_redis(&server, "ann").await?;
-    let mut bare = Client::open(server.url())?.get_multiplexed_async_connection().await?;
-    let mut used = async || {
-        let info: InfoDict = redis::cmd("INFO").arg("memory").query_async(&mut bare).await?;
-        Outcome::Ok(info.get::<f64>("used_memory").ok_or("Redis hides its memory")? / place.many() as f64)
-    };
-    let empty = used().await?;
+    let used = || Outcome::Ok(used_memory(&server)? / place.many() as f64);
+
+    let empty = used()?;
     create(&client, place.many()).await?;
-    let with_tasks = used().await?;
+    let with_tasks = used()?;
     let mut peers = start_many_nodes(1, "bullmq.mjs", &[&server.url(), "1"])?;
     peers[0].ask("add", place.many())?;
-    Ok(vec![[with_tasks - empty, used().await? - with_tasks]])
+    Ok(vec![[with_tasks - empty, used()? - with_tasks]])
+}
+
+/// Compares the memory that a finished task and a completed BullMQ job take, with their events. The first row is for a
+/// few tasks, and the second for as many as we keep by default.
+pub(crate) async fn finished_memory(place: &Place) -> Outcome<[Rounds; 2]> {
+    let servers = [start_redis(), start_redis()];
+    let client = place.on_redis(&servers[0], "ann").await?;
+    let mut bullmq = start_node("bullmq.mjs", &[&servers[1].url(), &ON_REDIS.to_string()])?;
+
+    let mut finish = async |tasks: usize| {
+        // A service enqueues one task at a time, so each has an event of its own.
+        for _ in 0..tasks {
+            client.create_task(new_task()?).await?;
+        }
+        work_in_slots(&client, ON_REDIS, tasks).await?;
+        bullmq.ask("add", tasks)?;
+        bullmq.ask("work", tasks)?;
+        Outcome::Ok([used_memory(&servers[0])?, used_memory(&servers[1])?])
+    };
+
+    // The first tasks load the scripts, which don't count.
+    let empty = finish(ON_REDIS).await?;
+    let per_task = |used: [f64; 2], tasks: usize| vec![[0, 1].map(|side| (used[side] - empty[side]) / tasks as f64)];
+
+    let many = place.many() - ON_REDIS;
+    let with_few = finish(FEW_TASKS).await?;
+    let with_many = finish(many - FEW_TASKS).await?;
+    Ok([per_task(with_few, FEW_TASKS), per_task(with_many, many)])
 }
 
 /// Where AgentCoord keeps its tasks. BullMQ always uses Redis.

@@ -10,12 +10,13 @@ import { Queue, QueueEvents, Worker } from 'bullmq';
 const { hostname, port } = new URL(process.argv[2]);
 const connection = { host: hostname, port: Number(port), maxRetriesPerRequest: null };
 const WORK_MS = 5;
+const TEXT = 'x'.repeat(200);
 
 let finished = 0;
 async function summarize() {
   await sleep(WORK_MS);
   finished = performance.now();
-  return 'summary';
+  return TEXT;
 }
 
 const queue = new Queue('wait', { connection });
@@ -28,7 +29,7 @@ for await (const line of createInterface({ input: process.stdin })) {
   const count = Number(line.split(' ')[1]);
   const seconds = [];
   while (seconds.length < count) {
-    const job = await queue.add('task', {});
+    const job = await queue.add('summarize', TEXT);
     await job.waitUntilFinished(events);
     seconds.push((performance.now() - finished) / 1000);
   }

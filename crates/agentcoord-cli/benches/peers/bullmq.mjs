@@ -1,4 +1,4 @@
-// BullMQ: a worker that does nothing, on jobs with priorities.
+// BullMQ: a worker that only returns a result, on jobs with priorities. Completed jobs are kept, as they are by default.
 //
 // node bullmq.mjs REDIS_URL CONCURRENCY
 // Answers each line of stdin with `done`: `add N` adds jobs, `work N` completes jobs.
@@ -11,14 +11,15 @@ const { hostname, port } = new URL(url);
 const connection = { host: hostname, port: Number(port), maxRetriesPerRequest: null };
 const PRIORITIES = 5;
 const CHUNK = 1000;
+const TEXT = 'x'.repeat(200);
 
 const queue = new Queue('bench', { connection });
 
 async function add(number) {
   for (let from = 0; from < number; from += CHUNK) {
     const jobs = Array.from({ length: Math.min(CHUNK, number - from) }, (_, at) => ({
-      name: 'task',
-      data: { title: `Add endpoint ${from + at}` },
+      name: 'summarize',
+      data: TEXT,
       opts: { priority: 1 + (at % PRIORITIES) },
     }));
     await queue.addBulk(jobs);
@@ -27,7 +28,7 @@ async function add(number) {
 
 let left = 0;
 let ended = () => {};
-const worker = new Worker('bench', async () => {}, { connection, concurrency: Number(concurrency), autorun: false });
+const worker = new Worker('bench', async () => TEXT, { connection, concurrency: Number(concurrency), autorun: false });
 worker.on('completed', () => {
   left -= 1;
   if (left === 0) {

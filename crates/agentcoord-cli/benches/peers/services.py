@@ -4,6 +4,7 @@
 
 Answers each line on stdin with `done`: `hold N` occupies N processes, `add N` adds tasks, and `work N` lets the
 processes go, and waits until they've run those. The workers import this file too. Neither of them logs its tasks.
+Each task has 200 bytes of arguments and of result, and both queues keep the results in Redis.
 """
 
 import os
@@ -18,26 +19,28 @@ if __name__ == "__main__":
 
 CALLS = os.open("calls", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
 GATE = Path("gate")
+TEXT = "x" * 200
 
 
-def count_call(order: int) -> None:
+def count_call(order: int, note: str) -> str:
     os.write(CALLS, b".")
     while order < 0 and GATE.exists():
         time.sleep(0.001)
+    return note
 
 
 if os.environ["QUEUE"] == "celery":
     from celery import Celery
 
-    app = Celery(broker=os.environ["AGENTCOORD_REDIS_URL"])
+    app = Celery(broker=os.environ["AGENTCOORD_REDIS_URL"], backend=os.environ["AGENTCOORD_REDIS_URL"])
     enqueue = app.task(name="bill")(count_call).delay
     WORKER = ["-m", "celery", "--quiet", "--app", "services", "worker", "--loglevel", "error", "--concurrency"]
 else:
     from agentcoord import Task, define
 
     @define()
-    def bill(task: Task, order: int) -> None:
-        count_call(order)
+    def bill(task: Task, order: int, note: str) -> str:
+        return count_call(order, note)
 
     enqueue = bill.enqueue
     WORKER = ["-m", "agentcoord", "worker", "services", "--quiet", "--processes"]
@@ -62,11 +65,11 @@ def serve(processes: str) -> None:
             if verb == "hold":
                 GATE.touch()
                 for _ in range(count):
-                    enqueue(-1)
+                    enqueue(-1, TEXT)
                 wait_for_calls(count)
             elif verb == "add":
                 for order in range(count):
-                    enqueue(order)
+                    enqueue(order, TEXT)
             else:
                 GATE.unlink()
                 wait_for_calls(count)

@@ -6,8 +6,16 @@
 
 use std::error::Error;
 
+use agentcoord::CoordinationClient;
 use agentcoord::backend::BackendChoice;
-use agentcoord::{CoordinationClient, NewTask};
+use agentcoord::task::Definition;
+use agentcoord::worker::Routes;
+
+const SUMMARIZE: Definition<String, String> = Definition::new("summarize");
+
+fn text() -> String {
+    "x".repeat(200)
+}
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
@@ -34,11 +42,12 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
         if verb == "add" {
             let priorities = (1..=5).cycle().take(count);
-            let task = |priority| NewTask::titled("Add an endpoint").priority(priority);
-            client.create_tasks(priorities.map(task).collect()).await?;
+            let tasks = priorities.map(|priority| SUMMARIZE.task(text()).map(|task| task.priority(priority)));
+            client.create_tasks(tasks.collect::<Result<_, _>>()?).await?;
         } else {
             let worker = client.worker([]).concurrency(slots).limit(count as u64);
-            let worked = worker.run(|_| async { Ok(()) }).await?;
+            let routes = Routes::new().route(SUMMARIZE, async |_task, _payload| anyhow::Ok(text()));
+            let worked = worker.run_routes(routes).await?;
             assert_eq!(worked.completed, count as u64);
         }
         println!("done");

@@ -1,4 +1,4 @@
-"""The asyncio workers of AgentCoord and BullMQ, with a handler that does nothing.
+"""The asyncio workers of AgentCoord and BullMQ, with a handler that only returns its payload of 200 bytes.
 
     python workers.py agentcoord|bullmq REDIS_URL CONCURRENCY
 
@@ -14,13 +14,18 @@ import agentcoord.aio
 import bullmq
 
 PRIORITIES = 5
-TITLE = "Add an endpoint"
+TEXT = "x" * 200
 
 Order = Callable[[int], Awaitable[None]]
 
 
-async def do_nothing(*_: object) -> None:
-    pass
+@agentcoord.define()
+async def summarize(task: agentcoord.aio.Task, text: str) -> str:
+    return text
+
+
+async def summarize_job(job: bullmq.Job, _token: str) -> str:
+    return job.data
 
 
 async def serve(add: Order, work: Order) -> None:
@@ -38,10 +43,10 @@ async def serve_agentcoord(url: str, concurrency: int) -> None:
     async with session as coord:
 
         async def add(count: int) -> None:
-            await coord.create_tasks([agentcoord.NewTask(TITLE, priority=1 + n % PRIORITIES) for n in range(count)])
+            await coord.create_tasks([summarize.new(TEXT, priority=1 + n % PRIORITIES) for n in range(count)])
 
         async def work(count: int) -> None:
-            worked = await coord.work(do_nothing, concurrency=concurrency, limit=count)
+            worked = await coord.work([summarize], concurrency=concurrency, limit=count)
             assert worked.completed == count, worked
 
         await serve(add, work)
@@ -51,7 +56,7 @@ async def serve_bullmq(url: str, concurrency: int) -> None:
     queue = bullmq.Queue(f"bench-{concurrency}", {"connection": url})
 
     async def add(count: int) -> None:
-        jobs = [{"name": TITLE, "data": {}, "opts": {"priority": 1 + n % PRIORITIES}} for n in range(count)]
+        jobs = [{"name": "summarize", "data": TEXT, "opts": {"priority": 1 + n % PRIORITIES}} for n in range(count)]
         await queue.addBulk(jobs)
 
     async def work(count: int) -> None:
@@ -63,7 +68,7 @@ async def serve_bullmq(url: str, concurrency: int) -> None:
             if count == 0:
                 all_completed.set()
 
-        worker = bullmq.Worker(queue.name, do_nothing, {"connection": url, "concurrency": concurrency})
+        worker = bullmq.Worker(queue.name, summarize_job, {"connection": url, "concurrency": concurrency})
         worker.on("completed", count_completion)
         await all_completed.wait()
         await worker.close(force=True)

@@ -5,19 +5,26 @@ use std::time::Duration;
 
 use agentcoord::backend::{BackendChoice, Config, Connection, ProcessLifetime};
 use agentcoord::core::history::PruneHistory;
-use agentcoord::{CoordinationClient, Failure, NewTask, Task};
+use agentcoord::task::Definition;
+use agentcoord::worker::Routes;
+use agentcoord::{CoordinationClient, Failure, Task};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::traffic::{Traffic, count_connections};
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::memory::used_memory;
-use crate::place::{Place, start_redis};
+use crate::place::{Place, read_statistic, start_redis};
+use crate::process::Process;
+use crate::tasks::text;
 use crate::{Outcome, Rounds, peers};
 
 const SLOTS: usize = 4;
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 const MAX_MEMORY_BYTES: f64 = 30e6;
+const FLEET_SIZES: [usize; 2] = [100, 10];
+
+const PUBLISH: Definition<String, String> = Definition::new("publish");
 
 /// Returns each idle worker's commands an hour, and its connections.
 pub(crate) async fn idle(place: &Place, count: usize) -> Outcome<[Rounds; 2]> {
@@ -27,7 +34,7 @@ pub(crate) async fn idle(place: &Place, count: usize) -> Outcome<[Rounds; 2]> {
     let mut workers = JoinSet::new();
     for host in 0..count {
         let client = place.on_host(&servers[0], &format!("host-{host}"), "worker").await?;
-        workers.spawn(async move { client.worker([]).concurrency(SLOTS).run(publish).await });
+        workers.spawn(async move { client.worker([]).concurrency(SLOTS).run_routes(routes()).await });
         // Real workers don't send their heartbeats in unison.
         sleep(HEARTBEAT_INTERVAL / count as u32).await;
     }
@@ -45,6 +52,49 @@ pub(crate) async fn idle(place: &Place, count: usize) -> Outcome<[Rounds; 2]> {
     Ok([vec![commands], vec![connections]])
 }
 
+/// Counts the commands, including those that scripts run, that one process's start and exit add to an idle fleet's.
+///
+/// These hosts share a kernel, so each of their leaders can watch the process. That's the worst case, because a leader on
+/// another machine doesn't even hear of it.
+pub(crate) async fn start_and_exit(place: &Place) -> Outcome<Rounds> {
+    let servers = FLEET_SIZES.map(|_| start_redis());
+    let mut hosts = Vec::new();
+    for (server, size) in servers.iter().zip(FLEET_SIZES) {
+        for host in 0..size {
+            hosts.push(place.on_host(server, &format!("{size}-{host}"), "worker").await?);
+        }
+    }
+    sleep(HEARTBEAT_INTERVAL / 2).await;
+
+    // Any period of this length has the same heartbeats and checks.
+    let count_commands = async |has_process: bool| {
+        let read_total = |side: usize| read_statistic(&servers[side], "total_commands_processed");
+        let end = Instant::now() + HEARTBEAT_INTERVAL;
+        let before = [read_total(0)?, read_total(1)?];
+
+        if has_process {
+            for (server, size) in servers.iter().zip(FLEET_SIZES) {
+                let dir = place.workspace(&format!("{size}-script"))?;
+                Process::of(["work".as_ref(), dir.as_os_str(), server.url().as_ref()])?.finish()?;
+            }
+        }
+        sleep_until(end).await;
+        Outcome::Ok([read_total(0)? - before[0], read_total(1)? - before[1]])
+    };
+
+    let mut rounds = Vec::new();
+    for _ in 0..place.rounds(3) {
+        let idle = count_commands(false).await?;
+        let busy = count_commands(true).await?;
+        rounds.push([busy[0] - idle[0], busy[1] - idle[1]]);
+    }
+
+    for host in hosts {
+        host.close().await?;
+    }
+    Ok(rounds)
+}
+
 /// Runs 50 tasks a second on a small server. Fails if any of them is refused or doesn't complete.
 pub(crate) async fn peak_memory(place: &Place) -> Outcome<Rounds> {
     let server = start_redis();
@@ -58,8 +108,7 @@ pub(crate) async fn peak_memory(place: &Place) -> Outcome<Rounds> {
         let mut arrivals = tokio::time::interval(Duration::from_millis(20));
         for number in 0..count {
             arrivals.tick().await;
-            api.create_task(NewTask::titled(format!("page-{number}")).payload(text())?)
-                .await?;
+            api.create_task(PUBLISH.task(text())?).await?;
             if number % 10 == 0 {
                 peak = used_memory(&server)?.max(peak);
             }
@@ -71,7 +120,7 @@ pub(crate) async fn peak_memory(place: &Place) -> Outcome<Rounds> {
             .worker([])
             .concurrency(SLOTS)
             .limit(count)
-            .run(publish)
+            .run_routes(routes())
             .await?)
     };
 
@@ -98,14 +147,14 @@ async fn open_session(place: &Place, server: &RedisServer, name: &str) -> Outcom
     Ok(CoordinationClient::session(name).dir(dir).on(connection).await?)
 }
 
-async fn publish(task: Arc<Task>) -> Result<String, Failure> {
+fn routes() -> Routes {
+    Routes::new().route(PUBLISH, publish)
+}
+
+async fn publish(task: Arc<Task>, _page: String) -> Result<String, Failure> {
     let draft = task.step("draft", || async { anyhow::Ok(text()) }).await?;
-    let lock = task.lock_file(format!("pages/{}", task.title())).await?;
+    let lock = task.lock_file(format!("pages/{}", task.id())).await?;
     let result = task.step("upload", || async { anyhow::Ok(draft) }).await?;
     lock.release().await?;
     Ok(result)
-}
-
-fn text() -> String {
-    "x".repeat(200)
 }

@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 use crate::peers::start_node;
 use crate::place::{Place, session};
 use crate::process::Process;
+use crate::tasks::{new_task, text};
 use crate::{Outcome, Rounds};
 
 /// How long each task takes, which gives its waiter time to go idle. `bullmq-wait.mjs` uses the same.
@@ -57,13 +58,13 @@ pub(crate) async fn measure_wake_up(place: &Place) -> Outcome<[Rounds; 2]> {
 
 /// Returns the time from just before the worker completes a task until the waiter has its result.
 async fn time_wake_up(lead: &CoordinationClient, worker: &CoordinationClient) -> Outcome<Duration> {
-    let id = lead.create_task("Summarize").await?.key;
+    let id = lead.create_task(new_task()?).await?.key;
 
     let work = async {
         let task = worker.claim_task([]).await?.ok_or("no task")?;
         tokio::time::sleep(WORK).await;
         let finished = Instant::now();
-        task.complete("summary").await?;
+        task.complete(text()).await?;
         Outcome::Ok(finished)
     };
     let wait = async {

@@ -2,6 +2,7 @@
 //!
 //! To count instructions, we run Redis under callgrind while a worker completes 500 tasks. Creating them isn't counted.
 //! plainjob runs one job at a time, because its driver is synchronous, and our worker has 64 slots beside it.
+//! It has no place for results, so they go in another table, in the transaction that completes the job.
 
 use crate::bench::Bench;
 use crate::library::{waits, workers};
@@ -63,17 +64,19 @@ async fn measure_throughput(bench: &mut Bench) {
     bench.row("queue-processes", row, tasks::processes_beside_bullmq).await;
 
     for (name, backend, slots, goal) in [
-        ("queue-redis", Backend::Redis, ON_REDIS, 1.3),
-        ("queue-redis-volatile", Backend::RedisWithoutPersistence, ON_REDIS, 1.1),
-        ("queue-fallback", Backend::RedisWithFallback, ON_REDIS, 1.1),
-        ("queue-bullmq-sqlite", Backend::Sqlite, ON_REDIS, 1.2),
-        ("queue-one-slot", Backend::Redis, 1, 1.0),
-        ("queue-one-slot-sqlite", Backend::Sqlite, 1, 1.2),
+        ("queue-redis", Backend::Redis, ON_REDIS, 2.0),
+        ("queue-volatile", Backend::RedisWithoutPersistence, ON_REDIS, 1.1),
+        ("queue-fallback", Backend::RedisWithFallback, ON_REDIS, 1.3),
+        ("queue-bullmq-sqlite", Backend::Sqlite, ON_REDIS, 2.0),
+        ("queue-one-slot", Backend::Redis, 1, 0.8),
+        ("queue-one-slot-fallback", Backend::RedisWithFallback, 1, 0.7),
+        ("queue-one-slot-sqlite", Backend::Sqlite, 1, 1.5),
     ] {
         let (setup, reason) = match (backend, slots) {
             (Backend::Redis, 1) => ("one slot", ONE_SLOT),
             (Backend::Redis, _) => ("50 slots", BOOKKEEPING),
             (Backend::RedisWithoutPersistence, _) => ("50 slots, with Redis's persistence off", BOOKKEEPING),
+            (Backend::RedisWithFallback, 1) => ("one slot, with fallback", ONE_SLOT),
             (Backend::RedisWithFallback, _) => ("50 slots, with fallback", BOOKKEEPING),
             (Backend::Sqlite, 1) => ("one slot, on SQLite", BOOKKEEPING),
             (Backend::Sqlite, _) => ("50 slots, on SQLite", ONE_CORE),
@@ -140,4 +143,13 @@ async fn measure_overhead(bench: &mut Bench) {
         .goal(1.5)
         .reason("A task has more fields and index entries than a BullMQ job.");
     bench.row("queue-memory", row, tasks::memory).await;
+
+    let row = |among| {
+        BULLMQ
+            .row(format!("Redis memory per finished task, among {among}"), Bytes)
+            .goal(1.2)
+            .reason("The event log has a copy of each change to a task.")
+    };
+    let rows = [("few", row("2,000")), ("many", row("100,000"))];
+    bench.rows("queue-finished-memory", rows, tasks::finished_memory).await;
 }

@@ -34,6 +34,10 @@ pub(super) async fn measure(bench: &mut Bench) {
         bench.rows(&format!("service-idle-{workers}"), rows, measure).await;
     }
 
+    let row = TABLE.row("Commands when a process starts and exits, with 100 hosts", Total);
+    let row = row.baseline("with 10").goal(10.0);
+    bench.row("service-fleet", row, service::start_and_exit).await;
+
     let row = TABLE.row("Peak memory during 20,000 tasks", Bytes).baseline("allowed");
     bench.row("service-memory", row.goal(1.0), service::peak_memory).await;
 
