@@ -30,8 +30,12 @@ def restore(release, sample, backend, home, monkeypatch):
     choose_workspace(backend, home, monkeypatch)
 
     serve = restore_sqlite(recorded, home) if backend == "sqlite" else restore_redis(recorded / "dump.rdb", monkeypatch)
-    with serve, CoordinationClient.session("reviewer") as coord:
-        yield coord
+    with serve:
+        # Opening a session only converts a workspace that isn't shared.
+        if backend == "redis":
+            subprocess.run(["agentcoord", "store", "upgrade"], stdout=subprocess.DEVNULL, check=True)
+        with CoordinationClient.session("reviewer") as coord:
+            yield coord
 
 
 def choose_workspace(backend, home, monkeypatch):

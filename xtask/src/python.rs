@@ -127,7 +127,7 @@ pub(crate) const WEB: Suite = Suite {
     is_parallel: false,
 };
 
-/// The previous release beside this one, and the programs in its manual, which include the recipes of [`WEB`].
+/// The upgrade from the previous release, and the programs in its manual, which include the recipes of [`WEB`].
 pub(crate) const ROLLING_UPGRADE: Suite = Suite {
     tests: &["python/tests/rolling_upgrade"],
     is_parallel: true,

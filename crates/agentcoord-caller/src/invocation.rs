@@ -166,6 +166,7 @@ impl Invocation {
         // A hook holds up a tool call, and only writes on behalf of a conversation that a power failure would end.
         if self.is_hook() {
             config.durability = Durability::Process;
+            config.defers_conversion = true;
         }
         let connection = Connection::unopened(config, style)?;
         // This comes first, because it also explains a failure to connect.

@@ -1,53 +1,62 @@
-//! The formats of earlier releases, and the first release's migration to the current one.
+//! The formats of earlier releases, and the chain of pure functions that converts them to today's.
 //!
-//! A backend reads everything as stored, calls [`Earlier::upgrade`], and stores the result in a new epoch, without the
-//! event log. No later format is converted in bulk: a release that changes one keeps the old form's reader here.
+//! A backend reads everything into an [`Earlier`] without interpreting it, calls [`Earlier::upgrade`], and stores the
+//! result in a new epoch. No other code knows an old format.
 
 mod first;
 pub(crate) mod groups;
 #[doc(hidden)]
 pub mod lost_result;
+pub mod processes;
 mod reason;
+mod second;
 
 use std::collections::{BTreeMap, HashMap};
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::ids::Csn;
-use crate::op::{Blob, decode};
+use crate::op::decode;
+use crate::record::{Event, SCHEMA};
 use crate::replica::Logged;
 use crate::snapshot::Snapshot;
 
-/// Returns whether an encoded shared state was written by an earlier release.
-#[must_use]
-pub fn is_earlier(state: &[u8]) -> bool {
-    // The current state has one field fewer, so it can't be decoded as an earlier one.
-    first::State::decode(state).is_ok()
-}
+/// The policy of the refusal to use a workspace that hasn't been converted.
+pub const EARLIER_SCHEMA: &str = "earlier_schema";
+/// The policy of the refusal to convert a workspace that an earlier release is still using.
+pub const EARLIER_PROCESSES: &str = "earlier_processes";
+/// The policy of the refusal to convert a workspace in a process that has no time for it.
+pub const CONVERSION_DEFERRED: &str = "conversion_deferred";
 
 /// Everything that an earlier release stored, in its original format.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Earlier {
+    /// The schema number that it was stored with.
+    pub schema: u32,
     /// The shared state, or `None` before the first transaction.
     pub state: Option<Vec<u8>>,
     /// Records, by table name and key.
     pub records: BTreeMap<(String, String), Vec<u8>>,
+    /// Blobs, by name.
+    pub blobs: BTreeMap<String, Vec<u8>>,
+    /// The encoded events, oldest first.
+    pub events: Vec<Vec<u8>>,
 }
 
-/// The blobs that a series of events stored or deleted.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Texts {
-    /// The blobs that were stored.
-    pub stored: Vec<Blob>,
-    /// The names of the blobs that were deleted.
-    pub gone: Vec<String>,
+/// Everything that an earlier release stored, in today's format.
+#[derive(Clone, Debug, Default)]
+pub struct Converted {
+    /// The state, and all the records and blobs.
+    pub snapshot: Snapshot,
+    /// The event log, oldest first.
+    pub events: Vec<Event>,
 }
 
 /// The part of an event that a replica applies. The other fields are only read in order to skip them.
 #[derive(Deserialize)]
-struct Event {
+struct Changes {
     _csn: IgnoredAny,
     _at: IgnoredAny,
     _client: IgnoredAny,
@@ -66,22 +75,18 @@ impl Earlier {
     /// # Errors
     /// `Corrupt` if the shared state can't be decoded.
     pub fn csn(&self) -> Result<Csn> {
-        match &self.state {
-            Some(state) => Ok(first::State::decode(state)?.csn()),
-            None => Ok(Csn(0)),
-        }
+        Ok(processes::decode_state(self)?.map_or(Csn(0), |state| state.csn))
     }
 
-    /// Applies the next events, and returns the blobs that they stored or deleted. `blobs` holds the known blobs, by
-    /// name.
+    /// Applies the next events from a failover's journals, and appends them to the log. `blobs` holds the journals'
+    /// blobs, by name.
     ///
     /// # Errors
     /// `Corrupt` if an event can't be decoded.
-    pub fn apply(&mut self, events: &[Logged], blobs: &HashMap<String, Vec<u8>>) -> Result<Texts> {
-        let mut texts = Texts::default();
+    pub fn apply(&mut self, events: Vec<Logged>, blobs: &HashMap<String, Vec<u8>>) -> Result<()> {
         for logged in events {
-            let event: Event = decode(&logged.event, &format!("event {}", logged.csn))?;
-            for (table, key, record) in event.images {
+            let changes: Changes = decode(&logged.event, &format!("event {}", logged.csn))?;
+            for (table, key, record) in changes.images {
                 if record.is_empty() {
                     self.records.remove(&(table, key));
                 } else {
@@ -89,32 +94,57 @@ impl Earlier {
                 }
             }
 
-            for name in event.texts {
-                if let Some(bytes) = blobs.get(&name).cloned() {
-                    texts.stored.push(Blob { name, bytes });
+            for name in changes.texts {
+                if let Some(bytes) = blobs.get(&name) {
+                    self.blobs.insert(name, bytes.clone());
                 }
             }
-            texts.gone.extend(event.gone);
-            self.state = Some(logged.state.clone());
+            for name in &changes.gone {
+                self.blobs.remove(name);
+            }
+
+            self.events.push(logged.event);
+            self.state = Some(logged.state);
         }
-        Ok(texts)
+        Ok(())
     }
 
-    /// Converts everything to the current format. Blobs keep their names, so they aren't included.
+    /// Converts everything to today's format.
     ///
     /// # Errors
     /// `Corrupt`, with the record's key, if a record is unreadable.
-    pub fn upgrade(self) -> Result<Snapshot> {
+    pub fn upgrade(self) -> Result<Converted> {
         let Some(state) = &self.state else {
-            return Ok(Snapshot::default());
+            if self.records.is_empty() {
+                return Ok(Converted::default());
+            }
+            return Err(Error::corrupt(
+                "shared state",
+                "it's missing, although there are records",
+            ));
         };
 
-        let state = first::State::decode(state)?;
-        let (state, records) = first::upgrade(state, self.records)?;
-        Ok(Snapshot {
-            state,
-            records,
-            blobs: Vec::new(),
-        })
+        // The second format began with the same schema number as the first, whose state has one more field.
+        let is_first = first::State::decode(state).is_ok();
+        match self.schema {
+            1 | 2 if is_first => second::upgrade(first::upgrade(self)?),
+            1 | 2 => second::upgrade(self),
+            other => Err(Error::corrupt(
+                "schema",
+                format!("no release has used the number {other}"),
+            )),
+        }
+    }
+}
+
+/// Builds the error for data with a schema number that's higher than [`SCHEMA`]. `place` says where it's stored.
+#[must_use]
+pub fn newer_schema_error(place: &str, schema: u32) -> Error {
+    Error::Refused {
+        policy: "newer_schema",
+        reason: format!(
+            "a newer version wrote {place} (schema {schema}, but this version only supports up to {SCHEMA}); upgrade \
+             agentcoord"
+        ),
     }
 }

@@ -23,12 +23,9 @@ pub use crate::table::{Counts, Shape};
 pub use crate::task::{DependencyRecord, FailedAttemptRecord, TaskRecord, TaskTicketRecord};
 use crate::time::{LeaseClock, LeaseMs, NEVER, Reading, WallMs};
 
-/// The schema version, which is stored in the namespace's meta record and in the SQLite database's header.
-pub const SCHEMA: u32 = 1;
-
-/// The version number for the same schema in a backend that was converted from the first released format. That release
-/// refuses this number, whereas it would mistake [`SCHEMA`] for its own.
-pub const SCHEMA_AFTER_FIRST: u32 = 2;
+/// The schema version, which is stored in the namespace's meta record and in the SQLite database's header. Data with a
+/// lower number has to be [converted](crate::formats) before it's used.
+pub const SCHEMA: u32 = 3;
 
 /// Passes every table's record type to a macro.
 macro_rules! with_all_records {

@@ -71,6 +71,8 @@ pub const RAISE: &str = include_str!("../lua/namespace/raise.lua");
 pub const CLOSE: &str = include_str!("../lua/namespace/close.lua");
 /// The script that allows transactions again once the state has been copied in.
 pub const OPEN: &str = include_str!("../lua/namespace/open.lua");
+/// The script that opens a namespace again after its conversion has failed.
+pub const ABANDON: &str = include_str!("../lua/namespace/abandon.lua");
 /// The script that closes a namespace before it's deleted.
 pub const RETIRE: &str = include_str!("../lua/namespace/retire.lua");
 /// The script that deletes the meta record of a closed namespace.

@@ -9,7 +9,7 @@
 //!
 //! The modules form layers, and each layer only imports from the ones below it:
 //!
-//! - `purge`, and `relocation/`, which moves the state to a local disk if a repository is on NFS, 9p or FUSE;
+//! - `purge`, `upgrade`, and `relocation/`, which moves the state to a local disk if a repository is on NFS, 9p or FUSE;
 //! - `failover/`: the journals, the replica, and switching the active backend;
 //! - `engine`, `wakes` and `change_feed`, which implement core's three ports, plus `pages`, `sessions` and
 //!   `audit_checkpoint`;

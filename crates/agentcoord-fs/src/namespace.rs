@@ -16,7 +16,7 @@ use crate::open;
 use crate::sqlite::connection::Durability;
 use crate::sqlite::database::Database;
 use crate::sqlite::reads::Reader;
-use crate::sqlite::{copies, rows, schema, snapshot};
+use crate::sqlite::{copies, earlier, mode_row, rows, schema, snapshot};
 use crate::state_dir::StateDir;
 
 /// An open namespace. Clones share one read connection.
@@ -127,7 +127,8 @@ impl Namespace {
     ///
     /// # Errors
     /// `Refused` if a newer version has raised the schema number. That comes with a new epoch, so a running process
-    /// gets here before it can write again.
+    /// gets here before it can write again. Also `Refused` if the database has yet to be
+    /// [converted](crate::upgrade), so that nothing uses its records until then.
     pub fn mode_row(&self) -> Result<Option<ModeRow>> {
         self.database().check_not_replaced()?;
         if !self.database().exists()? {
@@ -141,6 +142,24 @@ impl Namespace {
         row
     }
 
+    /// Like [`Namespace::mode_row`], but the database may be in an earlier format. Use it to find out where a workspace
+    /// is, and never to open it.
+    pub fn peek_mode_row(&self) -> Result<Option<ModeRow>> {
+        if !self.has_earlier_schema()? {
+            return self.mode_row();
+        }
+
+        let reader = self.database().reader()?;
+        let txn = reader.begin_snapshot()?;
+        mode_row::read_any_schema(&txn)
+    }
+
+    /// Returns whether the database has to be [converted](crate::upgrade) before it's used.
+    pub fn has_earlier_schema(&self) -> Result<bool> {
+        self.database().check_not_replaced()?;
+        Ok(self.database().exists()? && schema::is_earlier(&*self.database().reader()?)?)
+    }
+
     /// Returns the last event in the database, whether SQLite is the active backend or a replica of Redis.
     pub fn csn(&self) -> Result<Csn> {
         Ok(self.database().reader()?.state()?.csn)
@@ -148,8 +167,12 @@ impl Namespace {
 
     /// Returns whether the namespace has been written to, on either backend, rather than only looked at.
     pub fn is_used(&self) -> Result<bool> {
-        Ok(match self.mode_row()? {
-            Some(row) => row.instance.is_some() || self.csn()? > Csn(0),
+        Ok(match self.peek_mode_row()? {
+            Some(row) if row.instance.is_some() => true,
+            Some(_) if self.has_earlier_schema()? => {
+                earlier::read_tables(self.database().reader()?.connection(), &[])?.csn()? > Csn(0)
+            }
+            Some(_) => self.csn()? > Csn(0),
             // The database has been lost, which must be reported.
             None => self.mode_word().is_some(),
         })

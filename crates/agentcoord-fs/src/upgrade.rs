@@ -1,70 +1,61 @@
-//! Converts a namespace that was written by an earlier release. The conversion itself is in
+//! Converts a database that was written by an earlier release. The conversion itself is in
 //! [`agentcoord_core::formats`].
 //!
-//! All the tables are replaced in one transaction, so the namespace is left unchanged if the process is killed or the
-//! disk fills up. The earlier release can't read a converted namespace's mode, so it won't write to it.
+//! One transaction replaces the tables and raises both the schema number and the epoch. So the database is left
+//! unchanged if the process is killed or the disk fills up, and afterwards the earlier release can't write to it.
 
-use std::collections::BTreeMap;
-
-use agentcoord_core::formats::{Earlier, Texts};
-use agentcoord_core::ids::Epoch;
+use agentcoord_core::formats::processes::{self, Process};
+use agentcoord_core::formats::{Converted, Earlier};
 use agentcoord_core::machine::rows::Rows;
 use agentcoord_core::mode::{FIRST_EPOCH, ModeEngine, ModeRow, Phase, epoch_at};
-use agentcoord_core::record::SCHEMA_AFTER_FIRST;
-use agentcoord_core::replica;
+use agentcoord_core::record::SCHEMA;
 use agentcoord_core::time::Clock;
-use agentcoord_core::{Result, failpoint};
-use rusqlite::{OptionalExtension, Transaction, TransactionBehavior};
+use agentcoord_core::{Result, failpoint, replica};
+use rusqlite::{Connection, Transaction, TransactionBehavior};
 
 use crate::error::Fault;
 use crate::failover::journal;
+use crate::failover::redis_health::RedisHealth;
+use crate::failover::replica::refresh_heartbeats;
 use crate::ipc::clock::SystemClock;
+use crate::ipc::process::{self, Liveness};
 use crate::namespace::Namespace;
+use crate::sessions;
 use crate::sqlite::connection::Durability;
 use crate::sqlite::rows::SqliteRows;
-use crate::sqlite::{copies, mode_row, schema, snapshot, statements};
+use crate::sqlite::{copies, earlier, mode_row, schema, snapshot, statements};
 
 /// The first release's default Redis URL.
 const FIRST_RELEASE_REDIS_URL: &str = "redis://127.0.0.1:6379";
 
 /// The reason that's recorded when SQLite takes over because the state in Redis is in an earlier release's format.
-const FAILOVER_REASON: &str = "an earlier version of agentcoord has used this workspace";
+const FAILOVER_REASON: &str = "the workspace has been converted from an earlier version's format";
 
 const CONVERT_ACTION: &str = "convert the database from an earlier version's format";
 
-/// The mode that a namespace has after the conversion.
-struct NextMode {
-    row: ModeRow,
-    /// The blobs that were stored or deleted by events replayed from the journals.
-    replayed_blobs: Texts,
-}
-
-impl NextMode {
-    fn without_replay(row: ModeRow) -> Self {
-        Self {
-            row,
-            replayed_blobs: Texts::default(),
-        }
-    }
-}
-
-/// Converts a namespace to the current format, if it was written by an earlier release. A copy of the old database is
-/// kept next to the new one.
+/// Converts the database to the current format, and returns whether it needed that. A copy of the old database is kept
+/// next to the new one.
+///
+/// If the workspace is on a shared server, convert it there first. This locks out the earlier release's processes on
+/// this host.
 ///
 /// # Errors
-/// `Unavailable` if the disk is full or another process is busy with the namespace, and `Corrupt` if a record can't be
-/// read. Nothing is changed on error.
-pub fn upgrade(namespace: &Namespace) -> Result<()> {
-    if !namespace.database().exists()? || !namespace.database().reader()?.is_first_release()? {
-        return Ok(());
+/// The same as [`ensure_stopped`]. `Unavailable` if the disk is full or another process is busy with the namespace, and
+/// `Corrupt` if a record can't be read. Nothing is changed on error.
+pub fn upgrade(namespace: &Namespace) -> Result<bool> {
+    // Don't hold up the earlier release's processes, only to find that they're running.
+    ensure_stopped(namespace)?;
+    if !namespace.has_earlier_schema()? {
+        return Ok(false);
     }
 
     let _mode_guard = namespace.mode_lock().lock()?;
     let _write_guard = namespace.database().lock_writes()?;
-    // Another process may have converted it while we waited.
-    if !namespace.database().reader()?.is_first_release()? {
-        return Ok(());
+    // Another process may have converted it while we waited, or one of the earlier release's may have started.
+    if !namespace.has_earlier_schema()? {
+        return Ok(false);
     }
+    ensure_stopped(namespace)?;
 
     tracing::warn!(
         namespace = namespace.name(),
@@ -72,21 +63,106 @@ pub fn upgrade(namespace: &Namespace) -> Result<()> {
     );
 
     let mut conn = namespace.database().connect(Durability::Power)?;
+    earlier::prepare(&conn)?;
     copies::write(
         &conn,
         &namespace.files().earlier_database,
         "copy the database before converting it",
     )?;
+    RedisHealth::clear(namespace)?;
     failpoint::reached("upgrade/copied");
 
     let txn = conn
         .transaction_with_behavior(TransactionBehavior::Immediate)
         .map_err(Fault::sqlite(CONVERT_ACTION))?;
-    convert(namespace, &txn)?;
+    let new_row = convert(namespace, &txn)?;
     failpoint::reached("upgrade/converted");
     txn.commit().map_err(Fault::sqlite(CONVERT_ACTION))?;
     failpoint::reached("upgrade/committed");
+
+    if let Some(row) = new_row {
+        namespace.mode_file().write(row.word())?;
+    }
+    // The log now holds the whole database. If this fails, a later commit will checkpoint it.
+    drop(conn.execute_batch("PRAGMA wal_checkpoint(PASSIVE)"));
+    Ok(true)
+}
+
+/// Fails if the database is in an earlier format, and one of that release's processes has a session in it.
+///
+/// Heartbeats can't tell, because they're only in Redis while it's active. But every process of a workspace that isn't
+/// shared uses this directory, so its lock file can.
+///
+/// # Errors
+/// `Refused`, naming the processes.
+pub fn ensure_stopped(namespace: &Namespace) -> Result<()> {
+    if !namespace.has_earlier_schema()? {
+        return Ok(());
+    }
+
+    let is_locked = |session: &_| sessions::liveness(namespace, session) == Liveness::Alive;
+    let mut locked = sessions::locked_sessions(namespace);
+    locked.retain(is_locked);
+
+    let Some(earlier) = read_local_sessions(namespace)? else {
+        return Ok(());
+    };
+    let mut running = processes::list(&earlier)?;
+    running.retain(|process| {
+        let liveness = process.identity.as_ref().map(process::is_alive);
+        liveness == Some(Liveness::Alive) || locked.iter().any(|session| session.as_str() == process.session)
+    });
+
+    // The database lacks a session that's only just starting, or that's in Redis while the replica is incomplete.
+    for session in locked {
+        let key = (processes::SESSIONS.to_owned(), session.to_string());
+        if !earlier.records.contains_key(&key) {
+            running.push(Process {
+                name: format!("the process with session {session}"),
+                ..Process::default()
+            });
+        }
+    }
+    processes::ensure_none(&running)
+}
+
+/// Reads the sessions, including those in the journals. Returns `None` if they're on a shared server, or if another
+/// process has just converted the database.
+fn read_local_sessions(namespace: &Namespace) -> Result<Option<Earlier>> {
+    let reader = namespace.open_reader()?;
+    let txn = reader.begin_snapshot()?;
+    let row = mode_row::read_any_schema(&txn)?;
+    let mut earlier = earlier::read_tables(&txn, &[processes::SESSIONS.to_owned()])?;
+    if earlier.schema == SCHEMA || row.as_ref().is_some_and(is_shared) {
+        return Ok(None);
+    }
+
+    if let Some(row) = row.filter(|row| !is_restored(namespace, row)) {
+        replay_journals(namespace, &row.begin_failover("", "").unwrap_or(row), &mut earlier)?;
+    }
+    Ok(Some(earlier))
+}
+
+/// Saves the URL that the first release used if it wasn't given one, unless another is known.
+///
+/// # Errors
+/// `Unavailable` if the directory can't be read or written.
+pub fn save_default_url(namespace: &Namespace) -> Result<()> {
+    if !namespace.has_earlier_schema()? || namespace.redis_url()?.is_some() {
+        return Ok(());
+    }
+
+    let has_used_redis = namespace.peek_mode_row()?.is_some_and(|row| row.instance.is_some());
+    if has_used_redis && mode_row::is_first_release(namespace.database().reader()?.connection())? {
+        namespace.save_redis_url(FIRST_RELEASE_REDIS_URL)?;
+    }
     Ok(())
+}
+
+/// Returns whether SQLite is only active because it was converted before Redis, and not because of an outage.
+#[must_use]
+pub fn has_left_redis_to_convert(row: &ModeRow) -> bool {
+    row.engine == ModeEngine::Sqlite && row.reason.as_deref() == Some(FAILOVER_REASON)
 }
 
 /// Deletes the copies that were kept when the database's contents were replaced. Returns whether there were any.
@@ -100,133 +176,100 @@ pub fn delete_backups(namespace: &Namespace) -> Result<bool> {
     Ok(had_earlier || had_lost)
 }
 
-/// Replaces the tables, in the caller's transaction.
-fn convert(namespace: &Namespace, txn: &Transaction<'_>) -> Result<()> {
-    let run = |sql: &str| txn.execute_batch(sql).map_err(Fault::sqlite(CONVERT_ACTION));
+/// Replaces the tables, in the caller's transaction. Returns the mode row if it has to be published.
+fn convert(namespace: &Namespace, txn: &Transaction<'_>) -> Result<Option<ModeRow>> {
+    let old_row = mode_row::read_any_schema(txn)?;
+    let tables = earlier::list_record_tables(txn)?;
+    let mut earlier = earlier::read_all(txn, &tables)?;
 
-    run(statements::RENAME_FIRST_RELEASE_COLUMN)?;
-    let old_mode = mode_row::read(txn)?;
-    let (mut earlier, tables) = read_old_tables(txn)?;
-    let next_mode = match old_mode {
-        Some(row) => Some(prepare_next_mode(namespace, row, &mut earlier)?),
-        // No backend has been chosen yet.
+    let new_row = match &old_row {
+        // The journals and the word are from after the backup. Opening the workspace will begin an epoch after theirs.
+        Some(row) if is_restored(namespace, row) => None,
+        Some(row) => Some(choose_next_mode(namespace, row, &mut earlier)?),
         None => None,
     };
-    let snapshot = earlier.upgrade()?;
+    let converted = earlier.upgrade()?;
 
-    for table in statements::KEPT_TABLES {
-        run(&statements::set_table_aside(table))?;
+    replace_tables(txn, &tables).map_err(Fault::sqlite(CONVERT_ACTION))?;
+    write_contents(txn, converted)?;
+    if let Some(row) = new_row.as_ref().or(old_row.as_ref()) {
+        mode_row::write(txn, row)?;
     }
-    for table in &tables {
-        run(&statements::drop_table(table))?;
+    if let Some(row) = new_row.as_ref().filter(|row| has_left_redis_to_convert(row)) {
+        let mut rows = SqliteRows::new(txn);
+        refresh_heartbeats(txn, &mut rows, &SystemClock::new().read(), row.epoch)?;
     }
 
-    schema::create_tables(txn).map_err(Fault::sqlite(CONVERT_ACTION))?;
-    run(statements::ADD_UPGRADE_NOTICE)?;
-    txn.pragma_update(None, "user_version", SCHEMA_AFTER_FIRST)
-        .map_err(Fault::sqlite(CONVERT_ACTION))?;
+    restore_stream_triggers(txn).map_err(Fault::sqlite(CONVERT_ACTION))?;
+    Ok(new_row)
+}
+
+/// Replaces every table with an empty one, apart from the tasks' streams.
+fn replace_tables(conn: &Connection, record_tables: &[String]) -> rusqlite::Result<()> {
+    for table in record_tables.iter().map(String::as_str).chain(statements::OTHER_TABLES) {
+        conn.execute_batch(&statements::drop_table(table))?;
+    }
+    schema::create_tables(conn)?;
+    conn.pragma_update(None, "user_version", SCHEMA)
+}
+
+fn write_contents(txn: &Transaction<'_>, Converted { snapshot, events }: Converted) -> Result<()> {
     snapshot::write(txn, snapshot)?;
-    for table in statements::KEPT_TABLES {
-        run(&statements::restore_table(table))?;
-    }
-
-    match next_mode {
-        Some(next_mode) => write_next_mode(txn, &next_mode),
-        None => Ok(()),
-    }
-}
-
-fn write_next_mode(txn: &Transaction<'_>, next_mode: &NextMode) -> Result<()> {
     let mut rows = SqliteRows::new(txn);
-    for blob in &next_mode.replayed_blobs.stored {
-        rows.put_blob(blob)?;
-    }
-    for name in &next_mode.replayed_blobs.gone {
-        rows.delete_blob(name)?;
-    }
-    mode_row::write(txn, &next_mode.row)
+    events.iter().try_for_each(|event| rows.append(event))
 }
 
-/// Reads the records to convert, and the names of all the tables to replace.
-fn read_old_tables(txn: &Transaction<'_>) -> Result<(Earlier, Vec<String>)> {
-    let query = || {
-        let mut names = txn.prepare(statements::LIST_FIRST_RELEASE_TABLES)?;
-        let names: Vec<String> = names
-            .query_map([], |row| row.get(0))?
-            .collect::<rusqlite::Result<_>>()?;
-
-        let mut records = BTreeMap::new();
-        for table in names.iter().filter(|name| statements::holds_records(name)) {
-            let mut pairs = txn.prepare(&statements::select_records(table))?;
-            for pair in pairs.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))? {
-                let (key, record): (String, Vec<u8>) = pair?;
-                records.insert((table.clone(), key), record);
-            }
-        }
-
-        let state = txn.query_row(statements::STATE_GET, [], |row| row.get(0)).optional()?;
-        Ok((Earlier { state, records }, names))
-    };
-    Ok(query().map_err(Fault::sqlite("read the database"))?)
+/// The triggers were dropped along with the tables that they watch.
+fn restore_stream_triggers(conn: &Connection) -> rusqlite::Result<()> {
+    if conn.prepare(statements::STREAM_EXISTS)?.exists([])? {
+        conn.execute_batch(statements::STREAM_TRIGGERS)?;
+    }
+    Ok(())
 }
 
-/// Returns the mode to use after the conversion. The state in Redis is in the earlier format too, so SQLite takes over
-/// if this host has everything that Redis acknowledged. It later fails back to Redis, as it would after an outage.
+/// Returns the mode to use after the conversion.
 ///
-/// If SQLite takes over, the journaled events that the database is missing are applied to `earlier`.
-fn prepare_next_mode(namespace: &Namespace, row: ModeRow, earlier: &mut Earlier) -> Result<NextMode> {
-    // A namespace that has used Redis but has no saved URL was using the first release's default.
-    if row.instance.is_some() && namespace.redis_url()?.is_none() {
-        namespace.save_redis_url(FIRST_RELEASE_REDIS_URL)?;
-    }
-
-    // Redis is active and this host has journaled its replies, so start a failover.
+/// The state in Redis is in the earlier format too, so SQLite takes over if it may, as it would in an outage. The
+/// failback then converts Redis.
+fn choose_next_mode(namespace: &Namespace, row: &ModeRow, earlier: &mut Earlier) -> Result<ModeRow> {
+    let mut row = row.clone();
     if let Some(preparing) = row.begin_failover("", FAILOVER_REASON) {
         // The earlier release's processes stop acknowledging writes once they see this word.
         namespace.mode_file().write(preparing.word())?;
-        let journaled_epoch = row.epoch;
-        return replay_journals(namespace, row, journaled_epoch, earlier);
+        row = ModeRow {
+            reported_by: None,
+            ..preparing
+        };
     }
 
-    // The earlier release was in the middle of a failover, so finish it.
-    if let Some(journaled_epoch) = row.epoch_taken_over() {
-        return replay_journals(namespace, row, journaled_epoch, earlier);
-    }
-
-    let next_row = match (row.engine, row.phase) {
-        // Clearing the run ID forces a check of the state in Redis.
-        (ModeEngine::Redis, _) => ModeRow { run_id: None, ..row },
-        // The state is still in Redis, and whoever started this switch can complete it.
-        (ModeEngine::Sqlite, Phase::Preparing) => row,
+    let is_complete = replay_journals(namespace, &row, earlier)?;
+    Ok(match (row.engine, row.phase) {
+        // The data is in Redis, which has its own schema number and epoch.
+        (ModeEngine::Redis, _) => row,
+        // Redis may have what's missing, and `store use sqlite` will fetch it. The journals' remaining events are all
+        // after the gap, so they're never applied.
+        (ModeEngine::Sqlite, Phase::Preparing) if !is_complete => row,
         (ModeEngine::Sqlite, _) => activate_sqlite(row),
-    };
-    Ok(NextMode::without_replay(next_row))
+    })
 }
 
-/// Applies an epoch's journaled events to `earlier`, and returns a mode in which SQLite is active. If the journals have
-/// a gap, nothing is applied, and the mode marks the replica as incomplete instead.
-fn replay_journals(namespace: &Namespace, row: ModeRow, epoch: Epoch, earlier: &mut Earlier) -> Result<NextMode> {
-    let journaled = journal::read_all(namespace, epoch)?;
-    match replica::continuation(earlier.csn()?, journaled.events) {
-        Ok(events) => {
-            let replayed_blobs = earlier.apply(&events, &journaled.blobs)?;
-            let row = activate_sqlite(ModeRow {
-                reported_by: None,
-                reason: Some(FAILOVER_REASON.to_owned()),
-                ..row
-            });
-            Ok(NextMode { row, replayed_blobs })
-        }
-        // Redis may still have the missing events.
-        Err(gap) => {
-            tracing::warn!(%gap, "SQLite is missing some changes, so the workspace will be copied from Redis");
-            Ok(NextMode::without_replay(ModeRow {
-                replica_complete: false,
-                run_id: None,
-                ..row
-            }))
-        }
-    }
+/// If `row` describes a failover, applies the journaled events that the database lacks, up to the first gap. Returns
+/// whether that has completed a failover.
+fn replay_journals(namespace: &Namespace, row: &ModeRow, earlier: &mut Earlier) -> Result<bool> {
+    let Some(epoch) = row.epoch_taken_over() else {
+        return Ok(false);
+    };
+
+    let mut journaled = journal::read_all(namespace, epoch)?;
+    let last = earlier.csn()?;
+    let numbers = journaled.events.keys().map(|csn| (*csn, ())).collect();
+    let gap = replica::continuation(last, numbers).err();
+
+    journaled
+        .events
+        .retain(|csn, _| *csn > last && gap.is_none_or(|gap| *csn < gap.from));
+    earlier.apply(journaled.events.into_values().collect(), &journaled.blobs)?;
+    Ok(gap.is_none())
 }
 
 /// Returns a row that makes SQLite the active backend, in a new epoch.
@@ -238,4 +281,14 @@ fn activate_sqlite(row: ModeRow) -> ModeRow {
         phase: Phase::Serving,
         ..row
     }
+}
+
+/// Returns whether the database has been restored from a backup, because a later epoch has been active.
+fn is_restored(namespace: &Namespace, row: &ModeRow) -> bool {
+    let word = namespace.mode_word();
+    word.is_some_and(|word| word.phase == Phase::Serving && word.epoch > row.epoch)
+}
+
+fn is_shared(row: &ModeRow) -> bool {
+    row.engine == ModeEngine::Redis && row.owner.is_none()
 }

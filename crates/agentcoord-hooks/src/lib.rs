@@ -41,6 +41,7 @@ pub use self::guard::committed::CommittedLocks;
 pub use self::guard::pending_commit::PendingCommit;
 pub use self::guard::saving::{are_snapshots_on, open_snapshots};
 pub use self::guard::trial_merge::{TRIAL_MERGE_FLAG, run_trial_merge};
+pub use self::pipeline::conversion::{CONVERSION_FLAG, run_conversion};
 pub use self::pipeline::handle::{handle_event, response_if_abandoned};
 pub use self::pipeline::watchdog::Watchdog;
 pub use self::reach::{Reach, TaskActivity, track_approval, track_tasks};

@@ -79,7 +79,7 @@ mod _native {
     #[pymodule_export]
     use super::schedule::{list_schedules, remove_schedule, start_schedule};
     #[pymodule_export]
-    use super::session::{Message, Session, open};
+    use super::session::{Message, Session, open, upgrade_workspace};
     #[pymodule_export]
     use super::stream::TaskStream;
     #[pymodule_export]

@@ -100,6 +100,15 @@ pub(crate) fn open(
     Call::new(open).shielded()
 }
 
+/// Converts the current workspace from an earlier format, once that release's processes have stopped.
+#[pyfunction]
+pub(crate) fn upgrade_workspace() -> Call {
+    Call::new(async {
+        let builder = CoordinationClient::session("worker");
+        Ok(builder.upgrade_workspace().await?)
+    })
+}
+
 /// An open session. It can be used from any thread or event loop in its process.
 #[pyclass(frozen, module = "agentcoord._native")]
 pub(crate) struct Session {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use agentcoord_core::engine::WakeSink;
 use agentcoord_core::ids::Epoch;
-use agentcoord_core::record::SCHEMA_AFTER_FIRST;
-use agentcoord_core::{boxed, formats, script};
+use agentcoord_core::record::SCHEMA;
+use agentcoord_core::{boxed, script};
 use agentcoord_system::polling::keep_polling;
 use parking_lot::Mutex;
 use redis::{Cmd, Value};
@@ -15,7 +15,7 @@ use tokio::sync::OnceCell;
 
 use crate::config::{Deadlines, RedisUrl};
 use crate::error::{Fault, LOGIN_POLICY};
-use crate::keys::{Keys, STATE_FIELD};
+use crate::keys::Keys;
 use crate::namespace::{Role, ServerInfo, inspect_server};
 use crate::risk::Risk;
 use crate::routing::{MAX_REDIRECTS, open};
@@ -49,11 +49,15 @@ impl Admission {
             return refuse("does not have this namespace: its data was lost, or this is a different server");
         };
 
-        if meta.schema > SCHEMA_AFTER_FIRST {
+        if meta.schema > SCHEMA {
             return refuse(&format!(
                 "has data from a newer version (schema {}): upgrade agentcoord",
                 meta.schema
             ));
+        }
+        if meta.schema < SCHEMA {
+            let reason = format!("{url} has this workspace in an earlier version's format");
+            return Err(Fault::Fenced(reason));
         }
         if meta.instance != self.instance || meta.generation != self.generation || meta.owner != self.owner {
             return refuse("has a different namespace with the same name: check the URL and the namespace");
@@ -253,11 +257,7 @@ impl Connection {
     /// Checks a new connection, and returns its server's risky settings.
     async fn inspect(&self, conn: &ServerConnection) -> Result<Vec<Risk>, Fault> {
         let meta_key = self.keys.meta();
-        let (server_info, permissions, state) = tokio::join!(
-            inspect_server(conn, &meta_key),
-            self.check_permissions(conn),
-            self.read_state(conn)
-        );
+        let (server_info, permissions) = tokio::join!(inspect_server(conn, &meta_key), self.check_permissions(conn));
 
         let server_info = server_info?;
         self.admission.check(&conn.server, &server_info)?;
@@ -265,10 +265,6 @@ impl Connection {
         // Report this after checking the server, because the wrong server may refuse commands for unrelated
         // reasons.
         permissions?;
-        if state?.is_some_and(|state| formats::is_earlier(&state)) {
-            let reason = format!("{} has this workspace in the format of an earlier version", conn.server);
-            return Err(Fault::Fenced(reason));
-        }
 
         // The server doesn't keep wake-ups for a disconnected client, so every waiter has to check again.
         let channels = self.channels.names();
@@ -307,11 +303,6 @@ impl Connection {
             }
             other => other,
         }
-    }
-
-    async fn read_state(&self, conn: &ServerConnection) -> Result<Option<Vec<u8>>, Fault> {
-        conn.query(redis::cmd("HGET").arg(self.keys.hot()).arg(STATE_FIELD))
-            .await
     }
 
     /// Checks that the user may run every command that a transaction needs, because a script that fails halfway isn't

@@ -15,8 +15,10 @@ use redis::{Pipeline, Value};
 use crate::config::{Deadlines, RedisUrl};
 use crate::error::Fault;
 use crate::keys::{self, BEGUN_FIELD, EVENT_FIELD, Keys, STATE_FIELD};
+use crate::namespace::read_schemas;
 use crate::purge::delete_matching;
 use crate::routing::call_server;
+use crate::snapshot::Cursor;
 use crate::wire::ServerConnection;
 
 /// A changed record and its new content, which is `None` if it was deleted.
@@ -171,6 +173,25 @@ impl FailbackWriter {
         self.send(&pipe).await
     }
 
+    /// Copies the tasks' streams from another generation. They keep their expiry.
+    ///
+    /// # Errors
+    /// `Unavailable` if the request to Redis fails.
+    pub async fn copy_streams(&self, generation: &str) -> Result<()> {
+        let prefix = self.keys.with_generation(generation).stream("");
+        let mut cursor = Cursor::with_large_pages(format!("{prefix}*"));
+
+        while let Some(names) = cursor.next(&self.conn).await.map_err(Fault::into_error)? {
+            let mut pipe = redis::pipe();
+            for name in &names {
+                let copy = self.keys.stream(&name[prefix.len()..]);
+                pipe.cmd("COPY").arg(name).arg(copy).arg("REPLACE").ignore();
+            }
+            self.send(&pipe).await?;
+        }
+        Ok(())
+    }
+
     /// Writes the shared state. Call this last.
     ///
     /// # Errors
@@ -181,16 +202,20 @@ impl FailbackWriter {
         self.send(&pipe).await
     }
 
-    /// Deletes the namespace's other generations, including those left by interrupted switches. `are_left_over` is
-    /// called between finding keys and deleting them. Deletion stops if it returns `false`, because one of those
-    /// generations may have become active.
+    /// Deletes the namespace's other generations, including those left by interrupted switches, but not the one that
+    /// an earlier release wrote. `are_left_over` is called between finding keys and deleting them. Deletion stops if it
+    /// returns `false`, because one of those generations may have become active.
     ///
     /// # Errors
     /// `Unavailable` if the request to Redis fails, in which case some keys may remain, or any error from
     /// `are_left_over`.
     pub async fn delete_other_generations(&self, are_left_over: impl Fn() -> Result<bool>) -> Result<()> {
         let pattern = keys::all(&self.namespace)?;
-        let is_other = |key: &str| self.keys.is_in_other_generation(key);
+        let schemas = read_schemas(&self.conn, &self.keys.meta()).await;
+        let earlier = schemas.map_err(Fault::into_error)?.earlier;
+        let kept = earlier.map(|(generation, _)| self.keys.with_generation(&generation));
+        let is_kept = |key: &str| kept.as_ref().is_some_and(|kept| kept.contains(key));
+        let is_other = |key: &str| self.keys.is_in_other_generation(key) && !is_kept(key);
 
         delete_matching(&self.conn, pattern, is_other, || async { are_left_over() }).await?;
         Ok(())

@@ -94,6 +94,18 @@ impl Keys {
         })
     }
 
+    pub(crate) fn generation(&self) -> &str {
+        &self.root[self.prefix.len()..]
+    }
+
+    /// Returns the key names of another generation of the same namespace.
+    pub(crate) fn with_generation(&self, generation: &str) -> Self {
+        Self {
+            prefix: self.prefix.clone(),
+            root: format!("{}{generation}", self.prefix),
+        }
+    }
+
     pub(crate) fn meta(&self) -> String {
         format!("{}meta", self.prefix)
     }
@@ -117,7 +129,12 @@ impl Keys {
     }
 
     pub(crate) fn record(&self, table: Table, key: &str) -> String {
-        format!("{}:{}:{key}", self.root, table.name())
+        self.record_in(table.name(), key)
+    }
+
+    /// Like [`Keys::record`], for a table that may be an earlier release's.
+    pub(crate) fn record_in(&self, table: &str, key: &str) -> String {
+        format!("{}:{table}:{key}", self.root)
     }
 
     /// Returns the field of a record that is stored in the hot hash.
@@ -134,6 +151,11 @@ impl Keys {
         format!("{}:stream/{task}", self.root)
     }
 
+    /// Returns whether one of the namespace's keys belongs to this generation.
+    pub(crate) fn contains(&self, key: &str) -> bool {
+        key.strip_prefix(&self.root).is_some_and(|rest| rest.starts_with(':'))
+    }
+
     /// Returns whether one of the namespace's keys belongs to another generation. Keys without a generation don't.
     pub(crate) fn is_in_other_generation(&self, key: &str) -> bool {
         let Some((generation, _)) = key.strip_prefix(&self.prefix).and_then(|rest| rest.split_once(':')) else {
@@ -141,7 +163,7 @@ impl Keys {
         };
 
         let is_generation = !generation.is_empty() && generation.bytes().all(|byte| byte.is_ascii_digit());
-        is_generation && !key.starts_with(&format!("{}:", self.root))
+        is_generation && !self.contains(key)
     }
 
     pub(crate) fn pattern(&self) -> String {
@@ -182,6 +204,10 @@ pub(crate) const EVENT_FIELD: &str = "e";
 pub(crate) const EVENT_STATE_FIELD: &str = "s";
 /// The fields of the meta record, in the order of [`crate::Meta`].
 pub(crate) const META_FIELDS: [&str; 7] = ["epoch", "instance", "generation", "owner", "schema", "closed", "run"];
+/// The fields of the meta record that name the generation that an earlier release wrote, and give its schema number.
+pub(crate) const EARLIER_FIELDS: [&str; 2] = ["earlier", "earlier_schema"];
+/// The fields of the meta record that say why it's closed.
+pub(crate) const CLOSING_FIELDS: [&str; 2] = ["attempt", "leaving"];
 /// The fields of the meta record that every call checks.
 pub(crate) const FENCE_FIELDS: [&str; 3] = ["epoch", "instance", "closed"];
 

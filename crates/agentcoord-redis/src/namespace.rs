@@ -126,6 +126,36 @@ impl Meta {
     }
 }
 
+/// The formats of a namespace's generations.
+#[derive(Debug)]
+pub(crate) struct Schemas {
+    /// The number in the meta record, which a conversion raises before it has written anything.
+    current: u32,
+    /// The generation that was active when that number was raised, and its own number.
+    pub(crate) earlier: Option<(String, u32)>,
+}
+
+impl Schemas {
+    /// Returns the schema number of a generation's data.
+    pub(crate) fn of(&self, generation: &str) -> u32 {
+        match &self.earlier {
+            Some((earlier, schema)) if earlier == generation => *schema,
+            _ => self.current,
+        }
+    }
+}
+
+pub(crate) async fn read_schemas(conn: &ServerConnection, meta_key: &str) -> Result<Schemas, Fault> {
+    let mut command = redis::cmd("HMGET");
+    command.arg(meta_key).arg("schema").arg(&keys::EARLIER_FIELDS);
+    let (current, generation, schema): (Option<u32>, Option<String>, Option<u32>) = conn.call(&command).await?;
+
+    Ok(Schemas {
+        current: current.unwrap_or(SCHEMA),
+        earlier: generation.zip(schema),
+    })
+}
+
 /// The result of [`probe_server`].
 #[derive(Debug)]
 pub enum ProbeResult {

@@ -98,7 +98,7 @@ pub(crate) async fn delete_matching<F: Future<Output = Result<bool>>>(
     may_delete: impl Fn() -> F,
 ) -> Result<u64> {
     let mut deleted = 0;
-    let mut cursor = Cursor::new(pattern);
+    let mut cursor = Cursor::with_large_pages(pattern);
 
     while let Some(mut names) = cursor.next(conn).await.map_err(Fault::into_error)? {
         // Check between finding and deleting, because a generation may have become active in the meantime. Checking

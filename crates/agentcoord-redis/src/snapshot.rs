@@ -3,23 +3,26 @@
 //!
 //! SCAN is only used here, for deleting keys and for listing namespaces, never during a normal operation.
 
-use std::collections::BTreeMap;
-
-use agentcoord_core::formats::{self, Earlier};
-use agentcoord_core::record::State;
+use agentcoord_core::formats::{Earlier, newer_schema_error};
+use agentcoord_core::ids::Csn;
+use agentcoord_core::record::{SCHEMA, State};
 use agentcoord_core::snapshot::Snapshot;
 use agentcoord_core::table::Table;
 use agentcoord_core::{Error, Result, boxed};
-use serde_bytes::ByteBuf;
+use redis::Value;
 
 use crate::config::{Deadlines, RedisUrl};
 use crate::error::Fault;
 use crate::keys::{KeyKind, Keys, STATE_FIELD};
+use crate::log_reader;
+use crate::namespace::read_schemas;
 use crate::routing::with_server;
 use crate::wire::ServerConnection;
 
 /// The number of keys per SCAN, and of values per pipeline.
 const PAGE_SIZE: usize = 100;
+/// The number of keys per SCAN if their values aren't read, and of events per page.
+const LARGE_PAGE_SIZE: usize = 1_000;
 
 /// Returns everything in a generation except the event log, in the current format. Raise the epoch first, so that no
 /// transaction can write in the meantime.
@@ -35,68 +38,44 @@ pub async fn read_snapshot(
     let keys = &Keys::new(namespace, generation)?;
     let exchange = |conn: ServerConnection| async move { read_all(&conn, keys).await };
 
-    let raw = with_server(url, deadlines, exchange).await.map_err(Fault::into_error)?;
-    raw.into_snapshot()
-}
-
-/// Encoded records, by table name and key.
-type RawRecords = BTreeMap<(String, String), Vec<u8>>;
-
-/// A generation's contents as they're stored, which may be in an earlier release's format.
-#[derive(Default)]
-struct RawSnapshot {
-    /// The shared state, or `None` if the generation has none.
-    state: Option<Vec<u8>>,
-    records: RawRecords,
-    blobs: BTreeMap<String, Vec<u8>>,
-}
-
-impl RawSnapshot {
-    /// Decodes the contents, converting them to the current format if necessary.
-    fn into_snapshot(self) -> Result<Snapshot> {
-        let Self { state, records, blobs } = self;
-
-        let mut snapshot = match state {
-            Some(state) if formats::is_earlier(&state) => {
-                let state = Some(state);
-                Earlier { state, records }.upgrade()?
-            }
-            Some(state) => decode_current_format(&state, records)?,
-            // Nothing has been written yet.
-            None if records.is_empty() => Snapshot::default(),
-            // There are records but no state, so part of the generation was flushed or deleted.
-            None => {
-                return Err(Error::Corrupt {
-                    key: "shared state".to_owned(),
-                    source: None,
-                });
-            }
-        };
-
-        snapshot.blobs = blobs.into_iter().map(|(name, bytes)| (name, bytes.into())).collect();
-        Ok(snapshot)
+    let stored = with_server(url, deadlines, exchange).await.map_err(Fault::into_error)?;
+    match stored.schema {
+        SCHEMA => decode_current_format(stored),
+        ..SCHEMA => Ok(stored.upgrade()?.snapshot),
+        newer => Err(newer_schema_error("this workspace", newer)),
     }
 }
 
-/// Builds a snapshot without blobs. Records in tables that this release doesn't know are left out.
-fn decode_current_format(state: &[u8], records: RawRecords) -> Result<Snapshot> {
-    let mut snapshot = Snapshot {
-        state: State::decode(state, "shared state")?,
-        ..Snapshot::default()
+/// Decodes a generation that needs no conversion. Records in tables that this release doesn't know are left out.
+fn decode_current_format(stored: Earlier) -> Result<Snapshot> {
+    let state = match stored.state {
+        Some(state) => State::decode(&state, "shared state")?,
+        // Nothing has been written yet.
+        None if stored.records.is_empty() => State::default(),
+        // There are records but no state, so part of the generation was flushed or deleted.
+        None => {
+            return Err(Error::Corrupt {
+                key: "shared state".to_owned(),
+                source: None,
+            });
+        }
     };
 
-    for ((table_name, key), bytes) in records {
-        if let Some(table) = Table::parse(&table_name) {
-            snapshot.records.push((table, key, ByteBuf::from(bytes)));
-        }
-    }
-    Ok(snapshot)
+    let records = stored.records.into_iter();
+    let blobs = stored.blobs.into_iter();
+    Ok(Snapshot {
+        state,
+        records: records
+            .filter_map(|((table, key), bytes)| Some((Table::parse(&table)?, key, bytes.into())))
+            .collect(),
+        blobs: blobs.map(|(name, bytes)| (name, bytes.into())).collect(),
+    })
 }
 
-/// Reads a generation. Its state and some of its records are fields of the hot hash, and every other record or blob has
-/// a key of its own.
+/// Reads a generation as it's stored, without its event log. Its state and some of its records are fields of the hot
+/// hash, and every other record or blob has a key of its own.
 #[boxed]
-async fn read_all(conn: &ServerConnection, keys: &Keys) -> Result<RawSnapshot, Fault> {
+pub(crate) async fn read_all(conn: &ServerConnection, keys: &Keys) -> Result<Earlier, Fault> {
     let mut raw = read_hot_hash(conn, keys).await?;
 
     let mut cursor = Cursor::new(keys.pattern());
@@ -106,14 +85,35 @@ async fn read_all(conn: &ServerConnection, keys: &Keys) -> Result<RawSnapshot, F
     Ok(raw)
 }
 
-/// Reads the shared state, and the records that are stored next to it.
-async fn read_hot_hash(conn: &ServerConnection, keys: &Keys) -> Result<RawSnapshot, Fault> {
+/// Reads a generation's encoded events, oldest first.
+#[boxed]
+pub(crate) async fn read_events(conn: &ServerConnection, keys: &Keys) -> Result<Vec<Vec<u8>>, Fault> {
+    let mut events = Vec::new();
+    let mut after = Csn(0);
+
+    loop {
+        let mut pipe = redis::pipe();
+        log_reader::add_read(&mut pipe, keys, after, LARGE_PAGE_SIZE);
+        let (reply,): (Value,) = conn.send_page(&pipe).await?;
+
+        let page = log_reader::decode_events(reply)?;
+        let Some(last) = page.last() else { return Ok(events) };
+        after = last.csn;
+        events.extend(page.into_iter().map(|logged| logged.event));
+    }
+}
+
+/// Reads the schema number, the shared state, and the records that are stored next to it.
+pub(crate) async fn read_hot_hash(conn: &ServerConnection, keys: &Keys) -> Result<Earlier, Fault> {
     type Fields = Vec<(String, Vec<u8>)>;
 
     // The hash may be large, so it's read as a page, which has a longer timeout than a single command.
     let (fields,): (Fields,) = conn.send_page(redis::pipe().hgetall(keys.hot())).await?;
 
-    let mut raw = RawSnapshot::default();
+    let mut raw = Earlier {
+        schema: read_schemas(conn, &keys.meta()).await?.of(keys.generation()),
+        ..Earlier::default()
+    };
     for (field, bytes) in fields {
         if let Some(table_and_key) = Keys::parse_field(&field) {
             raw.records.insert(table_and_key, bytes);
@@ -125,7 +125,12 @@ async fn read_hot_hash(conn: &ServerConnection, keys: &Keys) -> Result<RawSnapsh
 }
 
 /// Reads the records and blobs among `names` into `raw`, in one round trip. Skips other keys, such as the index.
-async fn read_page(conn: &ServerConnection, keys: &Keys, names: &[String], raw: &mut RawSnapshot) -> Result<(), Fault> {
+pub(crate) async fn read_page(
+    conn: &ServerConnection,
+    keys: &Keys,
+    names: &[String],
+    raw: &mut Earlier,
+) -> Result<(), Fault> {
     let mut pipe = redis::pipe();
     let mut kinds = Vec::new();
     for name in names {
@@ -166,6 +171,14 @@ impl Cursor {
             pattern,
             position: Some(0),
             page_size: PAGE_SIZE,
+        }
+    }
+
+    /// Like [`Cursor::new`], for a caller that won't read the keys' values.
+    pub(crate) fn with_large_pages(pattern: String) -> Self {
+        Self {
+            page_size: LARGE_PAGE_SIZE,
+            ..Self::new(pattern)
         }
     }
 

@@ -6,7 +6,7 @@ pub use agentcoord_fs::{is_disk_full, notes, process};
 pub use agentcoord_redis::names::by_system as addresses_by_system;
 pub use agentcoord_redis::{Risk, is_out_of_memory};
 
-pub use crate::backend::connection::{Advisory, Asked};
+pub use crate::backend::connection::{Advisory, Asked, OnEarlierProcesses, Upgraded};
 pub use crate::backend::engine::{Condition, Extent, Opened, Purge, Purged, RedisNow, Serving, Switched};
 pub use crate::backend::host::machine_name;
 pub use crate::failure::{find_credentials, redact_error};

@@ -18,7 +18,7 @@ from .._bridge.calls import CHECK_INTERVAL, logger, run
 from .._worker import sigterm
 from .._worker.exits import find_handled_task
 from ..blocking import CoordinationClient
-from ..errors import AgentCoordError
+from ..errors import AgentCoordError, Refused
 from .discovery import AnyDefinition
 
 if TYPE_CHECKING:
@@ -43,12 +43,24 @@ class Options:
     is_quiet: bool
 
 
+def _open_session() -> CoordinationClient:
+    """Unlike other programs, a worker converts a shared workspace, and waits for an earlier release to stop."""
+    try:
+        return CoordinationClient.session("worker")
+    except Refused as error:
+        if error.rule not in ("earlier_schema", "earlier_processes"):
+            raise
+
+    run(_native.upgrade_workspace())
+    return CoordinationClient.session("worker")
+
+
 class _BlockingWorker:
     """A call to `work`, with a session of its own."""
 
     def __init__(self, definitions: list[AnyDefinition]) -> None:
         self._definitions = definitions
-        self.client = CoordinationClient.session("worker")
+        self.client = _open_session()
         # This claims nothing, but raises an error for any definition or schedule that can't be served.
         self.work(limit=0)
         self.has_finished = False

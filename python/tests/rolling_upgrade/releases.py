@@ -12,7 +12,7 @@ from pathlib import Path
 import previous
 import pytest
 from clients import PATIENCE
-from conftest import SCRIPTS
+from conftest import SCRIPTS, start_redis
 from terminal import run_agentcoord
 
 SERVICE = Path(__file__).with_name("service.py")
@@ -45,8 +45,12 @@ class Library:
         self.process.kill()
         self.process.wait()
 
-    def create(self, workflow, job, cleanup=False, **options):
-        # The definition knows whether it has a cleanup.
+    def stop(self):
+        """Lets the process close its session and exit."""
+        self.process.stdin.close()
+        assert self.process.wait(PATIENCE) == 0
+
+    def create(self, workflow, job, **options):
         return self.call("create", workflow, job, **options)
 
     def approve(self, approval):
@@ -66,7 +70,7 @@ class Library:
 
 
 class Cli:
-    """A release's command. It has the same operations as `Library`."""
+    """A release's command."""
 
     def __init__(self, program):
         self.program = str(program)
@@ -79,27 +83,6 @@ class Cli:
     def list_tasks(self, *filters):
         return self.data("tasks", "list", "--limit", "1000", *filters)["items"]
 
-    def create(self, workflow, job, cleanup=False, **options):
-        if cleanup:
-            options["cleanup"] = f"{workflow}.cleanup"
-        flags = [f"--{name.replace('_', '-')}={value}" for name, value in options.items()]
-        return self.data("tasks", "add", workflow, "--tag", workflow, "--payload-text", job, *flags)["task"]["id"]
-
-    def approve(self, approval):
-        self.data("approve", approval, "--by", "ada")
-
-    def reject(self, approval, note):
-        self.data("reject", approval, "--by", "ada", "--reason", note)
-
-    def send(self, task, message):
-        self.data("tasks", "send", task, "--message-text", message)
-
-    def cancel(self, task):
-        self.data("tasks", "cancel", task)
-
-    def retry(self, task):
-        self.data("tasks", "retry", task)
-
 
 class Release(ExitStack):
     def __init__(self, name, program, packages=None):
@@ -108,12 +91,8 @@ class Release(ExitStack):
         self.packages = packages
         self.cli = Cli(program)
 
-    def __enter__(self):
-        self.library = self.start_service()
-        return self
-
     def start_service(self):
-        """Starts another process, which is killed at the end of the test."""
+        """Starts a process, which is killed at the end of the test."""
         environment = {**os.environ, "PYTHONPATH": str(self.packages)} if self.packages else None
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
         process = subprocess.Popen([sys.executable, SERVICE, self.name], env=environment, text=True, **pipes)
@@ -136,50 +115,45 @@ def previous_packages(tmp_path_factory):
     return packages
 
 
-@pytest.fixture(params=["old-first", "new-first"])
-def releases(request, workspace, previous_packages):
-    """Both releases, in each order and on each backend. The first one has created the workspace."""
+class Backend(ExitStack):
+    """A Redis server that a test may restart."""
+
+    def __init__(self, directory):
+        super().__init__()
+        self.directory = directory
+        self.port = None
+        self.restart_redis()
+
+    def restart_redis(self):
+        self.close()
+        server, self.port = start_redis(self.directory, self.port)
+        self.enter_context(server)
+        self.callback(server.terminate)
+
+
+@pytest.fixture(params=["sqlite", "redis", "fallback"])
+def backend(request, home, tmp_path_factory, monkeypatch):
     Path("effects").touch()
-    pair = [Release("old", previous.PROGRAM, previous_packages), Release("new", Path(SCRIPTS, "agentcoord"))]
-    if request.param == "new-first":
-        pair.reverse()
+    with Backend(tmp_path_factory.mktemp("redis")) as backend:
+        monkeypatch.setenv("AGENTCOORD_BACKEND", request.param)
+        monkeypatch.setenv("AGENTCOORD_NAMESPACE", "shop")
+        monkeypatch.setenv("AGENTCOORD_REDIS_URL", f"redis://127.0.0.1:{backend.port}")
+        yield backend
 
-    with pair[0], pair[1]:
-        yield pair
+
+@pytest.fixture
+def old(backend, previous_packages):
+    with Release("old", previous.PROGRAM, previous_packages) as release:
+        yield release
 
 
-def list_clients(releases):
-    return [client for release in releases for client in (release.library, release.cli)]
+@pytest.fixture
+def new(backend):
+    with Release("new", Path(SCRIPTS, "agentcoord")) as release:
+        yield release
 
 
 def read_effects(job):
     """Lists the steps that a job has run, each with the release that ran it."""
     lines = map(str.split, Path("effects").read_text().splitlines())
     return [(name, release) for owner, name, release in lines if owner == job]
-
-
-def read_states(cli):
-    """Returns what a command says about each task, leaving out whatever the two releases may word differently."""
-    fields = ["status", "title", "tags", "key", "group", "cleanup_of", "claimed_by", "attempt", "crashes"]
-    states = {}
-    for task in cli.list_tasks():
-        states[task["id"]] = {
-            **{field: task.get(field) for field in fields},
-            "wait": {field: task.get("wait", {}).get(field) for field in ("kind", "step", "approval", "subtasks")},
-            "parent": task.get("parent", {}).get("id"),
-        }
-
-    # A status alone doesn't tell these from other scheduled and blocked tasks.
-    finer = {state: {task["id"] for task in cli.list_tasks("--status", state)} for state in ("waiting", "paused")}
-    return states, finer
-
-
-def assert_same_states(releases):
-    """Checks that both commands show the same states. No worker may be running."""
-    first, second = (release.cli for release in releases)
-    before = read_states(first)
-    while (other := read_states(second)) != before:
-        # A sleep or a backoff may have ended in between.
-        after = read_states(first)
-        assert after != before or other == before, (other, before)
-        before = after

@@ -219,21 +219,7 @@ def work(client: str = "blocking", hang_at: str | None = None, **options: object
         coord.work([one for one in DEFINITIONS.values() if one not in ASYNCIO_DEFINITIONS], **options)
 
 
-def claim_title(tag: str) -> str | None:
-    task = coord.claim_task(tag)
-    return task and task.title
-
-
-def watch(task_id: str) -> object:
-    """Replies once it's watching, and again with the task's result."""
-    changes = coord.watch_task(task_id)
-    reply(next(changes).status)
-    for _ in changes:
-        pass
-    return coord.wait_task(task_id).result()
-
-
-CALLS = {function.__name__: function for function in (create, work, claim_title, watch)}
+CALLS = {function.__name__: function for function in (create, work)}
 
 with CoordinationClient.session(RELEASE) as coord:
     reply(agentcoord.__file__)

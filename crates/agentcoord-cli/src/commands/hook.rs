@@ -14,8 +14,8 @@ use agentcoord::settings::keys::MAX_PROMPT_WAIT;
 use agentcoord_build_queue::MAX_HOOK_WAIT;
 use agentcoord_hooks::integrations::{EventKind, HookCall, Integration, Response};
 use agentcoord_hooks::{
-    CallLog, CallSource, Cancellation, Event, EventError, HookOptions, TRIAL_MERGE_FLAG, Watchdog, handle_event,
-    response_if_abandoned, run_trial_merge,
+    CONVERSION_FLAG, CallLog, CallSource, Cancellation, Event, EventError, HookOptions, TRIAL_MERGE_FLAG, Watchdog,
+    handle_event, response_if_abandoned, run_conversion, run_trial_merge,
 };
 use agentcoord_system::heap;
 use agentcoord_system::signals::detach_from_terminal;
@@ -81,6 +81,14 @@ pub(crate) fn run_hook(args: &Args) -> Exit {
     {
         // Nobody reads this process's output, and the next change will start another trial merge.
         drop(run_trial_merge(Path::new(pair_file), &Environment::process()));
+        return Exit::Done;
+    }
+
+    if args.program == CONVERSION_FLAG
+        && let Some(directory) = args.rest.first()
+    {
+        // Nobody reads this process's output. The next hook will try again, and `store upgrade` shows the error.
+        drop(run_conversion(Path::new(directory), &Environment::process()));
         return Exit::Done;
     }
 

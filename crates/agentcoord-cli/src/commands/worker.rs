@@ -23,6 +23,9 @@ process stops claiming, and exits once its other running steps have been saved.
 On SIGTERM or Ctrl-C, running steps finish, each task returns to the queue at its next step, and the exit code is 0. A \
 second Ctrl-C kills the processes.
 
+If an earlier version of AgentCoord stored the workspace in another format, the worker waits until that version's \
+processes have stopped, and converts it.
+
 Django is set up if DJANGO_SETTINGS_MODULE is set. The worker uses the first Python that has the agentcoord package: \
 the one beside this command, in the active virtual environment, in .venv, or on the PATH. To choose another, run \
 `python -m agentcoord worker`.")]

@@ -124,7 +124,7 @@ pub(crate) fn find_task<'a>(tasks: &'a Value, title: &str) -> &'a Value {
 }
 
 /// Resumes the work in progress: a queued lock request, a claim, and an approval with one of two votes. Then prunes the
-/// backup in the earlier format, if the release had one.
+/// data in the earlier format.
 pub(crate) fn resume_work(terminal: &Terminal, release: &str) {
     let amber = terminal.agent("amber");
     let heron = terminal.agent("heron");
@@ -154,7 +154,7 @@ pub(crate) fn resume_work(terminal: &Terminal, release: &str) {
         resume_held_tasks(terminal);
     }
 
-    for has_copy in [release == "9d94254", false] {
+    for has_copy in [true, false] {
         assert_eq!(
             terminal.data(&["store", "prune", "--older-than", "1000d"])["earlier_copy"],
             has_copy,

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use serde::Deserialize;
 use serde_bytes::ByteBuf;
 
+use super::Earlier;
 use crate::agent::{ProcessIdentity, SessionKind};
 use crate::approval::{ApprovalStatus, Vote};
 use crate::error::{Error, Result};
@@ -97,10 +98,6 @@ impl State {
         decode(bytes, "state")
     }
 
-    pub(super) fn csn(&self) -> Csn {
-        self.csn
-    }
-
     fn lease_at(&self, at: WallMs) -> LeaseMs {
         self.clock.now + at.saturating_sub(self.clock.wall)
     }
@@ -147,8 +144,23 @@ impl State {
 
 type Records = Vec<(Table, String, ByteBuf)>;
 
-/// Converts the shared state and the records, which are keyed by table name and key, to the current format.
-pub(super) fn upgrade(state: State, records: BTreeMap<(String, String), Vec<u8>>) -> Result<(record::State, Records)> {
+/// Converts everything to the second format, apart from the event log, which is dropped.
+pub(super) fn upgrade(earlier: Earlier) -> Result<Earlier> {
+    let state = State::decode(&earlier.state.unwrap_or_default())?;
+    let (state, records) = upgrade_records(state, earlier.records)?;
+    let by_name = |(table, key, bytes): (Table, String, ByteBuf)| ((table.name().to_owned(), key), bytes.into_vec());
+
+    Ok(Earlier {
+        schema: 2,
+        state: Some(state.encode()?),
+        records: records.into_iter().map(by_name).collect(),
+        blobs: earlier.blobs,
+        events: Vec::new(),
+    })
+}
+
+/// Converts the shared state and the records, which are keyed by table name and key.
+fn upgrade_records(state: State, records: BTreeMap<(String, String), Vec<u8>>) -> Result<(record::State, Records)> {
     // Do this first, because the owner paths of locks and sessions name every session above them.
     let owners = Owners::from_records(&records)?;
     let mut upgraded = Vec::new();

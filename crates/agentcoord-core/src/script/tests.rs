@@ -151,7 +151,7 @@ fn bodies_take_keys_and_arguments_by_name_only() {
     }
 
     let namespace_scripts = [
-        FOUND, RAISE, CLOSE, OPEN, RETIRE, REMOVE, PROBE, MARK, STATE, SEARCH, TRIM, STREAM,
+        FOUND, RAISE, CLOSE, OPEN, ABANDON, RETIRE, REMOVE, PROBE, MARK, STATE, SEARCH, TRIM, STREAM,
     ];
     for text in SHARED_FILES.into_iter().take(FRAME_FILE_COUNT).chain(namespace_scripts) {
         for forbidden in ["KEYS[", "'KEYS'", "'SCAN'", "cjson", "tostring"] {

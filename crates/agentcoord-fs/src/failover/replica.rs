@@ -174,7 +174,12 @@ fn gap_error(last: Csn, gap: Gap) -> Error {
 }
 
 /// Sets every live session's heartbeat to the current time.
-fn refresh_heartbeats(txn: &Transaction<'_>, rows: &mut SqliteRows<'_>, reading: &Reading, epoch: Epoch) -> Result<()> {
+pub(crate) fn refresh_heartbeats(
+    txn: &Transaction<'_>,
+    rows: &mut SqliteRows<'_>,
+    reading: &Reading,
+    epoch: Epoch,
+) -> Result<()> {
     // Only the rules may store this clock, because they have to notice the new epoch.
     let clock = rows.state()?.clock.at(reading, epoch);
 

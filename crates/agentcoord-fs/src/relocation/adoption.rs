@@ -180,7 +180,7 @@ mod tests {
                 .pragma_query_value(None, "user_version", |row| row.get(0))
                 .unwrap();
             assert!(
-                version > agentcoord_core::record::SCHEMA_AFTER_FIRST,
+                version > agentcoord_core::record::SCHEMA,
                 "older releases must refuse it"
             );
         }

@@ -9,6 +9,7 @@ pub(crate) mod commit;
 pub(crate) mod connection;
 pub(crate) mod copies;
 pub(crate) mod database;
+pub(crate) mod earlier;
 mod log_flusher;
 mod log_size;
 pub(crate) mod mode_row;

@@ -3,8 +3,6 @@
 use agentcoord_core::ids::{Epoch, Id};
 use agentcoord_core::mode::{ModeEngine, ModeRow, Phase};
 use agentcoord_core::{Error, Result};
-use rusqlite::functions::FunctionFlags;
-use rusqlite::types::Null;
 use rusqlite::{Connection, OptionalExtension, Row, params};
 
 use super::rows::to_i64;
@@ -13,8 +11,26 @@ use crate::error::Fault;
 
 /// Reads the row in the caller's transaction or snapshot. Returns `None` if no backend has been chosen yet.
 pub(crate) fn read(conn: &Connection) -> Result<Option<ModeRow>> {
+    query(conn, statements::MODE_GET)
+}
+
+/// Like [`read`], for a database that may not have been converted.
+pub(crate) fn read_any_schema(conn: &Connection) -> Result<Option<ModeRow>> {
+    if is_first_release(conn)? {
+        query(conn, &statements::MODE_GET.replace("reported_by", "complainant"))
+    } else {
+        read(conn)
+    }
+}
+
+pub(crate) fn is_first_release(conn: &Connection) -> Result<bool> {
+    let found = conn.query_row(statements::IS_FIRST_RELEASE, [], |row| row.get(0));
+    Ok(found.map_err(Fault::sqlite("read the database"))?)
+}
+
+fn query(conn: &Connection, sql: &str) -> Result<Option<ModeRow>> {
     let found = conn
-        .prepare_cached(statements::MODE_GET)
+        .prepare_cached(sql)
         .and_then(|mut statement| statement.query_row([], |row| Ok(decode(row))).optional())
         .map_err(Fault::sqlite("read the mode"))?;
 
@@ -62,12 +78,7 @@ pub(crate) fn write(conn: &Connection, row: &ModeRow) -> Result<()> {
         row.owner.as_ref().map(Id::as_str),
     ];
 
-    let write = || {
-        let flags = FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_INNOCUOUS;
-        // A converted database has a column that calls this function; see [`statements::ADD_UPGRADE_NOTICE`].
-        conn.create_scalar_function(statements::UPGRADE_NOTICE, 0, flags, |_| Ok(Null))?;
-        conn.execute(statements::MODE_PUT, values)
-    };
-    write().map_err(Fault::sqlite("write the mode"))?;
+    conn.execute(statements::MODE_PUT, values)
+        .map_err(Fault::sqlite("write the mode"))?;
     Ok(())
 }

@@ -25,6 +25,7 @@ pub(crate) fn append(conn: &Connection, epoch: Epoch, pages: &[NewPage]) -> Resu
     }
     if !has_table(conn)? {
         conn.execute_batch(statements::STREAM_CREATE)
+            .and_then(|()| conn.execute_batch(statements::STREAM_TRIGGERS))
             .map_err(Fault::sqlite(APPEND_ACTION))?;
     }
 

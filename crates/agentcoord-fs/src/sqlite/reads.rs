@@ -8,7 +8,7 @@ use agentcoord_core::op::decode;
 use agentcoord_core::record::{Event, State};
 use agentcoord_core::table::{Entry, Range, Table};
 use rusqlite::types::FromSql;
-use rusqlite::{Connection, Params, Row, params};
+use rusqlite::{Connection, Params, Row, Transaction, params};
 
 use super::rows::{TOPIC_SEPARATOR, read_entries, read_one, read_state, to_i64};
 use super::{mode_row, statements};
@@ -94,10 +94,8 @@ impl Reader {
         mode_row::read(&self.conn)
     }
 
-    pub(crate) fn is_first_release(&self) -> Result<bool> {
-        Ok(self
-            .query_column::<bool>(statements::IS_FIRST_RELEASE, [])?
-            .contains(&true))
+    pub(crate) fn connection(&self) -> &Connection {
+        &self.conn
     }
 
     pub(crate) fn count(&self) -> Result<usize> {
@@ -169,11 +167,14 @@ impl Reader {
 
     /// Runs several reads in one snapshot.
     fn in_snapshot<T>(&self, read: impl FnOnce() -> Result<T>) -> Result<T> {
-        let _txn = self
-            .conn
-            .unchecked_transaction()
-            .map_err(Fault::sqlite("start a read transaction"))?;
+        let _txn = self.begin_snapshot()?;
         read()
+    }
+
+    /// Makes reads see one snapshot, until the result is dropped.
+    pub(crate) fn begin_snapshot(&self) -> Result<Transaction<'_>> {
+        let txn = self.conn.unchecked_transaction();
+        Ok(txn.map_err(Fault::sqlite("start a read transaction"))?)
     }
 
     fn query_page(&self, sql: &str, after: &str, limit: usize) -> Result<Vec<(String, Vec<u8>)>> {

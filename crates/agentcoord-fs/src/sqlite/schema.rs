@@ -1,9 +1,10 @@
-//! Creates the tables, and refuses databases that a newer version wrote.
+//! Creates the tables, and refuses databases that have another schema number.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use agentcoord_core::record::{SCHEMA, SCHEMA_AFTER_FIRST};
+use agentcoord_core::formats::{EARLIER_SCHEMA, newer_schema_error};
+use agentcoord_core::record::SCHEMA;
 use agentcoord_core::table::Table;
 use agentcoord_core::{Error, Result};
 use rusqlite::{Connection, ErrorCode, TransactionBehavior, ffi, params};
@@ -40,31 +41,35 @@ pub(super) fn open(path: &Path) -> Result<Option<Reader>> {
     Ok(has_tables(version)?.then_some(reader))
 }
 
-/// Refuses an open database if a newer version has raised its schema number since it was opened.
+/// Refuses an open database unless it's in the current format. A newer version may have converted it since it was
+/// opened.
 pub(crate) fn check_version(reader: &Reader) -> Result<()> {
-    has_tables(read_version(&reader.conn)?).map(drop)
+    if !is_earlier(reader)? {
+        return Ok(());
+    }
+
+    Err(Error::Refused {
+        policy: EARLIER_SCHEMA,
+        reason: "this workspace is in an earlier version's format; run `agentcoord store upgrade` to convert it".into(),
+    })
+}
+
+/// Returns whether a database has to be converted before it's used. Fails if a newer version wrote it.
+pub(crate) fn is_earlier(reader: &Reader) -> Result<bool> {
+    let version = read_version(&reader.conn)?;
+    Ok(has_tables(version)? && version < SCHEMA)
 }
 
 /// Returns whether a database with this schema version has tables, or an error if the version is unknown.
 fn has_tables(version: u32) -> Result<bool> {
     match version {
         0 | PLACEHOLDER_VERSION => Ok(false),
-        SCHEMA..=SCHEMA_AFTER_FIRST => Ok(true),
-        newer if newer > SCHEMA_AFTER_FIRST => Err(Error::Refused {
-            policy: "newer_schema",
-            reason: format!(
-                "a newer version wrote this database (schema {newer}, but this version only supports up to \
-                 {SCHEMA_AFTER_FIRST}); upgrade agentcoord"
-            ),
-        }),
-        other => Err(Error::Corrupt {
-            key: format!("database (schema {other})"),
-            source: None,
-        }),
+        1..=SCHEMA => Ok(true),
+        newer => Err(newer_schema_error("this database", newer)),
     }
 }
 
-fn read_version(conn: &Connection) -> Result<u32> {
+pub(super) fn read_version(conn: &Connection) -> Result<u32> {
     let version: i64 = conn
         .pragma_query_value(None, "user_version", |row| row.get(0))
         .map_err(Fault::sqlite(OPEN_ACTION))?;

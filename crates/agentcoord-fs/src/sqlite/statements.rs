@@ -63,6 +63,9 @@ pub(crate) const CREATE: [&str; 5] = [
      generation INTEGER NOT NULL, replica_complete INTEGER NOT NULL, right_to_take_over INTEGER NOT NULL, owner TEXT)",
 ];
 
+/// The tables that [`CREATE`] creates.
+pub(crate) const OTHER_TABLES: [&str; 5] = ["entry", "state", "blob", "event", "mode"];
+
 /// Empties the tables that don't hold records, except for the mode.
 pub(crate) const CLEAR: [&str; 4] = [
     "DELETE FROM entry",
@@ -85,6 +88,7 @@ pub(crate) const BLOB_GET: &str = "SELECT bytes FROM blob WHERE name = ?1";
 /// Blobs never change, so an existing one is left as it is.
 pub(crate) const BLOB_PUT: &str = "INSERT OR IGNORE INTO blob (name, bytes) VALUES (?1, ?2)";
 pub(crate) const BLOB_DELETE: &str = "DELETE FROM blob WHERE name = ?1";
+pub(crate) const BLOB_ALL: &str = "SELECT name, bytes FROM blob";
 pub(crate) const BLOB_PAGE: &str = "SELECT name, bytes FROM blob WHERE name > ?1 ORDER BY name LIMIT ?2";
 
 pub(crate) const EVENT_PUT: &str = "INSERT INTO event (csn, wakes, event) VALUES (?1, ?2, ?3)";
@@ -92,13 +96,14 @@ pub(crate) const EVENT_TRIM: &str = "DELETE FROM event WHERE csn <= ?1";
 pub(crate) const EVENT_TRIM_BATCH: &str =
     "DELETE FROM event WHERE csn IN (SELECT csn FROM event WHERE csn <= ?1 ORDER BY csn LIMIT 1000)";
 pub(crate) const EVENTS_AFTER: &str = "SELECT event FROM event WHERE csn > ?1 ORDER BY csn LIMIT ?2";
+pub(crate) const EVENT_ALL: &str = "SELECT event FROM event ORDER BY csn";
 pub(crate) const EVENT_BOUNDS: &str = "SELECT (SELECT min(csn) FROM event), (SELECT max(csn) FROM event)";
 pub(crate) const WAKES_AFTER: &str = "SELECT wakes FROM event WHERE csn > ?1 AND wakes IS NOT NULL ORDER BY csn";
 
-/// The triggers delete a stream with its task, and every stream once Redis takes over and they fall behind. That way,
-/// earlier releases delete them too.
 pub(crate) const STREAM_CREATE: &str = "CREATE TABLE stream (task TEXT NOT NULL, token INTEGER NOT NULL, \
-     number INTEGER NOT NULL, page BLOB NOT NULL, PRIMARY KEY (task, token, number)) WITHOUT ROWID; \
+     number INTEGER NOT NULL, page BLOB NOT NULL, PRIMARY KEY (task, token, number)) WITHOUT ROWID";
+/// These delete a stream with its task, and every stream once Redis takes over and they fall behind.
+pub(crate) const STREAM_TRIGGERS: &str = "\
      CREATE TRIGGER delete_stream AFTER DELETE ON task BEGIN DELETE FROM stream WHERE task = OLD.key; END; \
      CREATE TRIGGER clear_streams AFTER INSERT ON mode WHEN NEW.engine = 'redis' AND NEW.phase = 'serving' \
      BEGIN DELETE FROM stream; END";
@@ -117,27 +122,11 @@ pub(crate) const MODE_PUT: &str = "INSERT OR REPLACE INTO mode (one, epoch, engi
 
 /// Checks whether the database was written by the first release.
 pub(crate) const IS_FIRST_RELEASE: &str = "SELECT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'setback')";
-/// Makes the first release's mode row readable.
-pub(crate) const RENAME_FIRST_RELEASE_COLUMN: &str = "ALTER TABLE mode RENAME COLUMN complainant TO reported_by";
-/// Lists the first release's tables that need replacing.
-pub(crate) const LIST_FIRST_RELEASE_TABLES: &str =
-    "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT IN ('audit', 'blob')";
-/// Tables that haven't changed since the first release, and can be large. They're moved aside during the conversion,
-/// and then moved back to replace the new ones.
-pub(crate) const KEPT_TABLES: [&str; 2] = ["audit", "blob"];
-/// Makes the mode unreadable to first-release processes that are still running. Only they read this column, and they
-/// don't have the function that computes it, so its name appears in their error message.
-pub(crate) const ADD_UPGRADE_NOTICE: &str = "ALTER TABLE mode ADD COLUMN complainant AS \
-     (\"a newer version of agentcoord has written this store; update agentcoord\"())";
-/// The name of that function. Any connection that writes the mode has to define it.
-pub(crate) const UPGRADE_NOTICE: &str = "a newer version of agentcoord has written this store; update agentcoord";
+/// Lists the tables that hold records, whichever release wrote them.
+pub(crate) const LIST_RECORD_TABLES: &str =
+    "SELECT name FROM sqlite_schema WHERE type = 'table' AND sql LIKE '%PRIMARY KEY, record BLOB%'";
 /// Copies the database to a new file. The path is passed as bytes, because it may not be valid UTF-8.
 pub(crate) const COPY: &str = "VACUUM INTO CAST(?1 AS TEXT)";
-
-/// Returns whether a first-release table holds records.
-pub(crate) fn holds_records(name: &str) -> bool {
-    !["entry", "state", "event", "mode"].contains(&name)
-}
 
 pub(crate) fn select_records(table: &str) -> String {
     format!("SELECT key, record FROM \"{table}\"")
@@ -145,15 +134,6 @@ pub(crate) fn select_records(table: &str) -> String {
 
 pub(crate) fn drop_table(table: &str) -> String {
     format!("DROP TABLE \"{table}\"")
-}
-
-pub(crate) fn set_table_aside(table: &str) -> String {
-    format!("ALTER TABLE \"{table}\" RENAME TO \"kept_{table}\"")
-}
-
-/// Replaces a new table with the one that [`set_table_aside`] moved.
-pub(crate) fn restore_table(table: &str) -> String {
-    format!("DROP TABLE \"{table}\"; ALTER TABLE \"kept_{table}\" RENAME TO \"{table}\"")
 }
 
 #[cfg(test)]

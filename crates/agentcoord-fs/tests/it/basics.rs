@@ -106,7 +106,7 @@ fn scan_returns_entries_in_order_and_within_the_limit() {
 fn database_from_a_newer_version_is_refused() {
     let store = Store::new();
     let conn = rusqlite::Connection::open(store.file("agentcoord.db")).unwrap();
-    conn.pragma_update(None, "user_version", agentcoord_core::record::SCHEMA_AFTER_FIRST + 1)
+    conn.pragma_update(None, "user_version", agentcoord_core::record::SCHEMA + 1)
         .unwrap();
 
     let state_dir = agentcoord_fs::StateDir::open(store.dir.path()).unwrap();

@@ -5,6 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use agentcoord::Error;
+use agentcoord::core::formats::{CONVERSION_DEFERRED, EARLIER_PROCESSES, EARLIER_SCHEMA};
 use agentcoord::core::lock::Acquire;
 use agentcoord::settings::SettingsError;
 use agentcoord_build_queue::BuildQueueError;
@@ -87,6 +88,17 @@ impl HookError {
         )
     }
 
+    /// Whether the workspace is in an earlier format, and nothing stands in the way of converting it.
+    pub(crate) fn needs_conversion(&self) -> bool {
+        matches!(
+            self,
+            Self::Backend(Error::Refused {
+                policy: CONVERSION_DEFERRED,
+                ..
+            })
+        )
+    }
+
     /// Formats the error followed by its causes.
     pub(crate) fn full_message(&self) -> String {
         let mut message = self.to_string();
@@ -155,6 +167,11 @@ fn backend_code(error: &Error) -> &'static str {
         Error::Ambiguous { .. } => "AMBIGUOUS",
         Error::Held { .. } => "HELD",
         Error::WrongState { .. } => "WRONG_STATE",
+        // These ask the user for something different than any other refusal, so the model has to hear about them too.
+        Error::Refused {
+            policy: EARLIER_PROCESSES | EARLIER_SCHEMA,
+            ..
+        } => "NOT_CONVERTED",
         Error::Refused { .. } => "REFUSED",
         Error::Stale { .. } => "STALE",
         Error::TooOld { .. } => "TOO_OLD",

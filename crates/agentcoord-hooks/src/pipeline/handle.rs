@@ -10,6 +10,7 @@ use agentcoord::settings::{HookMode, Overrides, Settings};
 use agentcoord_caller::Conversation;
 use agentcoord_util::environment::Environment;
 
+use super::conversion::convert_in_background;
 use super::delivery::{combine_replies, deliver};
 use super::outage::{HookFailure, investigate_failure, reply_to_failure, reply_without_settings};
 use super::watchdog::Watchdog;
@@ -174,7 +175,13 @@ fn handle_in_repo(
     }
 
     let handler = Arc::new(EventHandler::new(event, changes, conversation, settings, options));
-    let outcome = dispatch_with_time_limit(Arc::clone(&handler));
+    let mut outcome = dispatch_with_time_limit(Arc::clone(&handler));
+    if outcome.as_ref().is_err_and(|failure| failure.error.needs_conversion())
+        && let Some(executable) = &options.executable
+        && convert_in_background(executable, &handler.changes.directory)
+    {
+        outcome = dispatch_with_time_limit(Arc::clone(&handler));
+    }
 
     let problem = outcome.as_ref().err().map(|failure| failure.error.full_message());
     let source = CallSource::from_call(options.call, event.integration);

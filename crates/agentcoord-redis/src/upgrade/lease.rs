@@ -15,11 +15,17 @@ use crate::wire::ServerConnection;
 /// If the lease isn't renewed for this long, another machine may assume that its holder was interrupted.
 const TTL: Duration = Duration::from_secs(10);
 
-/// Takes or extends the lease unless someone else has it, and returns the previous holder. A full server allows this,
+/// Takes the lease if it's free, and returns the previous holder. A full server allows this,
 /// because deleting a conversion's leftovers is a way to free memory.
 const CLAIM: &str = "#!lua flags=allow-oom
 local holder = redis.call('GET', KEYS[1])
-if not holder or holder == ARGV[1] then redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) end
+if not holder then redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) end
+return holder";
+
+/// Extends the lease if the caller still has it, and returns the holder.
+const RENEW: &str = "#!lua flags=allow-oom
+local holder = redis.call('GET', KEYS[1])
+if holder == ARGV[1] then redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
 return holder";
 
 const RELEASE: &str = "#!lua flags=allow-oom
@@ -33,30 +39,39 @@ pub(super) struct Lease {
     holder: Id,
 }
 
-/// How a machine has come to hold the lease.
-pub(super) enum Tenure {
-    /// It had it already.
-    Continued,
-    /// The lease was free, so another machine may have had it in between.
-    New,
-}
-
 impl Lease {
-    /// Fails if another machine has the lease.
-    pub(super) async fn acquire(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<Self> {
+    /// Returns `None` if another machine has the lease.
+    pub(super) async fn try_acquire(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<Option<Self>> {
         let key = keys::upgrade(namespace)?;
         let holder = Id::random();
-        let (previous, conn) = call_server(url, &claim_command(&key, &holder), deadlines).await?;
-
-        let lease = Self { conn, key, holder };
-        lease.judge_claim(previous)?;
-        Ok(lease)
+        let (previous, conn) =
+            call_server::<Option<String>>(url, &build_command(CLAIM, &key, &holder), deadlines).await?;
+        Ok(previous.is_none().then_some(Self { conn, key, holder }))
     }
 
-    /// Fails if the lease has expired and another machine has it now.
-    pub(super) async fn renew(&self) -> Result<Tenure> {
-        let previous = self.conn.call(&claim_command(&self.key, &self.holder)).await;
-        self.judge_claim(previous.map_err(Fault::into_error)?)
+    /// Fails if the lease has expired, because another machine may have had it in between, and made another generation
+    /// the active one.
+    pub(super) async fn renew(&self) -> Result<()> {
+        let previous = self
+            .conn
+            .call::<Option<String>>(&build_command(RENEW, &self.key, &self.holder))
+            .await;
+        if previous.map_err(Fault::into_error)?.as_deref() == Some(self.holder.as_str()) {
+            return Ok(());
+        }
+        Err(Error::unavailable(
+            "this process has stalled, so another machine may be converting the workspace instead: try again",
+        ))
+    }
+
+    /// Keeps renewing the lease, and only returns if that fails.
+    pub(super) async fn keep(&self) -> Error {
+        loop {
+            tokio::time::sleep(TTL / 5).await;
+            if let Err(error) = self.renew().await {
+                return error;
+            }
+        }
     }
 
     pub(super) async fn release(self) {
@@ -65,23 +80,15 @@ impl Lease {
         // If this fails, the key will expire anyway.
         drop(self.conn.call::<Value>(&command).await);
     }
-
-    fn judge_claim(&self, previous_holder: Option<String>) -> Result<Tenure> {
-        match previous_holder {
-            None => Ok(Tenure::New),
-            Some(holder) if holder == self.holder.as_str() => Ok(Tenure::Continued),
-            Some(_) => Err(conversion_in_progress()),
-        }
-    }
 }
 
 pub(super) fn conversion_in_progress() -> Error {
     Error::unavailable("another machine is converting this workspace from an earlier version's format: wait a moment")
 }
 
-fn claim_command(key: &str, holder: &Id) -> Cmd {
+fn build_command(script: &str, key: &str, holder: &Id) -> Cmd {
     let mut command = redis::cmd("EVAL");
-    command.arg(CLAIM).arg(1).arg(key);
+    command.arg(script).arg(1).arg(key);
     command.arg(holder.as_str()).arg(TTL.as_millis() as u64);
     command
 }

@@ -1,126 +1,346 @@
-//! Converts a namespace written by an earlier release into a new generation of keys, while no transactions are running.
-//! The conversion itself is in [`agentcoord_core::formats`].
+//! Converts a namespace written by an earlier release into a new generation of keys. The conversion itself is in
+//! [`agentcoord_core::formats`].
 //!
-//! The old generation is kept until [`delete_leftovers`]. If a process is killed midway, the namespace stays closed and
-//! the next one to connect starts over.
+//! One script closes the namespace and raises both its schema number and its epoch, which locks out the earlier
+//! release. If the conversion then fails, that release gets the namespace back. If the process is killed, the namespace
+//! stays closed, and the next conversion starts over. The old generation is kept until [`delete_leftovers`], or until
+//! the server is short of memory.
 
 mod lease;
+mod room;
 
-use agentcoord_core::mode::next_epoch;
-use agentcoord_core::record::SCHEMA_AFTER_FIRST;
-use agentcoord_core::snapshot::Snapshot;
-use agentcoord_core::{Error, Result, boxed, failpoint, formats};
+use std::time::Duration;
 
-use self::lease::{Lease, Tenure, conversion_in_progress};
+use agentcoord_core::formats::processes::{self, Process};
+use agentcoord_core::formats::{Converted, Earlier};
+use agentcoord_core::ids::Epoch;
+use agentcoord_core::mode::{FIRST_EPOCH, epoch_at};
+use agentcoord_core::record::SCHEMA;
+use agentcoord_core::time::WallMs;
+use agentcoord_core::{Error, Result, boxed, failpoint, script};
+use agentcoord_system::spawn::run_blocking;
+use redis::Value;
+
+use self::lease::{Lease, conversion_in_progress};
 use crate::config::{Deadlines, RedisUrl};
+use crate::engine::RedisEngine;
+use crate::error::{Fault, is_out_of_memory};
 use crate::failback_writer::{FailbackWriter, new_generation};
-use crate::keys::{self, Keys, STATE_FIELD};
-use crate::namespace::{Meta, ServerInfo, close_namespace, reopen_namespace, server_info};
+use crate::keys::{self, Keys};
+use crate::namespace::{Meta, close_namespace, read_schemas, reopen_namespace, server_info};
 use crate::purge::delete_matching;
 use crate::routing::call_server;
-use crate::snapshot::read_snapshot;
+use crate::snapshot::{read_all, read_events, read_hot_hash, read_page};
+use crate::trim::trim_events;
+use crate::wire::ServerConnection;
 
-const RECORDS_PER_PAGE: usize = 500;
-const BLOBS_PER_PAGE: usize = 16;
+/// The most records, blobs or events that are written at once.
+const PAGE_SIZE: usize = 500;
+/// A page of blobs is written once it has this many bytes.
+const BLOB_PAGE_BYTES: usize = 1 << 20;
+/// How often to check whether another machine has finished its conversion.
+const LEASE_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The result of [`upgrade`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Upgraded {
+    /// How many of the oldest events were deleted to make room.
+    pub dropped_events: usize,
+}
 
 /// Returns whether a namespace needs converting: it was written by an earlier release, and no machine has closed it in
-/// order to move it elsewhere.
+/// order to move or delete it. This only asks the server if the namespace is closed.
 ///
 /// # Errors
 /// `Unavailable` if the request to Redis fails.
 pub async fn needs_upgrade(url: &RedisUrl, namespace: &str, meta: &Meta, deadlines: Deadlines) -> Result<bool> {
-    // An interrupted conversion also leaves it closed, but with this schema number.
-    if meta.closed && meta.schema != SCHEMA_AFTER_FIRST {
-        return Ok(false);
+    if !meta.closed || meta.schema > SCHEMA {
+        return Ok(meta.schema < SCHEMA);
     }
 
-    let hot_key = Keys::new(namespace, &meta.generation)?.hot();
-    let (state, _) =
-        call_server::<Option<Vec<u8>>>(url, redis::cmd("HGET").arg(hot_key).arg(STATE_FIELD), deadlines).await?;
-    Ok(state.is_some_and(|state| formats::is_earlier(&state)))
+    let mut command = redis::cmd("HMGET");
+    command.arg(keys::meta(namespace)?).arg(&keys::CLOSING_FIELDS);
+    let ((attempt, leaving), _) = call_server::<(Option<u64>, Option<u8>)>(url, &command, deadlines).await?;
+    // A conversion uses its epoch as the number of its attempt, whereas failbacks count theirs from 1.
+    Ok(attempt == Some(meta.epoch.0) && leaving.is_none())
 }
 
-/// Converts a namespace to the current format in a new epoch, and returns its new meta record.
+/// Checks that the server has room for a conversion, without changing anything.
 ///
 /// # Errors
-/// `Unavailable` if another machine is converting it or Redis changed in the meantime, and `Corrupt` if a record is
-/// unreadable. In both cases, the old state is left unchanged.
-pub async fn upgrade(url: &RedisUrl, namespace: &str, server: &ServerInfo, deadlines: Deadlines) -> Result<Meta> {
-    let Some(current) = &server.meta else {
-        return Err(Error::unavailable("the namespace no longer exists in Redis"));
+/// `Refused`, with how much memory is needed, if it hasn't. `Unavailable` if the request to Redis fails.
+pub async fn check_room(url: &RedisUrl, namespace: &str, meta: &Meta, deadlines: Deadlines) -> Result<()> {
+    // An interrupted conversion has left a copy behind, which the next one deletes before it checks.
+    if meta.closed {
+        return Ok(());
+    }
+
+    let keys = Keys::new(namespace, &meta.generation)?;
+    let (conn, _) = connect(url, &keys, deadlines).await?;
+    room::check(&conn, &keys).await.map(drop)
+}
+
+/// Lists the processes of an earlier release that are sending heartbeats to a namespace that [needs_upgrade].
+///
+/// # Errors
+/// `Unavailable` if the request to Redis fails, and `Corrupt` if a session is unreadable.
+#[boxed]
+pub async fn list_processes(
+    url: &RedisUrl,
+    namespace: &str,
+    meta: &Meta,
+    deadlines: Deadlines,
+) -> Result<Vec<Process>> {
+    // They've been locked out.
+    if meta.closed {
+        return Ok(Vec::new());
+    }
+
+    let keys = Keys::new(namespace, &meta.generation)?;
+    let (conn, now) = connect(url, &keys, deadlines).await?;
+    let mut earlier = read_hot_hash(&conn, &keys).await.map_err(Fault::into_error)?;
+
+    let heartbeats = earlier
+        .records
+        .keys()
+        .filter(|(table, _)| table == processes::HEARTBEATS);
+    let sessions: Vec<String> = heartbeats
+        .map(|(_, id)| keys.record_in(processes::SESSIONS, id))
+        .collect();
+    let read = read_page(&conn, &keys, &sessions, &mut earlier).await;
+    read.map_err(Fault::into_error)?;
+
+    let mut running = processes::list(&earlier)?;
+    running.retain(|process| process.sends_heartbeats(now));
+    Ok(running)
+}
+
+/// Connects to the server that has the namespace, and reads its clock.
+async fn connect(url: &RedisUrl, keys: &Keys, deadlines: Deadlines) -> Result<(ServerConnection, WallMs)> {
+    let (_, conn) = call_server::<Value>(url, redis::cmd("EXISTS").arg(keys.meta()), deadlines).await?;
+    let now = read_clock(&conn).await?;
+    Ok((conn, now))
+}
+
+async fn read_clock(conn: &ServerConnection) -> Result<WallMs> {
+    let (seconds, micros): (u64, u64) = conn.call(&redis::cmd("TIME")).await.map_err(Fault::into_error)?;
+    Ok(seconds * 1000 + micros / 1000)
+}
+
+/// Converts a namespace to the current format, in a new epoch. If another machine is doing that, this waits for it.
+/// Returns `None` if there was nothing left to convert.
+///
+/// This locks out the earlier release's processes, so check [`list_processes`] first.
+///
+/// # Errors
+/// `Refused` if the server has no room, `Corrupt` if a record is unreadable, and `Unavailable` if a request to Redis
+/// fails. In each case, the old records are left unchanged.
+#[boxed]
+pub async fn upgrade(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<Option<Upgraded>> {
+    let lease = loop {
+        match Lease::try_acquire(url, namespace, deadlines).await? {
+            Some(lease) => break lease,
+            None => tokio::time::sleep(LEASE_POLL_INTERVAL).await,
+        }
     };
 
-    let lease = Lease::acquire(url, namespace, deadlines).await?;
-    let result = convert(url, namespace, &server.run_id, current, &lease).await;
+    let result = close_and_convert(url, namespace, &lease).await;
     lease.release().await;
     result
 }
 
-#[boxed]
-async fn convert(url: &RedisUrl, namespace: &str, run_id: &str, current: &Meta, lease: &Lease) -> Result<Meta> {
+async fn close_and_convert(url: &RedisUrl, namespace: &str, lease: &Lease) -> Result<Option<Upgraded>> {
     let deadlines = lease.conn.deadlines;
+    let server = server_info(url, namespace, deadlines).await?;
+    let Some(current) = server.meta else { return Ok(None) };
+    if !needs_upgrade(url, namespace, &current, deadlines).await? {
+        return Ok(None);
+    }
+
     tracing::warn!(
         namespace,
-        "converting the workspace in Redis from the format of an earlier version"
+        "converting the workspace in Redis from an earlier version's format"
     );
 
+    // The server may have been restored from a dump, so the next number may already have been used.
+    let seconds = (read_clock(&lease.conn).await? / 1000).saturating_sub(FIRST_EPOCH);
     let generation = new_generation();
     let desired = Meta {
-        epoch: next_epoch(current.epoch),
+        epoch: epoch_at(seconds, Some(current.epoch)),
         generation: generation.to_string(),
-        schema: SCHEMA_AFTER_FIRST,
+        schema: SCHEMA,
         closed: false,
-        run: run_id.to_owned(),
-        ..current.clone()
+        run: server.run_id,
+        ..current
     };
 
-    // This comes first, so that a full server refuses the conversion before the namespace is closed.
-    let writer = FailbackWriter::begin(url, namespace, generation, deadlines).await?;
-    // Only one attempt gets this epoch.
-    let attempt = desired.epoch.0;
-    let closed = close_namespace(url, namespace, &desired, attempt, deadlines).await?;
-    // Another machine has closed it for its own attempt.
+    let closed = close_namespace(url, namespace, &desired, desired.epoch.0, deadlines).await?;
     if !closed.closed || closed.epoch != desired.epoch || closed.instance != desired.instance {
         return Err(conversion_in_progress());
     }
     failpoint::reached("upgrade/closed");
 
-    let mut snapshot = read_snapshot(url, namespace, &current.generation, deadlines).await?;
-    snapshot.derive()?;
-    write_snapshot(&writer, &snapshot, lease).await?;
-    failpoint::reached("upgrade/written");
+    let conversion = Conversion {
+        url,
+        namespace,
+        lease,
+        keys: Keys::new(namespace, &closed.generation)?,
+        closed,
+        desired,
+        generation,
+    };
+    let result = tokio::select! {
+        result = conversion.run() => result,
+        error = lease.keep() => Err(error),
+    };
 
-    let opened = reopen_namespace(url, namespace, &desired, attempt, deadlines).await?;
-    if opened != desired {
-        return Err(conversion_in_progress());
+    if !matches!(result, Ok(Some(_)))
+        && let Err(error) = conversion.abandon().await
+    {
+        // The next conversion starts over.
+        tracing::warn!(%error, "could not undo the conversion, so the workspace stays closed until the next one");
     }
-    Ok(opened)
+    result.map_err(explain_lack_of_memory)
 }
 
-/// Writes a snapshot one page at a time, renewing the lease after each. A gap in the lease does no harm, because only
-/// the latest attempt can reopen the namespace.
-async fn write_snapshot(writer: &FailbackWriter, snapshot: &Snapshot, lease: &Lease) -> Result<()> {
+/// A conversion that has closed its namespace.
+struct Conversion<'a> {
+    url: &'a RedisUrl,
+    namespace: &'a str,
+    lease: &'a Lease,
+    /// The keys of the old generation.
+    keys: Keys,
+    /// The meta record while the namespace is closed.
+    closed: Meta,
+    /// The meta record once it has been converted.
+    desired: Meta,
+    generation: u64,
+}
+
+impl Conversion<'_> {
+    /// Writes the new generation and opens it. Returns `None` if the namespace was in today's format after all.
+    #[boxed]
+    async fn run(&self) -> Result<Option<Upgraded>> {
+        let conn = &self.lease.conn;
+        let schemas = read_schemas(conn, &self.keys.meta()).await.map_err(Fault::into_error)?;
+        // A machine whose lease had expired has finished its conversion at the last moment.
+        if schemas.of(self.keys.generation()) == SCHEMA {
+            return Ok(None);
+        }
+
+        // Interrupted conversions may have left partial copies.
+        delete_other_generations(self.namespace, &self.keys, self.lease).await?;
+        let kept = room::check(conn, &self.keys).await?;
+
+        let earlier = Earlier {
+            events: read_events(conn, &self.keys).await.map_err(Fault::into_error)?,
+            ..read_all(conn, &self.keys).await.map_err(Fault::into_error)?
+        };
+        let mut converted = convert_in_background(earlier).await?;
+
+        let dropped_events = kept.count_dropped(converted.events.len());
+        if let Some(last) = converted
+            .events
+            .drain(..dropped_events)
+            .next_back()
+            .map(|event| event.csn)
+        {
+            tracing::warn!(
+                "{} is short of memory, so the oldest {dropped_events} events are being deleted; `log` and `report` \
+                 may not go back as far, but tasks and the audit log are not affected",
+                self.url
+            );
+            trim_events(self.url, self.namespace, &self.closed, last, conn.deadlines).await?;
+        }
+
+        let writer = FailbackWriter::begin(self.url, self.namespace, self.generation, conn.deadlines).await?;
+        writer.copy_streams(self.keys.generation()).await?;
+        write_contents(&writer, converted).await?;
+        failpoint::reached("upgrade/written");
+
+        let Epoch(attempt) = self.desired.epoch;
+        if reopen_namespace(self.url, self.namespace, &self.desired, attempt, conn.deadlines).await? != self.desired {
+            return Err(Error::unavailable(
+                "Redis was restarted or changed during the conversion: try again",
+            ));
+        }
+        Ok(Some(Upgraded { dropped_events }))
+    }
+
+    /// Opens the old generation again, and deletes what has been written of the new one.
+    #[boxed]
+    async fn abandon(&self) -> Result<()> {
+        let mut command = redis::cmd("EVAL");
+        command.arg(script::ABANDON).arg(1).arg(self.keys.meta());
+        command.arg(self.desired.epoch.0);
+        let (is_abandoned, conn) = call_server::<bool>(self.url, &command, self.lease.conn.deadlines).await?;
+
+        // Otherwise, the new generation may have been opened although no reply arrived.
+        if is_abandoned {
+            let partial = self.keys.with_generation(&self.desired.generation);
+            delete_matching(&conn, partial.pattern(), |_| true, || async { Ok(true) }).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Uses another thread, so that the lease can be renewed in the meantime.
+async fn convert_in_background(earlier: Earlier) -> Result<Converted> {
+    let convert = || {
+        let mut converted = earlier.upgrade()?;
+        converted.snapshot.derive()?;
+        Ok(converted)
+    };
+    let joined = run_blocking(convert).await;
+    joined.map_err(|error| Error::backend("the conversion was interrupted", error))?
+}
+
+#[boxed]
+async fn write_contents(writer: &FailbackWriter, converted: Converted) -> Result<()> {
+    let Converted { mut snapshot, events } = converted;
+
+    snapshot.records.sort_by_key(|(table, ..)| *table);
     let tables = snapshot.records.chunk_by(|a, b| a.0 == b.0);
-    for page in tables.flat_map(|records| records.chunks(RECORDS_PER_PAGE)) {
-        let table = page[0].0;
+    for page in tables.flat_map(|records| records.chunks(PAGE_SIZE)) {
         let records: Vec<_> = page
             .iter()
             .map(|(_, key, bytes)| (key.clone(), bytes.to_vec()))
             .collect();
-        writer.write_records(table, &records).await?;
-        lease.renew().await?;
+        writer.write_records(page[0].0, &records).await?;
     }
 
-    for page in snapshot.blobs.chunks(BLOBS_PER_PAGE) {
-        let blobs: Vec<_> = page
-            .iter()
-            .map(|(name, bytes)| (name.clone(), bytes.to_vec()))
-            .collect();
-        writer.write_blobs(&blobs).await?;
-        lease.renew().await?;
+    let mut page = Vec::new();
+    let mut page_bytes = 0;
+    for (name, bytes) in snapshot.blobs {
+        page_bytes += bytes.len();
+        page.push((name, bytes.into_vec()));
+        if page.len() == PAGE_SIZE || page_bytes >= BLOB_PAGE_BYTES {
+            writer.write_blobs(&std::mem::take(&mut page)).await?;
+            page_bytes = 0;
+        }
     }
+    writer.write_blobs(&page).await?;
 
+    for page in events.chunks(PAGE_SIZE) {
+        writer.append_events(page).await?;
+    }
     writer.write_state(&snapshot.state.encode()?).await
+}
+
+/// A server that hides its memory only shows that it has no room by refusing a write.
+fn explain_lack_of_memory(error: Error) -> Error {
+    if !is_out_of_memory(&error) {
+        return error;
+    }
+
+    Error::Refused {
+        policy: "redis_room",
+        reason:
+            "Redis ran out of memory while converting this workspace from an earlier version's format, which takes \
+                 as much again as the workspace uses; raise `maxmemory`, or free memory with the earlier version's \
+                 `agentcoord store prune --events`"
+                .to_owned(),
+    }
 }
 
 /// Deletes a conversion's leftovers, namely the inactive generations of an open namespace. Returns whether there were
@@ -130,7 +350,9 @@ async fn write_snapshot(writer: &FailbackWriter, snapshot: &Snapshot, lease: &Le
 /// `Unavailable` if the request to Redis fails. Some keys may remain.
 pub async fn delete_leftovers(url: &RedisUrl, namespace: &str, deadlines: Deadlines) -> Result<bool> {
     // Keep other machines from starting a conversion in the meantime.
-    let lease = Lease::acquire(url, namespace, deadlines).await?;
+    let lease = Lease::try_acquire(url, namespace, deadlines).await?;
+    let lease = lease.ok_or_else(conversion_in_progress)?;
+
     let result = delete_inactive_generations(url, namespace, &lease).await;
     lease.release().await;
     result
@@ -144,19 +366,55 @@ async fn delete_inactive_generations(url: &RedisUrl, namespace: &str, lease: &Le
     };
 
     let active = Keys::new(namespace, &meta.generation)?;
-    let is_inactive = |key: &str| active.is_in_other_generation(key);
-    let renew_lease = || async {
-        match lease.renew().await? {
-            Tenure::Continued => Ok(true),
-            // Another machine may have had the lease in between, and made another generation the active one.
-            Tenure::New => Err(Error::unavailable(
-                "deleting the old copy in Redis has stalled: try again",
-            )),
-        }
-    };
-
-    let deleted = delete_matching(&lease.conn, keys::all(namespace)?, is_inactive, renew_lease).await?;
+    let deleted = delete_other_generations(namespace, &active, lease).await?;
+    forget_earlier_generation(&lease.conn, &active).await?;
     Ok(deleted > 0)
+}
+
+async fn delete_other_generations(namespace: &str, kept: &Keys, lease: &Lease) -> Result<u64> {
+    let is_other = |key: &str| kept.is_in_other_generation(key);
+    let renew_lease = || async { lease.renew().await.map(|()| true) };
+    delete_matching(&lease.conn, keys::all(namespace)?, is_other, renew_lease).await
+}
+
+async fn forget_earlier_generation(conn: &ServerConnection, keys: &Keys) -> Result<()> {
+    let mut command = redis::cmd("HDEL");
+    command.arg(keys.meta()).arg(&keys::EARLIER_FIELDS);
+    conn.call::<()>(&command).await.map_err(Fault::into_error)
+}
+
+impl RedisEngine {
+    /// Deletes the generation that an earlier release wrote, if it has been kept. Returns whether it had.
+    ///
+    /// # Errors
+    /// `Unavailable` if a request fails. It's safe to retry.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn delete_earlier_generation(&self) -> Result<bool> {
+        let conn = self.connection.admit().await.map_err(self.read_error())?;
+        let find_earlier = || async {
+            let schemas = read_schemas(&conn, &self.keys.meta())
+                .await
+                .map_err(Fault::into_error)?;
+            // If it's this backend's own generation, a newer release is converting it.
+            let is_older =
+                |(generation, schema): &(String, u32)| *schema < SCHEMA && generation != self.keys.generation();
+            Ok::<_, Error>(schemas.earlier.filter(is_older))
+        };
+        let Some((generation, _)) = find_earlier().await? else {
+            return Ok(false);
+        };
+
+        // If the namespace is lost and created again, its first generation may have the same number.
+        let is_unchanged = || async { Ok(find_earlier().await?.is_some_and(|(found, _)| found == generation)) };
+        let pattern = self.keys.with_generation(&generation).pattern();
+        delete_matching(&conn, pattern, |_| true, is_unchanged).await?;
+
+        if is_unchanged().await? {
+            forget_earlier_generation(&conn, &self.keys).await?;
+        }
+        Ok(true)
+    }
 }
 
 #[cfg(test)]
@@ -173,21 +431,20 @@ mod tests {
         let server = RedisServer::start_from_dump(&dump);
         let url = RedisUrl::parse(&server.url())?;
         let deadlines = Deadlines::default();
-        let info = server_info(&url, "shop", deadlines).await?;
-        upgrade(&url, "shop", &info, deadlines).await?;
+        upgrade(&url, "shop", deadlines).await?;
 
         let key = keys::upgrade("shop")?;
-        let stalled = Lease::acquire(&url, "shop", deadlines).await?;
+        let stalled = Lease::try_acquire(&url, "shop", deadlines).await?.expect("it's free");
         server.command(&["DEL", &key]);
         assert!(delete_inactive_generations(&url, "shop", &stalled).await.is_err());
 
         // It can neither renew nor release a lease that another machine has taken since.
         server.command(&["DEL", &key]);
-        let successor = Lease::acquire(&url, "shop", deadlines).await?;
+        let successor = Lease::try_acquire(&url, "shop", deadlines).await?.expect("it's free");
         server.command(&["PERSIST", &key]);
         assert!(delete_inactive_generations(&url, "shop", &stalled).await.is_err());
         stalled.release().await;
-        assert!(Lease::acquire(&url, "shop", deadlines).await.is_err());
+        assert!(Lease::try_acquire(&url, "shop", deadlines).await?.is_none());
 
         successor.release().await;
         assert!(delete_leftovers(&url, "shop", deadlines).await?);

@@ -90,6 +90,8 @@ pub struct Config {
     pub detection: Duration,
     /// How long Redis must stay healthy before the workspace switches back to it.
     pub return_after: Duration,
+    /// Whether to fail instead of converting a workspace from an earlier format, as a process with a time limit does.
+    pub defers_conversion: bool,
 }
 
 impl fmt::Debug for Config {
@@ -127,6 +129,7 @@ impl Config {
             patience: DEFAULT_PATIENCE,
             detection: Duration::from_millis(limits::DETECTION),
             return_after: Duration::from_millis(limits::RETURN_AFTER),
+            defers_conversion: false,
         }
     }
 }

@@ -25,7 +25,7 @@ use super::options::ConnectionOptions;
 use super::{BuilderFuture, CoordinationClient, HeldLocks, Session, Standing};
 use crate::approver::Approvers;
 use crate::backend::config::{BackendChoice, Durability};
-use crate::backend::connection::{Connection, warn_once};
+use crate::backend::connection::{Connection, OnEarlierProcesses, warn_once};
 use crate::backend::host::machine_name;
 
 /// Builds a session. Await it to open the session.
@@ -214,6 +214,14 @@ impl SessionBuilder {
     pub fn waiting_until(mut self, deadline: Option<Instant>) -> Self {
         self.deadline = deadline;
         self
+    }
+
+    /// Converts the session's workspace from an earlier format, as a starting worker may. This waits for the earlier
+    /// release's processes to stop.
+    #[doc(hidden)]
+    pub async fn upgrade_workspace(&self) -> Result<()> {
+        let (config, _) = self.options.over_settings()?;
+        Connection::upgrade(config, OnEarlierProcesses::Wait).await.map(drop)
     }
 
     /// Keeps a temporary directory for as long as the session.

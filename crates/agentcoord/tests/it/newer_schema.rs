@@ -1,9 +1,7 @@
 //! A later release locks a running process out by raising the schema number and the epoch together.
 
-use std::time::Duration;
-
 use agentcoord::core::ids::Epoch;
-use agentcoord::core::record::SCHEMA_AFTER_FIRST;
+use agentcoord::core::record::SCHEMA;
 use agentcoord::core::task::NewTask;
 use agentcoord::{CoordinationClient, Error, Result};
 use agentcoord_fs::{ModeEngine, ModeLock, ModeRow, Namespace};
@@ -12,10 +10,7 @@ use agentcoord_testkit::redis_server::RedisServer;
 
 use crate::support::test_env::{TestEnv, open_namespace};
 
-const NEWER_SCHEMA: u32 = SCHEMA_AFTER_FIRST + 1;
-
-/// A Redis with a newer schema counts as unavailable, so a write is retried for this long before it fails.
-const REDIS_PATIENCE: Duration = Duration::from_secs(5);
+const NEWER_SCHEMA: u32 = SCHEMA + 1;
 
 fn open_database(namespace: &Namespace) -> rusqlite::Connection {
     rusqlite::Connection::open(namespace.directory().join("agentcoord.db")).unwrap()
@@ -93,7 +88,7 @@ async fn new_epoch_with_a_known_schema_leaves_a_running_worker_alone() {
     let worker = env.session("worker").await.unwrap();
     let namespace = open_namespace(&env, worker.connection());
 
-    let outcome = complete_after(&worker, || raise_sqlite(&namespace, SCHEMA_AFTER_FIRST));
+    let outcome = complete_after(&worker, || raise_sqlite(&namespace, SCHEMA));
     outcome.await.unwrap();
 
     let server = RedisServer::start();
@@ -101,13 +96,13 @@ async fn new_epoch_with_a_known_schema_leaves_a_running_worker_alone() {
     let worker = env.session("worker").await.unwrap();
     let namespace = open_namespace(&env, worker.connection());
 
-    let outcome = complete_after(&worker, || raise_redis(&server, &namespace, SCHEMA_AFTER_FIRST));
+    let outcome = complete_after(&worker, || raise_redis(&server, &namespace, SCHEMA));
     outcome.await.unwrap();
 }
 
 /// Returns the error that a worker gets, after checking that it has neither written to Redis nor left it for SQLite.
 async fn lock_out_of_redis(server: &RedisServer, env: &TestEnv) -> Error {
-    let builder = env.session("worker").detection(TEST_TIMEOUT).patience(REDIS_PATIENCE);
+    let builder = env.session("worker").detection(TEST_TIMEOUT).patience(TEST_TIMEOUT);
     let worker = builder.await.unwrap();
     let namespace = open_namespace(env, worker.connection());
     let generation = namespace.mode_row().unwrap().unwrap().generation;

@@ -7,6 +7,7 @@ mod recover;
 mod share;
 pub(crate) mod show;
 mod switch;
+mod upgrade;
 
 super::noun! {
     show;
@@ -20,6 +21,8 @@ super::noun! {
         Join(join),
         /// Let other machines use this Redis workspace (people only)
         Share(share),
+        /// Convert a workspace from an earlier version's format (people only)
+        Upgrade(upgrade),
         /// Delete old finished records (people only)
         Prune(prune),
         /// Delete a namespace and all its data (people only)

@@ -154,6 +154,7 @@ fn json_fields_and_exit_codes_are_stable() {
 
     shapes.run(&person, "store", &[]);
     shapes.run(&person, "store use", &["sqlite"]);
+    shapes.run(&person, "store upgrade", &[]);
     shapes.run(&person, "store prune", &[]);
     shapes.run(&person, "store purge", &[]);
     shapes.run(&person, "store recover", &[]);

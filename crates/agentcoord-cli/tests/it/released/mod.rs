@@ -8,3 +8,4 @@ mod snapshots;
 mod stored;
 mod tasks;
 mod team;
+mod upgrade;

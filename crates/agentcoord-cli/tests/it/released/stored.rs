@@ -55,6 +55,7 @@ fn shared_redis_of_every_release_opens_intact() {
         let fixture = fixture_dir(release, "shared");
         let server = RedisServer::start_from_dump(&fixture.join("dump.rdb"));
         let terminal = redis_terminal(&repository, &server).variable("AGENTCOORD_BACKEND", "redis");
+        terminal.data(&["store", "upgrade"]);
         assert_intact(&terminal, &fixture);
         resume_work(&terminal, release);
         assert_eq!(

@@ -29,7 +29,9 @@ fn on_every_backend_of(release: &str, test: &impl Fn(&Terminal)) {
 
     let repository = Repository::new();
     let server = RedisServer::start_from_dump(&fixture_dir(release, "shared").join("dump.rdb"));
-    test(&redis_terminal(&repository, &server).variable("AGENTCOORD_BACKEND", "redis"));
+    let terminal = redis_terminal(&repository, &server).variable("AGENTCOORD_BACKEND", "redis");
+    terminal.data(&["store", "upgrade"]);
+    test(&terminal);
 
     let repository = Repository::new();
     restore_state_dir(&fixture_dir(release, "fallback").join("state"), &repository);

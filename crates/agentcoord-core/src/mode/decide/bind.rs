@@ -24,7 +24,8 @@ pub(super) fn bind_to_redis(known: &Known, found: &Found) -> Next {
         return Next::Refuse(Refusal::Foreign);
     }
 
-    if needs_format_check(known, meta) && !known.has_asked(&Question::Convert) {
+    // This comes before anything that changes the namespace. An interrupted conversion has also left it closed.
+    if !known.has_founded && !known.has_asked(&Question::Convert) {
         return Next::Ask(Question::Convert);
     }
     if meta.closed {
@@ -87,18 +88,6 @@ fn is_our_namespace(known: &Known, meta: &FoundMeta) -> bool {
     let was_shared = row.owner.is_none();
     let was_recreated_here = !is_shared(meta) && meta.epoch > row.epoch;
     was_shared || was_recreated_here
-}
-
-/// Returns whether to check if an earlier release wrote the state.
-///
-/// The first bind to a shared namespace skips this round trip. If the format is old, the first request will notice and
-/// come back here.
-fn needs_format_check(known: &Known, meta: &FoundMeta) -> bool {
-    // An interrupted conversion leaves the namespace closed.
-    if meta.closed {
-        return true;
-    }
-    known.row.is_some() || may_be_unused(known, meta)
 }
 
 /// Returns whether an earlier process on this host may have created the namespace and exited before writing the row. In

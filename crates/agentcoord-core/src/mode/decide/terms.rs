@@ -112,7 +112,7 @@ pub enum Question {
     Join,
     /// Which host created the namespace? If it doesn't exist, create it in this epoch.
     Found(Epoch),
-    /// Was the state in Redis written by an earlier release? If so, convert it.
+    /// Is the state in Redis in today's format? If not, convert it, or fail if this process isn't allowed to.
     Convert,
     /// Which epoch is Redis in? If nothing has changed since the probe, start this epoch for this owner.
     Raise(Epoch, Option<Id>),

@@ -2,7 +2,7 @@
 //! known.
 //!
 //! This file covers opening a connection. The other methods are in [`sending`] (mutations), [`acquire`] (locks and
-//! tasks), [`approvals`], [`reads`], [`switching`] (backends) and [`housekeeping`].
+//! tasks), [`approvals`], [`reads`], [`switching`] (backends), [`upgrade`] and [`housekeeping`].
 
 mod acquire;
 mod advisories;
@@ -31,6 +31,7 @@ mod subscription;
 mod switching;
 mod task_watch;
 mod ticket_watcher;
+mod upgrade;
 mod waits;
 mod withdrawals;
 mod writes;
@@ -64,6 +65,7 @@ use stream_pages::outbox::Outbox;
 pub(crate) use task_watch::{Notice, TaskChange, TaskListener, TaskState, ended_tasks};
 pub(crate) use ticket_watcher::TicketWatcher;
 use tokio::sync::Mutex as AsyncMutex;
+pub use upgrade::{OnEarlierProcesses, Upgraded};
 use waits::Waits;
 
 use crate::backend::config::Config;

@@ -14,7 +14,7 @@ use crate::backend::audit_entry::Entry;
 use crate::backend::engine::{self, Condition, Switched};
 use crate::backend::failover::{condition, failback};
 use crate::backend::host::left_behind::find_left_behind;
-use crate::backend::host::{clones, run_on_own_thread};
+use crate::backend::host::{clones, run_on_own_thread, upgrade};
 
 const WRITE_PROBE_TIMEOUT: Duration = Duration::from_millis(250);
 
@@ -64,6 +64,8 @@ impl Connection {
     /// another namespace and would stay behind.
     #[cfg(feature = "internal")]
     pub async fn switch(&self, to: EngineKind, by: &str) -> Result<Switched> {
+        upgrade::follow_shared(self.host()).await?;
+
         let namespace = self.host().namespace();
         let row = namespace.mode_row()?;
 
@@ -143,6 +145,8 @@ impl Connection {
     /// # Errors
     /// `Refused` if the current namespace has a live session.
     pub async fn join(&self, namespace: &str) -> Result<()> {
+        upgrade::follow_shared(self.host()).await?;
+
         if let Some(row) = self.host().namespace().mode_row()? {
             engine::ensure_no_live_sessions(self.engine(), &row).await?;
         }

@@ -1,4 +1,5 @@
-//! Makes room on a Redis server that's short of memory, by deleting its oldest events and finished tasks' streams.
+//! Makes room on a Redis server that's short of memory, by deleting its oldest events and finished tasks' streams. If
+//! an upgrade has left the old data behind, that goes first.
 //!
 //! Only the copy of the event log in Redis is touched. If SQLite may take over, it gets the events first.
 
@@ -65,6 +66,15 @@ async fn trim_until_there_is_room(host: &Host, redis: &RedisEngine, occasion: Oc
 
     // If a server hides its memory or its limit, its refusal is all that we have to go by.
     let mut needs_room = is_nearly_full(redis).await?.unwrap_or(occasion == Occasion::Refusal);
+
+    if needs_room && redis.delete_earlier_generation().await? {
+        tracing::warn!(
+            "{} is short of memory, so the copy of the workspace from before its upgrade has been deleted",
+            host.redacted_url()
+        );
+        // Redis frees large keys in the background, so the next check will see whether that was enough.
+        return Ok(false);
+    }
 
     while needs_room {
         let events = trim_oldest_quarter(host, redis).await?;

@@ -10,7 +10,7 @@ use agentcoord_redis::{ProbeResult, Risk};
 use crate::backend::config::BackendChoice;
 use crate::backend::failover::mode::may_fail_back;
 use crate::backend::host::outage_report::reporting_process;
-use crate::backend::host::{Host, clones, error_reason, relevant_risks};
+use crate::backend::host::{Host, clones, error_reason, relevant_risks, upgrade};
 
 /// Which backend is active, and whether the other one is ready.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,6 +90,8 @@ pub enum RedisNow {
 /// `Unavailable` if the state directory can't be read.
 #[boxed]
 pub(crate) async fn read_condition(host: &Host) -> Result<Option<Condition>> {
+    upgrade::follow_shared(host).await?;
+
     let Some(row) = host.namespace().mode_row()? else {
         return Ok(None);
     };

@@ -53,7 +53,7 @@ pub(crate) async fn find_left_behind(host: &Host) -> Result<Option<LeftBehind>> 
             continue;
         }
         let other = Namespace::open(host.state_dir(), &name)?;
-        let Some(row) = other.mode_row()?.filter(|row| !is_shared(row)) else {
+        let Some(row) = other.peek_mode_row()?.filter(|row| !is_shared(row)) else {
             continue;
         };
 
@@ -88,7 +88,7 @@ pub(crate) fn has_unfinished_tasks(path: &Path) -> Result<bool> {
     let state_dir = StateDir::open(path)?;
     for name in state_dir.namespaces()? {
         let namespace = Namespace::open(&state_dir, &name)?;
-        if namespace.mode_row()?.is_some_and(|row| !is_shared(&row))
+        if namespace.peek_mode_row()?.is_some_and(|row| !is_shared(&row))
             && count_unfinished(&namespace.open_reader()?.state()?.counts) > 0
         {
             return Ok(true);

@@ -10,6 +10,7 @@ pub(crate) mod naming;
 pub(crate) mod outage_report;
 mod own_thread;
 pub(crate) mod servers;
+pub(crate) mod upgrade;
 
 use std::fmt;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use agentcoord_core::ids::{Id, RequestNo};
 use agentcoord_core::time::Clock;
 use agentcoord_core::{Error, Result, boxed};
-use agentcoord_fs::{Journal, ModeLock, ModeRow, Namespace, StateDir, relocation, upgrade};
+use agentcoord_fs::{Journal, ModeLock, ModeRow, Namespace, StateDir, relocation};
 use agentcoord_redis::{Admission, Deadlines, ProbeResult, RedisEngine, RedisUrl, Risk, ServerInfo};
 use agentcoord_system::spawn::run_blocking;
 
@@ -56,16 +57,18 @@ struct Inner {
     journal: Mutex<Option<Journal>>,
     /// Whether no backend had been chosen when the state directory was opened.
     is_new: bool,
+    /// Whether this process converted the workspace when it opened the state directory.
+    has_converted: bool,
     was_absent: AtomicBool,
     is_writer: AtomicBool,
 }
 
 impl Host {
-    /// Opens a workspace's state directory, creating it if needed.
+    /// Opens a workspace's state directory, creating or [converting](upgrade) it if needed.
     ///
     /// # Errors
     /// `Invalid` if the state directory or Redis URL is unusable, or if the URL and the settings name different
-    /// namespaces.
+    /// namespaces. `Refused` if the workspace needs converting, and an earlier release is still using it.
     pub(crate) fn new(mut config: Config) -> Result<Self> {
         let url = parse_configured_url(&config)?;
 
@@ -80,19 +83,17 @@ impl Host {
 
         let name = naming::choose_name(&config, url.as_ref(), &state_dir)?;
         let first_directory = Namespace::open(&state_dir, &name)?;
-        upgrade::upgrade(&first_directory)?;
 
         // A namespace has an additional directory for each further shared server that it's used with.
         let namespace = match config.backend {
             BackendChoice::Sqlite => servers::choose_directory(first_directory, None)?,
             _ => servers::choose_directory(first_directory, url.as_ref())?,
         };
-        if namespace.is_additional() {
-            upgrade::upgrade(&namespace)?;
-        }
+        let has_converted = upgrade::convert_local(&config, &namespace)?;
 
         let inner = Inner {
             is_new: namespace.mode_word().is_none(),
+            has_converted,
             was_absent: AtomicBool::new(false),
             is_writer: AtomicBool::new(false),
             config,
@@ -114,6 +115,10 @@ impl Host {
     /// Returns whether this is the first process to use the workspace from this state directory.
     pub(crate) fn is_new(&self) -> bool {
         self.inner.is_new
+    }
+
+    pub(crate) fn has_converted(&self) -> bool {
+        self.inner.has_converted
     }
 
     /// Returns whether this process has ever found that Redis didn't have the workspace.
@@ -196,6 +201,8 @@ impl Host {
     /// Acquires the mode lock. Waiting for it blocks a thread, not the executor.
     #[boxed]
     pub(crate) async fn lock_mode(&self) -> Result<ModeLock> {
+        upgrade::follow_shared(self).await?;
+
         let namespace = self.namespace().clone();
         let joined = run_blocking(move || ModeLock::take(&namespace)).await;
         joined.map_err(|error| Error::backend("interrupted while waiting for the mode lock", error))?
@@ -220,7 +227,7 @@ impl Host {
     /// Returns which backends this workspace uses, which is never [`BackendChoice::Auto`]. The settings apply until the
     /// workspace has been created in Redis, and from then on its creator's choice does.
     pub(crate) fn backend_choice(&self) -> BackendChoice {
-        self.backend_choice_in(self.namespace().mode_row().ok().flatten().as_ref())
+        self.backend_choice_in(self.namespace().peek_mode_row().ok().flatten().as_ref())
     }
 
     /// Like [`Self::backend_choice`], for a caller that has just read the mode.

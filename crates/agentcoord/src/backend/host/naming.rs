@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use agentcoord_core::{Error, Result};
-use agentcoord_fs::{ModeEngine, Namespace, StateDir, upgrade};
+use agentcoord_fs::{ModeEngine, Namespace, StateDir};
 use agentcoord_redis::RedisUrl;
 
 use super::servers::remembers;
@@ -165,7 +165,9 @@ fn remembers_default(config: &Config, state_dir: &StateDir) -> Result<bool> {
         return Ok(false);
     };
 
-    let is_in_sqlite = default.mode_row()?.is_some_and(|row| row.engine == ModeEngine::Sqlite);
+    let is_in_sqlite = default
+        .peek_mode_row()?
+        .is_some_and(|row| row.engine == ModeEngine::Sqlite);
     if config.backend == BackendChoice::Sqlite && !is_in_sqlite {
         return Ok(false);
     }
@@ -178,8 +180,6 @@ fn open_own_if_used(state_dir: &StateDir) -> Result<Option<Namespace>> {
         return Ok(None);
     };
     let own = Namespace::open(state_dir, &name)?;
-    upgrade::upgrade(&own)?;
-
     Ok(own.is_used()?.then_some(own))
 }
 

@@ -25,7 +25,7 @@ pub(super) fn choose_directory(first: Namespace, url: Option<&RedisUrl>) -> Resu
     }
 
     // The earliest releases didn't record the server, so any URL is taken to mean the same one.
-    if current.redis_url()?.is_none() || !current.mode_row()?.as_ref().is_some_and(is_shared) {
+    if current.redis_url()?.is_none() || !current.peek_mode_row()?.as_ref().is_some_and(is_shared) {
         return Ok(current);
     }
 

@@ -9,9 +9,11 @@ pub(crate) mod timing;
 use agentcoord_core::engine::EngineKind;
 use agentcoord_core::ids::{Csn, Epoch};
 use agentcoord_core::mode::{Goal, ModeRow};
+use agentcoord_core::record::SCHEMA;
 use agentcoord_core::{Result, boxed, failpoint};
 use agentcoord_fs::RedisHealth;
-use agentcoord_redis::{FailbackWriter, ProbeResult, is_out_of_memory};
+use agentcoord_fs::upgrade::has_left_redis_to_convert;
+use agentcoord_redis::{FailbackWriter, Meta, ProbeResult, is_out_of_memory};
 
 use super::Switched;
 use crate::backend::failover::mode::{self, foreign_namespace_error, may_fail_back};
@@ -24,6 +26,7 @@ const MAX_BACKLOG: usize = 100;
 const MAX_CATCH_UP_ROUNDS: usize = 50;
 /// How many past events are copied along with the state, if there's room.
 const COPIED_EVENTS: u64 = 5_000;
+const ALL_EVENTS: u64 = u64::MAX;
 
 /// Copies everything back to Redis while agents keep working, then switches to it.
 ///
@@ -32,15 +35,35 @@ const COPIED_EVENTS: u64 = 5_000;
 /// state, or a newer state of this one.
 #[boxed]
 pub(crate) async fn fail_back(host: &Host) -> Result<Switched> {
-    match attempt(host, COPIED_EVENTS).await {
-        Err(error) if is_out_of_memory(&error) => {
-            // Redis has to hold its old data and the copy at once. SQLite has all the events, so neither needs its log.
-            let row = host.namespace().mode_row()?.ok_or_else(missing_mode_error)?;
-            trim_abandoned_redis(host, &row, host.namespace().csn()?).await?;
-            attempt(host, 1).await
+    let row = host.namespace().mode_row()?.ok_or_else(missing_mode_error)?;
+    // An upgrade isn't an outage, so it only shortens the history if it has to.
+    let is_upgrade = has_left_redis_to_convert(&row);
+    let (preferred, shorter): (u64, &[u64]) = if is_upgrade {
+        (ALL_EVENTS, &[ALL_EVENTS, COPIED_EVENTS, 1])
+    } else {
+        (COPIED_EVENTS, &[1])
+    };
+
+    let mut outcome = attempt(host, preferred).await;
+    for &past_events in shorter {
+        if !outcome.as_ref().is_err_and(is_out_of_memory) {
+            break;
         }
-        outcome => outcome,
+
+        // Redis has to hold its old data and the copy at once. SQLite has all the events, so neither needs its log.
+        let row = host.namespace().mode_row()?.ok_or_else(missing_mode_error)?;
+        trim_abandoned_redis(host, &row, host.namespace().csn()?).await?;
+        outcome = attempt(host, past_events).await;
+
+        if is_upgrade && past_events < ALL_EVENTS && outcome.is_ok() {
+            tracing::warn!(
+                "{} is short of memory, so the oldest events have been left out; `log` and `report` may not go back \
+                 as far, but tasks and the audit log are not affected",
+                host.redacted_url()
+            );
+        }
     }
+    outcome
 }
 
 #[boxed]
@@ -58,7 +81,10 @@ async fn attempt(host: &Host, past_events: u64) -> Result<Switched> {
     mode::ensure_safe_to_create(host, Some(&row), &server)?;
 
     let mut copy = StateCopy::begin(host, past_events).await?;
-    let new_row = match copy_and_switch(host, row.epoch, &mut copy).await {
+    let unconverted = server
+        .meta
+        .filter(|meta| meta.schema < SCHEMA && has_left_redis_to_convert(&row));
+    let new_row = match copy_and_switch(host, row.epoch, unconverted, &mut copy).await {
         Ok(row) => row,
         Err(error) => {
             // Once the copy is complete, Redis may be using it despite the error, so it stays until the next failback.
@@ -82,8 +108,19 @@ async fn attempt(host: &Host, past_events: u64) -> Result<Switched> {
     })
 }
 
-/// Copies everything while SQLite is active, then the last changes while neither backend is.
-async fn copy_and_switch(host: &Host, start_epoch: Epoch, copy: &mut StateCopy) -> Result<ModeRow> {
+/// Copies everything while SQLite is active, then the last changes while neither backend is. If the workspace only
+/// left Redis to be converted, `unconverted` describes what it left there.
+async fn copy_and_switch(
+    host: &Host,
+    start_epoch: Epoch,
+    unconverted: Option<Meta>,
+    copy: &mut StateCopy,
+) -> Result<ModeRow> {
+    // The tasks' streams aren't replicated, so SQLite doesn't have them.
+    if let Some(meta) = unconverted {
+        copy.writer.copy_streams(&meta.generation).await?;
+    }
+
     copy.copy_all().await?;
     for _ in 0..MAX_CATCH_UP_ROUNDS {
         if copy.catch_up().await? < MAX_BACKLOG {

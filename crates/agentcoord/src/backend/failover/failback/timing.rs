@@ -13,6 +13,7 @@ use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::RedisHealth;
 use agentcoord_fs::process::{self, Liveness};
 use agentcoord_fs::sessions::LeaderLock;
+use agentcoord_fs::upgrade::has_left_redis_to_convert;
 
 use super::is_redis_ready;
 use crate::backend::config::BackendChoice;
@@ -82,7 +83,8 @@ impl FailbackTimer {
 /// healthy for long enough, and the database is small. Only probes Redis occasionally.
 ///
 /// A program, unlike a command, doesn't wait for a server that has never had the workspace. There's no flapping to
-/// prevent yet, and a short program would be over before the hold-off.
+/// prevent yet, and a short program would be over before the hold-off. Nor does the first process after an upgrade wait,
+/// because there has been no outage.
 ///
 /// # Errors
 /// Fails if the mode can't be read.
@@ -103,7 +105,8 @@ pub(crate) async fn take_leadership_if_due(host: &Host, is_program: bool) -> Res
 
     // Commands can run in quick succession, and each probe costs a round trip.
     let interval = millis(probe_interval(host.config().return_after));
-    let is_immediate = is_program && row.instance.is_none();
+    let is_first_after_upgrade = previous.is_none() && has_left_redis_to_convert(&row);
+    let is_immediate = (is_program && row.instance.is_none()) || is_first_after_upgrade;
     if !is_immediate && previous.is_some_and(|previous| now.boot < previous.checked_at.saturating_add(interval)) {
         return Ok(None);
     }

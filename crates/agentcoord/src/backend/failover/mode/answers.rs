@@ -3,12 +3,12 @@
 use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::{Csn, Epoch, Id};
 use agentcoord_core::mode::{Engines, Found, Goal, ModeRow, Probed, Question};
-use agentcoord_core::record::SCHEMA_AFTER_FIRST;
+use agentcoord_core::record::SCHEMA;
 use agentcoord_core::{Error, Result, failpoint};
-use agentcoord_redis::{Deadlines, Meta, RedisUrl, ServerInfo, upgrade};
+use agentcoord_redis::{Deadlines, Meta, RedisUrl, ServerInfo};
 
 use super::{Decision, errors, probe_until_certain};
-use crate::backend::host::{SHARED_OWNER, clones, missing_mode_error, owner_name};
+use crate::backend::host::{SHARED_OWNER, clones, missing_mode_error, owner_name, upgrade};
 
 impl Decision<'_> {
     /// Does what a question asks for, and records anything that it finds out in `self.known`.
@@ -97,10 +97,11 @@ impl Decision<'_> {
     }
 
     async fn upgrade_format(&mut self) -> Result<()> {
-        let (url, name, server, meta) = self.latest_meta()?;
-        if upgrade::needs_upgrade(&url, name, meta, self.host.deadlines()).await? {
-            let meta = upgrade::upgrade(&url, name, server, self.host.copy_deadlines()).await?;
-            self.record_meta(meta);
+        let (.., meta) = self.latest_meta()?;
+        if upgrade::convert_private(self.host, meta).await? {
+            let server = self.host.probe_primary().await?;
+            self.known.redis = Some(Probed::There(server.to_found()));
+            self.server = Some(server);
         }
         Ok(())
     }
@@ -164,7 +165,7 @@ impl Decision<'_> {
         let closed =
             agentcoord_redis::close_namespace(&url, name, &wanted, self.row()?.attempt, self.host.deadlines()).await?;
         let is_ours = closed.closed && closed.epoch == wanted.epoch && closed.instance == wanted.instance;
-        if !is_ours || closed.schema > SCHEMA_AFTER_FIRST {
+        if !is_ours || closed.schema != SCHEMA {
             return Err(errors::foreign_namespace_error(self.host));
         }
 

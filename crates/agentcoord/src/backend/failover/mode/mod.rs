@@ -24,7 +24,7 @@ use futures_util::future::BoxFuture;
 use refusals::refusal_error;
 
 use crate::backend::config::BackendChoice;
-use crate::backend::host::{Host, error_reason, missing_mode_error, run_on_own_thread};
+use crate::backend::host::{Host, error_reason, missing_mode_error, run_on_own_thread, upgrade};
 
 /// If waiting for the mode lock takes longer than this, Redis is probed again.
 const MAX_PROBE_AGE: Duration = Duration::from_millis(50);
@@ -41,6 +41,8 @@ pub(crate) enum Located {
 
 /// Finds the workspace. Only takes the mode lock if there's work to do, such as finishing an interrupted switch.
 pub(crate) async fn locate(host: &Host) -> Result<Located> {
+    upgrade::follow_shared(host).await?;
+
     let word = host.namespace().mode_word();
     match host.namespace().mode_row()? {
         Some(row) if row.phase == Phase::Serving && word == Some(row.word()) => Ok(Located::Active(row)),
