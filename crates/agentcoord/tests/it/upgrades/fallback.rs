@@ -1,6 +1,7 @@
 //! A workspace in Redis with SQLite as its fallback. SQLite is converted first, and the failback converts Redis.
 
 use std::fs;
+use std::path::Path;
 
 use agentcoord::backend::{BackendChoice, Connection, EngineKind, ProcessLifetime};
 use agentcoord::core::failpoint;
@@ -20,6 +21,19 @@ fn restore(dump: &str) -> (Machine, RedisServer) {
     let server = RedisServer::start_from_dump(&sample(SECOND, "failover").join(dump));
     let machine = Machine::new(BackendChoice::Fallback, Some(&server));
     (machine.restore(&sample(SECOND, "failover/journaled")), server)
+}
+
+/// Removes some records from a journal. Each has its length and a checksum, followed by its body.
+fn lose_middle_of_journal(path: &Path) {
+    let bytes = fs::read(path).unwrap();
+    let mut rest = bytes.as_slice();
+    let mut records = Vec::new();
+    while let Some(length) = rest.first_chunk() {
+        records.push(rest.split_off(..8 + u32::from_le_bytes(*length) as usize).unwrap());
+    }
+
+    records.drain(records.len() / 4..records.len() / 2);
+    fs::write(path, records.concat()).unwrap();
 }
 
 async fn assert_converted_on_redis(machine: &Machine, server: &RedisServer) {
@@ -109,13 +123,7 @@ async fn redis_is_converted_in_place_if_the_replica_is_incomplete() {
 #[tokio::test]
 async fn gap_in_the_journals_is_filled_from_the_unconverted_redis() {
     let (machine, server) = restore("current.rdb");
-    // The state's first field is the number of its last event, and the journal doesn't go back as far as this.
-    let database = machine.database();
-    let mut state: Vec<u8> = database
-        .query_row("SELECT state FROM state", [], |row| row.get(0))
-        .unwrap();
-    state[1] = 1;
-    database.execute("UPDATE state SET state = ?1", [state]).unwrap();
+    lose_middle_of_journal(&machine.file("journals/0.a"));
 
     let connection = Connection::unopened(machine.config.clone(), ProcessLifetime::OneShot).unwrap();
     let error = connection.opened().await.unwrap_err().to_string();
