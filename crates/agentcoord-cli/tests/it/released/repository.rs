@@ -5,6 +5,7 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
+use agentcoord::backend::{Config, Connection, ProcessLifetime};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use walkdir::WalkDir;
@@ -71,6 +72,11 @@ impl Shop {
         let root = self.repository.root();
         copy_dir(&recorded.join("worktrees"), &root.join(".git/worktrees"));
         relocate_state(recorded, &root);
+
+        // This converts the workspace. On a busy machine, a hook wouldn't wait for that, and a command would also resume
+        // the landings.
+        let config = Config::new(&root, root.join(".git/agentcoord"));
+        Connection::unopened(config, ProcessLifetime::OneShot).unwrap();
     }
 
     /// Stores the approval under the name that the release would have given it in this directory.
