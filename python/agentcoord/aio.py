@@ -905,7 +905,7 @@ class Task(WorkflowMethods):
             raise Fatal(f"{error}; make the type accept it and retry the task, or create a new one") from None
 
     async def dependency_results(self) -> list[TaskOutcome]:
-        """Returns the outcomes of the tasks that this one depends on, in the order they were created."""
+        """Returns the outcomes of the tasks that this one depends on, in the order of `depends_on`."""
         return await run(self._task.dependency_results())
 
     async def complete(self, result: object = None) -> None:

@@ -901,7 +901,7 @@ class Task(WorkflowMethods):
             raise Fatal(f"{error}; make the type accept it and retry the task, or create a new one") from None
 
     def dependency_results(self) -> list[TaskOutcome]:
-        """Returns the outcomes of the tasks that this one depends on, in the order they were created."""
+        """Returns the outcomes of the tasks that this one depends on, in the order of `depends_on`."""
         return run(self._task.dependency_results())
 
     def complete(self, result: object = None) -> None:

@@ -20,7 +20,7 @@ end
 
 function calendar.correct_approval(key)
     local record = edit('approval', key)
-    if not record or not formats.follows_calendar(record) then
+    if not record or record.outlasts_downtime then
         return
     end
 
@@ -39,8 +39,7 @@ function calendar.correct_task(key)
         return
     end
 
-    local parking = workflow.load_parking(key, record)
-    local step = parking and workflow.get_step(parking.step_key)
+    local step = workflow.find_step(record)
     if step then
         if workflow.end_time(step) < record.retry_at then
             workflow.recheck(key)
@@ -48,10 +47,9 @@ function calendar.correct_task(key)
         return
     end
 
-    local delay = key_table.get(key_kinds.Delay, key)
-    local left = delay and math.max(0, delay.ends_at - wall)
-    if delay and record.retry_at == delay.retry_at and now + left < delay.retry_at then
-        task.delay_task(key, record, left)
+    local left = record.retry_at and record.retry_wall and math.max(0, record.retry_wall - wall)
+    if left and now + left < record.retry_at then
+        task.delay_task(record, left)
         task.enqueue(key, record)
     end
 end

@@ -7,9 +7,9 @@ function task.describe_cancellation(by, reason)
 end
 
 function task.cancel_task(key, record, reason, task_reason)
-    task.leave_line(key, record)
+    task.leave_line(record)
     record.error = reason
-    record.reason = task_reason or task.PLAIN
+    task.set_reason(record, task_reason)
 
     -- Ending the claim clears both.
     local ticket = record.ticket
@@ -68,7 +68,7 @@ function task.is_being_cancelled(key)
             return true
         end
 
-        local parent = workflow.origin_task(record)
+        local parent = record.parent
         if not parent then
             break
         elseif task.is_listed(parent, key) then

@@ -52,42 +52,6 @@ function task.merge_ranks(ranks, others, limit)
     return merged
 end
 
--- The next three functions mirror src/machine/task/untagged.rs.
-
-function task.section_name(record)
-    return format_int(record.priority) .. '/' .. join_words(record.requires)
-end
-
--- Returns the sequence number that a search continues at after a task, and the new count of the tasks that no earlier
--- search has covered.
-function task.skip_past(record, skips)
-    local name = task.section_name(record)
-    -- A few tasks aren't worth a record.
-    local is_backlog = skips >= limits.TASKS_COMPARED
-    local known = is_backlog and key_table.get(key_kinds.Skipped, name)
-    if known and known.next_seq > record.seq then
-        return known.next_seq, skips
-    end
-
-    if is_backlog then
-        key_table.put(key_kinds.Skipped, name, {next_seq = record.seq + 1}, now + limits.SKIPPED_TTL)
-    end
-    return record.seq + 1, skips + 1
-end
-
--- Makes sure that no search skips a task that has just become ready. The newest task is at the back.
-function task.rewind_to(record)
-    if task.needs_tag(record) or record.seq == state.seq then
-        return
-    end
-
-    local name = task.section_name(record)
-    local known = key_table.get(key_kinds.Skipped, name)
-    if known and known.next_seq > record.seq then
-        key_table.put(key_kinds.Skipped, name, {next_seq = record.seq}, now + limits.SKIPPED_TTL)
-    end
-end
-
 -- Returns the ranks of a ready task and the following tasks with the same requirements, up to `limit` in total.
 function task.scan_combination(tag, entry, limit)
     local first_rank = join(entry[4], entry[5])
@@ -99,10 +63,6 @@ function task.scan_combination(tag, entry, limit)
     local ranks = scan_unsplit(prefix .. first_rank, to, limit)
     for i = 1, #ranks do
         ranks[i] = ranks[i]:sub(#prefix + 1)
-        -- Whatever is behind a definition's task is left for the next claim.
-        if tag == '' and task.needs_tag(get('task', ranks[i]:sub(task.KEY_POSITION_IN_RANK))) then
-            return {unpack(ranks, 1, i - 1)}
-        end
     end
     return ranks
 end
@@ -116,7 +76,6 @@ end
 function task.find_best_tasks(tags, capabilities, limit)
     local ranks = {}
     local seek_budget = limits.SEEKS_PER_STEP
-    local skips = 0
 
     for _, tag in ipairs(#tags > 0 and tags or {''}) do
         local from, to = under('ready', tag)
@@ -124,15 +83,9 @@ function task.find_best_tasks(tags, capabilities, limit)
         while entry do
             local required = split_words(entry[3])
             local position = task.find_missing_capability(capabilities, required)
-            local seek_to, skip_to
+            local seek_to
             if position then
                 seek_to = task.next_combination(required, position, capabilities)
-            elseif tag == '' and task.needs_tag(get('task', entry[5])) then
-                skip_to, skips = task.skip_past(get('task', entry[5]), skips)
-                if skips > limits.SKIPPED_TASKS then
-                    task.is_search_cut = true
-                    return {}
-                end
             else
                 local matching = task.scan_combination(tag, entry, limit)
                 seek_budget = seek_budget - (#matching - 1)
@@ -145,9 +98,7 @@ function task.find_best_tasks(tags, capabilities, limit)
                 end
             end
 
-            if skip_to then
-                entry = scan(join('ready', tag, entry[3], entry[4]:sub(1, 1) .. pad(skip_to)), to, 1)[1]
-            elseif not seek_to then
+            if not seek_to then
                 entry = nil
             else
                 if seek_budget == 0 then
@@ -208,17 +159,10 @@ end
 -- process may work on all of its tasks at once.
 function task.paths_claimed_by_others(actor)
     local others = {named = {}, covering = {}}
-    local remaining = limits.CLAIMS_COMPARED
-    for _, status in ipairs({'claimed', 'in_progress'}) do
-        local entries = scan_under(remaining, 'status', status)
-        remaining = remaining - #entries
-
-        for _, entry in ipairs(entries) do
-            local record = get('task', entry[4])
-            local is_own = record.session == actor.id and actor.session.kind == 'shell'
-            if record.touches and not is_own then
-                task.add_paths(others, record.touches)
-            end
+    for _, key in ipairs(list_keys(limits.CLAIMS_COMPARED, 'touch')) do
+        local record = get('task', key)
+        if record.session ~= actor.id or actor.session.kind ~= 'shell' then
+            task.add_paths(others, record.touches)
         end
     end
     return others
@@ -269,7 +213,8 @@ function task.choose_tasks(actor, tags, capabilities, limit)
         return nil
     end
 
-    local uncontended = {}
+    prefetch('task', keys)
+    local uncontended = new_list()
     local skipped = {}
     local reserved
     local priority
@@ -312,5 +257,5 @@ function task.choose_tasks(actor, tags, capabilities, limit)
     if chosen[1] and (pauses.exist() or state.next_due == 0) then
         return task.keep_startable(chosen)
     end
-    return chosen, task.is_search_cut
+    return chosen, false
 end

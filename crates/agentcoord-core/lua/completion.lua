@@ -12,7 +12,10 @@ function task.complete_task(actor, request)
     end
 
     record = take('task', key)
-    record.has_result = request.has_result or nil
+    record.has_result = request.has_result
+    if request.is_result_lost then
+        record.is_result_lost = true
+    end
     task.finish_task(key, record, 'completed')
     return {key = key, status = 'completed'}
 end
@@ -36,7 +39,7 @@ function task.fail_task(actor, request)
     if request.retry and attempts < record.max_attempts then
         local pause = task.pause(record.backoff or task.DEFAULT_BACKOFF, attempts, request.chance)
         task.end_claim(key, record)
-        task.delay_task(key, record, pause)
+        task.delay_task(record, pause)
         return {key = key, status = task.enqueue(key, record)}
     end
 

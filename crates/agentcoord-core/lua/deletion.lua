@@ -20,82 +20,63 @@ function deletion.delete_idempotency_key(record, key)
     end
 end
 
+-- Deletes a task's call log, and as many of its steps as it can. Returns whether that was all of them.
+function deletion.delete_history(key, id, pass)
+    pass.has_freed = true
+    workflow.delete_call_log(id)
+    if workflow.forget_steps(key, id, {}) then
+        return true
+    end
+
+    -- The tail sorts last, so it hides whatever is left.
+    for _, step_key in ipairs(workflow.list_steps(limits.PRUNE_READS, id)) do
+        workflow.delete_step(id, step_key)
+    end
+    update_task(key, 'is_being_deleted', true)
+    return false
+end
+
 -- Deletes a task, along with its dependencies, failure reasons and saved steps. Its idempotency key stays until it
 -- expires, so that a repeated request doesn't recreate a task that's already done.
-function deletion.delete_task(key, pass)
-    local record = edit('task', key)
+function deletion.delete_task(key, record, pass)
     if record.dependents_due then
         -- Some dependents haven't been updated with its outcome yet.
         return 'postponed'
     end
 
-    for _, entry in ipairs(scan_under(limits.WORK_PER_STEP, 'needs', key)) do
-        delete('dependency', entry[#entry])
-        pass.has_freed = true
+    if record.has_dependencies then
+        for _, edge in ipairs(list_keys(limits.WORK_PER_STEP, 'needs', key)) do
+            delete('dependency', edge)
+            pass.has_freed = true
+        end
     end
-    while record.failed_attempts and not is_full() do
-        delete('failed_attempt', key .. '/' .. format_int(record.failed_attempts))
-        record.failed_attempts = record.failed_attempts > 1 and record.failed_attempts - 1 or nil
+    local failed_attempts = record.failed_attempts
+    while failed_attempts and not is_full() do
+        delete('failed_attempt', key .. '/' .. format_int(failed_attempts))
+        failed_attempts = failed_attempts > 1 and failed_attempts - 1 or nil
     end
 
-    if is_full() then
-        put('task', key, record)
+    if is_full() or (record.has_history and not deletion.delete_history(key, record.id, pass)) then
+        update_task(key, 'failed_attempts', failed_attempts)
         return 'postponed'
     end
 
-    if workflow.list_steps(1, record.id)[1] then
-        pass.has_freed = true
-        -- With 0 as its place in the list, a long task is the first that `delete_leftovers` looks at.
-        workflow.forget_steps(key, record.id, 0, {})
+    if record.messages_sent then
+        workflow.delete_messages(record)
     end
-    workflow.delete_call_log(record.id)
-    workflow.delete_messages(record.id)
-    groups.delete_membership(key, record)
-    task.set_listed(key, record.tags, record.seq, false)
     if record.key then
         task.release_key(key, record)
     end
-    local texts_id = task.get_extras(record).texts_id
-    if texts_id then
-        reruns.delete_texts(texts_id)
-    end
-    cleanups.delete_options(record)
-    if cleanups.cleanup_of(record) then
+    if record.ending then
         pass.has_freed = true
     end
 
-    if record.has_description then
-        delete_blob('task', record.id, record.text or 'description')
+    task.delete_texts(record)
+    if record.has_result then
+        delete_blob('task', record.id, 'result')
     end
-    if record.has_payload then
-        delete_blob('task', record.id, 'arguments')
-    end
-    deletion.delete_blobs('task', record, {'payload', 'result'})
     delete('task', key)
     return 'deleted'
-end
-
--- Deletes some of the steps of a long task that either release has deleted. Returns whether there may be more.
-function deletion.delete_leftovers()
-    for _, listed in ipairs(key_table.list_all(key_kinds.LongTask, limits.WORK_PER_STEP)) do
-        local key, id = string.match(listed, '([^/]*)/([^/]*)$')
-        local record = get('task', key)
-        if not record or record.id ~= id then
-            if is_full() then
-                return true
-            end
-
-            local steps = workflow.list_steps(limits.PRUNE_READS, id)
-            for _, step_key in ipairs(steps) do
-                workflow.delete_step(id, step_key)
-            end
-            if #steps == 0 then
-                delete('key', listed)
-            end
-            return true
-        end
-    end
-    return false
 end
 
 -- Returns whether a task may still run. That includes a failed or cancelled one, which can be retried.
@@ -123,7 +104,7 @@ end
 
 function deletion.visit_approval(key)
     local record = get('approval', key)
-    if record and deletion.may_run_again(workflow.origin_task(record)) then
+    if record and deletion.may_run_again(record.parent) then
         return 'kept', 0
     elseif record then
         deletion.delete_blobs('approval', record, {'payload', 'diff'})
@@ -139,10 +120,13 @@ function deletion.visit_task(key, pass)
         return 'deleted', 0
     end
 
-    local dependents = scan_under(limits.DEPENDENCIES + 1, 'dep', key)
-    if deletion.is_needed(dependents) or deletion.may_run_again(workflow.origin_task(record))
-        or cleanups.is_needed_by_cleanup(key, record) or reruns.has_unfinished_predecessor(record) then
-        return 'kept', #dependents
+    local dependents = record.has_dependents and scan_under(limits.DEPENDENCIES + 1, 'dep', key)
+    local reads = dependents and #dependents or 0
+    -- Its key may only lead to a running task through it.
+    if (dependents and deletion.is_needed(dependents)) or (record.parent and deletion.may_run_again(record.parent))
+        or (record.last_cleanup and cleanups.is_needed_by_cleanup(key, record))
+        or (record.predecessor and not groups.has_finished(record.predecessor)) then
+        return 'kept', reads
     end
-    return deletion.delete_task(key, pass), #dependents
+    return deletion.delete_task(key, record, pass), reads
 end

@@ -24,8 +24,16 @@ local function count_dependency(record, dependency_state, delta)
 end
 
 -- Adds a dependency that a task doesn't have yet. Changes its record, but doesn't put it.
-function task.add_dependency(key, record, dependency, dependency_state)
-    insert('dependency', dependency .. '/' .. key, {dependency = dependency, dependent = key, state = dependency_state})
+function task.add_dependency(key, record, dependency, dependency_state, position)
+    local other = get('task', dependency)
+    if other and not other.has_dependents then
+        update_task(dependency, 'has_dependents', true)
+    end
+    record.has_dependencies = true
+
+    insert('dependency', dependency .. '/' .. key, {
+        dependency = dependency, dependent = key, state = dependency_state, position = position,
+    })
     count_dependency(record, dependency_state, 1)
 end
 
@@ -41,11 +49,11 @@ end
 
 -- Links a new task to its dependencies. Changes its record, but doesn't put it.
 function task.link_dependencies(key, record, ids)
-    for _, id in ipairs(ids) do
+    for position, id in ipairs(ids) do
         local dependency, found = resolve('task', id)
         -- The list may name the same task twice, using ID prefixes of different lengths.
         if not find_cached('dependency', dependency .. '/' .. key) then
-            task.add_dependency(key, record, dependency, task.dependency_state(found.status))
+            task.add_dependency(key, record, dependency, task.dependency_state(found.status), position)
         end
     end
 end
@@ -55,7 +63,7 @@ function task.drop_deleted_dependencies(key, record)
     local dropped = false
     for _, entry in ipairs(scan_under(limits.DEPENDENCIES, 'needs', key)) do
         local edge = get('dependency', entry[#entry])
-        if edge and edge.state == 'lost' and (cleanups.cleanup_of(record) or not get('task', edge.dependency)) then
+        if edge and edge.state == 'lost' and (record.ending or not get('task', edge.dependency)) then
             delete('dependency', entry[#entry])
             count_dependency(record, 'lost', -1)
             dropped = true
@@ -70,10 +78,9 @@ function task.wait_for_ending(earlier_key, earlier, key, cleanup)
     local awaited = earlier_key
     if FINAL_STATUSES[earlier.status] then
         task.wait_for_run(earlier_key, key, cleanup)
-        awaited = task.get_extras(earlier).last_cleanup
+        awaited = earlier.last_cleanup
     end
     if awaited and not groups.has_finished(awaited) then
-        cleanup.has_dependencies = true
         task.add_dependency(key, cleanup, awaited, 'open')
     end
 end
@@ -82,7 +89,7 @@ end
 function task.release_cleanup(ended_key, ended, edge)
     local key = string.match(edge, '/(.*)$')
     local dependent = get('task', key)
-    if not dependent or not cleanups.cleanup_of(dependent) then
+    if not dependent or not dependent.ending then
         return false
     end
 
@@ -95,9 +102,8 @@ function task.release_cleanup(ended_key, ended, edge)
     end
 
     -- It has a group of its own unless its task's runs in order.
-    local ending = key_table.get(key_kinds.Ending, cleanup.id)
-    if ending and ending.group and not groups.find_membership(cleanup) then
-        groups.wait_for_cleanup(ending.group, key)
+    if not cleanup.membership then
+        groups.wait_for_cleanup(cleanup)
     end
     task.enqueue(key, cleanup)
     return true
@@ -124,8 +130,8 @@ local function change_dependency(edge, to)
     count_dependency(record, to, 1)
     if to == 'lost' then
         workflow.cue_origin(record)
-    elseif from == 'lost' and workflow.origin_task(record) then
-        workflow.cue(workflow.rewind, workflow.origin_task(record))
+    elseif from == 'lost' and record.parent then
+        workflow.cue(workflow.rewind, record.parent)
     end
 
     if record.status == 'blocked' and not record.waits_for then
@@ -141,12 +147,12 @@ end
 -- immediately.
 function task.update_dependents(key)
     local record = get('task', key)
-    if not record or (state.counts.dependencies == 0 and not record.dependents_due) then
+    if not record or not record.has_dependents then
         return
     end
 
     -- A cleanup frees what's waiting however it ends, and then stops being a dependency.
-    local is_finished_cleanup = FINAL_STATUSES[record.status] and cleanups.cleanup_of(record)
+    local is_finished_cleanup = FINAL_STATUSES[record.status] and record.ending
     local to = is_finished_cleanup and 'done' or task.dependency_state(record.status)
     local due
     -- A completed task is never retried, so no dependency ever leaves `done`.
@@ -169,8 +175,6 @@ function task.update_dependents(key)
         wake('leader')
     end
     if record.dependents_due ~= due then
-        record = edit('task', key)
-        record.dependents_due = due
-        put('task', key, record)
+        update_task(key, 'dependents_due', due)
     end
 end

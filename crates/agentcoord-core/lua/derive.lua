@@ -122,25 +122,86 @@ local function split_words(joined)
     return list
 end
 
+-- What the tag that stands for a group starts with. No task stores such a tag.
+task.GROUP_PREFIX = 'in-group:'
+
+-- Returns the tags by which filters, pauses and claims find a task. The caller must not modify the list.
+function task.selectors(record)
+    if not record.membership then
+        return record.tags
+    end
+    local selectors = {unpack(record.tags)}
+    selectors[#selectors + 1] = task.GROUP_PREFIX .. record.membership.group
+    return selectors
+end
+
+-- Returns whether claims without tags skip a task, because it's meant for its definition's handler.
+function task.needs_tag(record)
+    local definition = record.definition
+    return definition and (record.tags[1] == definition or contains(record.tags, definition))
+end
+
+function task.is_parked(record)
+    return record.status == 'blocked' and not (record.waits_for or record.is_in_line or record.paused_by)
+end
+
+task.PRIORITY_DIGITS = {'4', '3', '2', '1', '0'}
+
+-- Returns a sort key: highest priority first, then first in, first out.
+function task.rank(priority, seq)
+    return task.PRIORITY_DIGITS[priority] .. pad(seq)
+end
+
+function task.emit_group_entries(key, record, emit)
+    local member, status = record.membership, record.status
+    if not FINAL_STATUSES[status] or (member.replaces and task.has_failed(record)) then
+        emit('open', member.group, pad(member.seq), key)
+    end
+    if record.is_in_line then
+        -- A line is sorted like the queue, except that priorities mustn't change the order of ordered tasks.
+        emit('line', member.group, task.rank(member.limit == 1 and limits.PRIORITY or record.priority, member.seq), key)
+    end
+end
+
 derive.task = {
+    tag_entries = function(key, record, emit)
+        local selectors = task.selectors(record)
+        for i = 1, #selectors do
+            emit('tag', selectors[i], pad(record.membership and record.membership.seq or record.seq), key)
+        end
+    end,
     entries = function(key, record, emit)
-        local order = format_int(record.priority < 5 and 5 - record.priority or 0) .. pad(record.seq)
-
-        if record.status == 'pending' then
-            local required = join_words(record.requires)
-            emit('ready', '', required, order, key)
-            for i = 1, #record.tags do
-                emit('ready', record.tags[i], required, order, key)
-            end
-        else
-            emit('status', record.status, order, key)
-        end
-
-        if FINAL_STATUSES[record.status] and record.completed_at then
-            emit('final', 'task', pad(record.completed_at), key)
-        end
+        local status = record.status
         if record.session then
             emit('own', record.session, 'task', key)
+            if record.touches then
+                emit('touch', task.rank(record.priority, record.seq), key)
+            end
+        elseif status == 'pending' then
+            local order, required = task.rank(record.priority, record.seq), join_words(record.requires)
+            -- See FOR_DEFINITION in src/table/index.rs.
+            emit('ready', '', task.needs_tag(record) and '\127' .. required or required, order, key)
+            local selectors = task.selectors(record)
+            for i = 1, #selectors do
+                emit('ready', selectors[i], required, order, key)
+            end
+        else
+            local order = task.rank(record.priority, record.seq)
+            emit('status', status, order, key)
+            if record.completed_at then
+                emit('final', 'task', pad(record.completed_at), key)
+            elseif record.paused_by then
+                emit('paused', record.paused_by, order, key)
+            elseif task.is_parked(record) then
+                emit('parked', key)
+            end
+        end
+
+        if record.membership then
+            task.emit_group_entries(key, record, emit)
+        end
+        if record.holds_group then
+            emit('cleanup', record.ending.group, key)
         end
 
         local at = record.search and 0 or record.offer or record.deadline
@@ -150,7 +211,7 @@ derive.task = {
         if record.dependents_due then
             emit('due', pad(record.dependents_due), 'dependency', key)
         end
-        if record.status == 'scheduled' then
+        if status == 'scheduled' then
             if record.retry_at then
                 emit('due', pad(record.retry_at), 'task', key)
             elseif record.not_before then
@@ -202,6 +263,20 @@ derive.dependency = {
     count = function(record, counts, sign)
         if record.state ~= 'done' then
             counts.dependencies = counts.dependencies + sign
+        end
+    end,
+}
+
+derive.step = {
+    entries = function(key, _, emit)
+        emit('step', key)
+    end,
+}
+
+derive.letter = {
+    entries = function(key, record, emit)
+        if record.key then
+            emit('letter', string.match(key, '^[^/]*'), record.key, key)
         end
     end,
 }

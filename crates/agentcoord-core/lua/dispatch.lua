@@ -15,25 +15,25 @@ function task.begin_claim(record, session, agent, name, ticket)
     record.ticket = ticket
     record.claimed_at = wall
 
-    task.set_note(record, nil)
-    record.percent = nil
-    record.search = nil
-    record.passed_over = nil
-    task.record_claim(record)
+    -- Even assigning nil makes room for a missing field.
+    if record.note or record.reason or record.percent or record.search or record.passed_over or record.is_unclaimed then
+        task.set_note(record, nil)
+        record.percent, record.search, record.passed_over, record.is_unclaimed = nil, nil, nil, nil
+    end
 end
 
 -- Stores a claimed task and returns its claim. The task is included in the reply.
 function task.store_claim(key, record, request)
     local lease = request.lease or record.lease or request.fallback
-    record.deadline = lease and now + lease
+    if lease then
+        record.deadline = now + lease
+    end
     if record.has_default_attempts then
         record.max_attempts = request.default_attempts or limits.MAX_ATTEMPTS
     end
-    local has_never_run = record.has_never_run
-    record.has_never_run = nil
     put('task', key, record)
     claimed_tasks[#claimed_tasks + 1] = key
-    if has_never_run or not workflow.has_history(record.id) then
+    if not record.has_history or not workflow.has_history(record.id) then
         workflow.new_claims[#workflow.new_claims + 1] = record.token
     end
     return {key = key, attempt = record.attempt, token = record.token or 0}
@@ -48,7 +48,8 @@ end
 
 -- Assigns a task to the acting session.
 function task.assign_to_actor(actor, key, record, request)
-    task.begin_claim(record, actor.id, actor.session.agent, actor.session.name, ticket_for(request_number))
+    own_ticket = own_ticket or ticket_for(request_number)
+    task.begin_claim(record, actor.id, actor.session.agent, actor.session.name, own_ticket)
     return task.store_claim(key, record, request)
 end
 
@@ -97,7 +98,7 @@ function task.find_matching_partitions(record, start)
     end
 
     local resume_at = not task.needs_tag(record) and scan_queue('') or nil
-    for _, tag in ipairs(record.tags) do
+    for _, tag in ipairs(task.selectors(record)) do
         resume_at = resume_at or scan_queue(tag)
     end
     return partitions, resume_at
@@ -157,18 +158,13 @@ function task.hand_over_task(key, record)
         return 'blocked'
     end
 
-    local start = record.search or ''
-    record.search = nil
-    if state.counts.task_waiters > 0 then
-        record.search = task.offer_to_oldest_waiter(key, record, start)
-    end
-    if record.status == 'pending' then
-        task.rewind_to(record)
+    if record.search or state.counts.task_waiters > 0 then
+        local start = record.search or ''
+        record.search = nil
+        record.search = state.counts.task_waiters > 0 and task.offer_to_oldest_waiter(key, record, start) or nil
     end
     if record.status == 'pending' and wall > record.created_at then
-        local extras = key_table.get(key_kinds.Extras, record.id) or {}
-        extras.ready_since = wall
-        key_table.put(key_kinds.Extras, record.id, extras, limits.NEVER)
+        record.ready_since = wall
     end
     put('task', key, record)
     return 'pending'
@@ -178,7 +174,9 @@ end
 -- Returns 'pending' either way, or 'blocked' if it's paused.
 function task.make_ready(key, record)
     record.status = 'pending'
-    record.search = nil
+    if record.search then
+        record.search = nil
+    end
     return task.hand_over_task(key, record)
 end
 

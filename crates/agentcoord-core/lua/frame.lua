@@ -19,9 +19,9 @@ local tail, tail_after
 -- to be sent twice. This cache outlives the call, and losing it only means sending more than necessary.
 local sent_up_to, links_left = {}, 0
 frame.MAX_LINKS = 4096
--- The first byte of a reply that includes tasks. It's an array of the reply, the lease time, the tasks and the tokens of
--- the new claims.
-frame.WITH_TASKS = '\148'
+-- The first byte of a reply that includes tasks. It's an array of the reply, the lease time, the tasks, their inputs
+-- and the tokens of the new claims.
+frame.WITH_TASKS = '\149'
 
 -- Compares the log with what the caller's host has seen, before anything runs. Returns an early reply if the host has
 -- seen more, which means that this server has lost data. If the caller has a link, also fetches the events that its
@@ -29,14 +29,15 @@ frame.WITH_TASKS = '\148'
 -- too many.
 function frame.compare_log()
     tail = nil
-    if KNOWN == '' then
+    if context.known == '' then
         return nil
     end
 
-    tail_after = math.max(tonumber(KNOWN), sent_up_to[LINK] or 0)
+    tail_after = math.max(tonumber(context.known), sent_up_to[context.link] or 0)
     if tail_after > state.csn then
-        return cmsgpack.pack({fenced = {epoch = tonumber(EPOCH), instance = INSTANCE, closed = false, lost = true}})
-    elseif LINK == '' then
+        local fenced = {epoch = tonumber(context.epoch), instance = context.instance, closed = false, lost = true}
+        return cmsgpack.pack({fenced = fenced})
+    elseif context.link == '' then
         return nil
     end
 
@@ -67,10 +68,10 @@ function frame.with_tail(answer)
     if links_left == 0 then
         sent_up_to, links_left = {}, frame.MAX_LINKS
     end
-    if not sent_up_to[LINK] then
+    if not sent_up_to[context.link] then
         links_left = links_left - 1
     end
-    sent_up_to[LINK] = tail_after + #tail
+    sent_up_to[context.link] = tail_after + #tail
 
     local reply = {answer, format_int(tail_after)}
     for _, logged in ipairs(tail) do
@@ -85,7 +86,7 @@ function frame.begin()
     tail = nil
     local epoch, instance, closed, frozen =
         unpack(call_redis('HMGET', META, 'epoch', 'instance', 'closed', 'freeze_wall'))
-    if epoch ~= EPOCH or instance ~= INSTANCE or closed == '1' then
+    if epoch ~= context.epoch or instance ~= context.instance or closed == '1' then
         return cmsgpack.pack({
             fenced = {epoch = tonumber(epoch or '0'), instance = instance or '', closed = closed == '1'},
         })
@@ -136,7 +137,7 @@ function frame.replay()
     if slot.request > request_number or slot.answer == '' then
         refuse({too_old = {request = request_number}})
     end
-    if slot.digest ~= DIGEST then
+    if slot.digest ~= context.digest then
         refuse({reused = {request = request_number}})
     end
     return slot.answer
@@ -144,7 +145,7 @@ end
 
 -- Stores the reply in the request's replay slot, and keeps the client's slots alive.
 function frame.store_reply(answer)
-    put('ring', replay_key, {request = request_number, digest = DIGEST, answer = answer})
+    put('ring', replay_key, {request = request_number, digest = context.digest, answer = answer})
 
     local client = get('client', CLIENT)
     if not client or client.expires < now + limits.REPLAY_TTL then
@@ -194,12 +195,13 @@ end
 
 -- Calls a variadic command in bounded chunks. MAX_CALL_ARGUMENTS is even, so pairs stay together.
 function frame.call_in_chunks(command, key, arguments)
-    for from = 1, #arguments, frame.MAX_CALL_ARGUMENTS do
-        local to = math.min(from + frame.MAX_CALL_ARGUMENTS - 1, #arguments)
+    local count = #arguments
+    for from = 1, count, frame.MAX_CALL_ARGUMENTS do
+        local to = from + frame.MAX_CALL_ARGUMENTS - 1
         if key then
-            redis.call(command, key, unpack(arguments, from, to))
+            redis.call(command, key, unpack(arguments, from, to < count and to or count))
         else
-            redis.call(command, unpack(arguments, from, to))
+            redis.call(command, unpack(arguments, from, to < count and to or count))
         end
     end
 end
@@ -212,7 +214,7 @@ function frame.append_event(images, texts, packed_state)
     end
 
     local event = cmsgpack.pack({
-        state.csn, wall, CLIENT, request_number, actor, VERB, wakes, images, texts, deleted_blobs,
+        state.csn, wall, CLIENT, request_number, actor, context.verb, wakes, images, texts, deleted_blobs,
     })
     call_redis('XADD', EVENTS, format_int(state.csn) .. '-0', 'e', event, 's', packed_state)
     if tail then
@@ -257,15 +259,27 @@ function frame.array_header(count)
     return count < 16 and string.char(144 + count) or string.char(220, 0, count)
 end
 
--- Returns the reply with the tasks that this transaction assigned to its caller attached.
+-- Returns the reply with the tasks that this transaction assigned to its caller attached, along with their inputs.
 function frame.with_tasks(answer)
     local pieces = {frame.WITH_TASKS, answer, cmsgpack.pack(now), frame.array_header(#claimed_tasks)}
+    local inputs, names, positions = new_list(), new_list(), new_list()
     for i = 1, #claimed_tasks do
         local slot = cache.task[claimed_tasks[i]]
-        pieces[#pieces + 1] = slot.bytes
-        unpacked.keep(slot)
+        local record = slot.record
+        pieces[i + 4], inputs[i] = slot.bytes, ''
+        if record.input_size and record.input_size <= limits.CLAIMED_INPUT_BYTES then
+            local count = #names + 1
+            names[count], positions[count] = ROOT .. ':blob:task/' .. (record.input_id or record.id) .. '/input', i
+        end
     end
-    pieces[#pieces + 1] = cmsgpack.pack(workflow.new_claims)
+
+    if names[1] then
+        local found = redis.call('MGET', unpack(names))
+        for i = 1, #names do
+            inputs[positions[i]] = found[i] or ''
+        end
+    end
+    pieces[#pieces + 1] = cmsgpack.pack(inputs, workflow.new_claims)
     return table.concat(pieces)
 end
 
@@ -273,7 +287,7 @@ end
 -- are included in the reply, but aren't kept in the replay slot. Appends an event if the transaction changed more than
 -- heartbeats, or if the request is a repeat.
 function frame.commit(reply, refusal)
-    local changed = AGAIN == '1' or frame.has_changed()
+    local changed = context.again == '1' or frame.has_changed()
     if changed then
         state.csn = state.csn + 1
     end
@@ -304,7 +318,7 @@ function frame.commit(reply, refusal)
             local length = #list
             list[length + 1] = slot.name
             list[length + 2] = slot.bytes
-            if slot.is_kept then
+            if kind == 'task' and slot.record.session then
                 unpacked.keep(slot)
             end
         elseif was_stored then
@@ -346,11 +360,11 @@ function frame.commit(reply, refusal)
 
     if changed then
         local texts = {}
-        for i = FIRST_BLOB, #ARGUMENTS - 1, 2 do
-            if not (refusal or refused_blobs[(i - FIRST_BLOB) / 2 + 1]) then
-                texts[#texts + 1] = ARGUMENTS[i]
-                cold[#cold + 1] = storage_name('blob', ARGUMENTS[i])
-                cold[#cold + 1] = ARGUMENTS[i + 1]
+        for i = context.FIRST_BLOB, #context.arguments - 1, 2 do
+            if not (refusal or refused_blobs[(i - context.FIRST_BLOB) / 2 + 1]) then
+                texts[#texts + 1] = context.arguments[i]
+                cold[#cold + 1] = storage_name('blob', context.arguments[i])
+                cold[#cold + 1] = context.arguments[i + 1]
             end
         end
         -- The writes start here. The event goes first, because it's the only write that can still be refused.
@@ -390,7 +404,7 @@ local function run_transaction(verb)
 
         reap(limits.REAP_PER_STEP)
         check_fence()
-        local reply = verb(cmsgpack.unpack(BODY))
+        local reply = verb(cmsgpack.unpack(context.body))
         workflow.follow_cues()
         hand_over_paths()
         return frame.commit(reply)
@@ -398,7 +412,7 @@ local function run_transaction(verb)
 
     if not ok and type(result) == 'table' and result.refusal then
         local refusal = result.refusal
-        if AGAIN ~= '1' or refusal.too_old or refusal.reused then
+        if context.again ~= '1' or refusal.too_old or refusal.reused then
             return frame.with_tail(cmsgpack.pack({refused = refusal}))
         end
         ok, result = pcall(frame.store_refusal, refusal)

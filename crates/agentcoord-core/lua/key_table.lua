@@ -6,36 +6,12 @@ local key_table = {}
 
 -- Returns this transaction's changes to the index entries of the records in a folder.
 --
--- A large transaction lists many folders, and mustn't go through all its changes each time. So this files each changed
--- key under its folders once.
-function key_table.find_changes(folder, index_prefix)
-    changed_folders = changed_folders or {keys = {}, filed = 0}
-    local keys_by_folder = changed_folders.keys
-    for i = changed_folders.filed + 1, #dirty do
-        local key = dirty[i].kind == 'key' and dirty[i].key or ''
-        for slash in string.gmatch(key, '()/') do
-            local enclosing = key:sub(1, slash - 1)
-            keys_by_folder[enclosing] = keys_by_folder[enclosing] or {}
-            table.insert(keys_by_folder[enclosing], key)
-        end
-    end
-    changed_folders.filed = #dirty
-
-    local changes = {}
-    for _, key in ipairs(keys_by_folder[folder] or {}) do
-        local entry = join(index_prefix, key)
-        changes[entry] = index_delta.idle[entry]
-    end
-    return changes
-end
-
 function key_table.list_folder(folder, limit, expires)
     local index_prefix = join('idle', pad(expires), 'key')
-    local changes = is_full() and index_delta.idle and key_table.find_changes(folder, index_prefix)
 
     local keys = {}
     local start = join(index_prefix, folder)
-    for i, entry in ipairs(scan_unsplit(start .. '/', start .. '0', limit, changes)) do
+    for i, entry in ipairs(scan_unsplit(start .. '/', start .. '0', limit)) do
         keys[i] = entry:sub(#index_prefix + 2)
     end
     return keys
@@ -45,11 +21,6 @@ end
 -- `expires`, which by default is never.
 function key_table.list(kind, folder, limit, expires)
     return key_table.list_folder(kind.prefix .. folder, limit, expires or limits.NEVER)
-end
-
--- Like key_table.list, for all the records of a kind.
-function key_table.list_all(kind, limit)
-    return key_table.list_folder(kind.prefix:sub(1, -2), limit, limits.NEVER)
 end
 
 -- Deletes a key record. Returns whether there was one.

@@ -56,14 +56,14 @@ function lock.queued_reply(ticket, request, blockers)
 end
 
 check_fence = function()
-    if FENCE == '' then
+    if context.fence == '' then
         return
     end
 
-    local record = get('lock', FENCE)
+    local record = get('lock', context.fence)
     local is_held = record and not record.offer and (not record.deadline or record.deadline > now)
     if not is_held or not live_session(record.session) then
-        refuse({stale = {noun = 'lock', id = FENCE}})
+        refuse({stale = {noun = 'lock', id = context.fence}})
     end
 end
 

@@ -28,7 +28,7 @@ function pauses.find(record)
         return nil
     end
 
-    for _, tag in ipairs({'', unpack(record.tags)}) do
+    for _, tag in ipairs({'', unpack(task.selectors(record))}) do
         if pauses.is_paused(tag) then
             return tag
         end
@@ -42,13 +42,8 @@ end
 
 -- Moves a ready task to a pause's line. It keeps its sequence number, and any place that it has in a group.
 function pauses.set_aside(tag, key, record)
-    lines.add(lines.new('pause', tag), lines.rank(record.priority, record.seq), key, record)
-end
-
-function pauses.leave_line(key, record)
-    for _, tag in ipairs({'', unpack(record.tags)}) do
-        lines.remove(lines.new('pause', tag), lines.rank(record.priority, record.seq), key)
-    end
+    record.paused_by = tag
+    lines.hold_back(key, record)
 end
 
 function pauses.set_ready_tasks_aside(tag)
@@ -61,16 +56,14 @@ function pauses.set_ready_tasks_aside(tag)
 end
 
 function pauses.bring_tasks_back(tag)
-    local line = lines.new('pause', tag)
-    for _, position in ipairs(lines.front(line, limits.WORK_PER_STEP + 1)) do
+    for _, key in ipairs(list_keys(limits.WORK_PER_STEP + 1, 'paused', tag)) do
         if is_full() then
             return lines.sweep_later(tag)
         end
 
-        local key, record = lines.take(line, position)
-        if key then
-            task.make_ready(key, record)
-        end
+        local record = edit('task', key)
+        record.paused_by = nil
+        task.make_ready(key, record)
     end
 end
 

@@ -50,7 +50,7 @@ function reruns.has_other_dependencies(key, new)
     for _, entry in ipairs(scan_under(2 * limits.DEPENDENCIES, 'needs', key)) do
         local dependency = string.match(entry[#entry], '^[^/]*')
         local other = get('task', dependency)
-        if not other or not (cleanups.cleanup_of(other) or task.get_extras(other).successor == key) then
+        if not other or not (other.ending or other.successor == key) then
             if not requested[dependency] then
                 return true
             end
@@ -60,20 +60,25 @@ function reruns.has_other_dependencies(key, new)
     return next(requested) ~= nil
 end
 
--- Deletes the payload and the description that came with a request.
-function reruns.delete_texts(id)
-    delete_blob('task', id, 'description')
-    delete_blob('task', id, 'payload')
-    delete_blob('task', id, 'arguments')
+-- Puts a task's dependencies in the order in which a merged request has named them.
+function reruns.reorder_dependencies(key, new)
+    -- Going backwards, the first mention of a task wins.
+    for position = #new.depends_on, 1, -1 do
+        local edge = resolve('task', new.depends_on[position]) .. '/' .. key
+        local record = edit('dependency', edge)
+        if record then
+            record.position = position
+            put('dependency', edge, record)
+        end
+    end
 end
 
 -- Merges a request into the task that had its key, if that has never been claimed. Returns whether it did.
-function reruns.merge(key, new, by)
+function reruns.merge(key, new, options, by)
     local record = edit('task', key)
-    local extras = task.get_extras(record)
-    -- Other tags mean another handler or another group, so both tasks have to run.
-    local has_same_tags = table.concat(record.tags, '\0') == table.concat(new.tags, '\0')
-    if FINAL_STATUSES[record.status] or not extras.is_unclaimed or not has_same_tags then
+    -- Other tags mean another handler. Then both tasks have to run, as they do in different groups.
+    local is_same_work = deep_equal(record.tags, new.tags) and (record.membership or {}).group == options.group
+    if FINAL_STATUSES[record.status] or not record.is_unclaimed or not is_same_work then
         return false
     end
 
@@ -84,20 +89,20 @@ function reruns.merge(key, new, by)
         return false
     end
 
-    -- A blob never changes, and the request's own are stored under its ID. A Rust program may send that ID twice.
-    local old_id = extras.texts_id or record.id
-    if old_id ~= new.id then
-        reruns.delete_texts(old_id)
+    reruns.reorder_dependencies(key, new)
+
+    -- The request's blobs are stored under its ID. A Rust program may send that ID twice.
+    if (record.input_id or record.id) ~= new.id then
+        task.delete_texts(record)
+    elseif record.text then
+        task.delete_description(record)
     end
-    if record.text then
-        task.replace_description(record, nil)
-    end
-    extras.texts_id = new.id
-    task.put_extras(record, extras)
+    record.input_id = new.id
+    record.text = nil
 
     record.title = new.title
     record.has_description = new.has_description or nil
-    record.has_payload = new.has_payload or nil
+    record.input_size = new.input_size
     record.not_before = new.not_before
     if record.status == 'scheduled' then
         task.enqueue(key, record)
@@ -112,26 +117,8 @@ function reruns.wait_for(other, key, record)
     if get('dependency', other .. '/' .. key) then
         return false
     end
-    record.has_dependencies = true
     task.add_dependency(key, record, other, 'open')
     return true
-end
-
-function reruns.set_predecessor(record, predecessor_key)
-    local extras = task.get_extras(record)
-    extras.predecessor = predecessor_key
-    task.put_extras(record, extras)
-end
-
-function reruns.link(predecessor_key, predecessor, key, record)
-    reruns.set_predecessor(record, predecessor_key)
-
-    -- If the request itself depends on that task, it wants that to complete.
-    if reruns.wait_for(predecessor_key, key, record) then
-        local extras = task.get_extras(predecessor)
-        extras.successor = key
-        task.put_extras(predecessor, extras)
-    end
 end
 
 -- Makes a task wait for whatever is left of the one that had its key before it. Changes its record, but doesn't put it.
@@ -139,25 +126,25 @@ end
 function reruns.follow(holder, key, record)
     local failed = {}
     -- If the holder was cancelled while it was waiting, its own predecessor may still be running.
-    for _, earlier_key in ipairs({holder, task.get_extras(get('task', holder)).predecessor}) do
+    for _, earlier_key in ipairs({holder, get('task', holder).predecessor}) do
         local earlier = get('task', earlier_key)
         if not earlier or earlier.key ~= record.key then
             break
         end
         if earlier.status ~= 'completed' then
-            local extras = task.get_extras(earlier)
-            extras.superseded_by = key
-            task.put_extras(earlier, extras)
+            update_task(earlier_key, 'superseded_by', key)
         end
         if not FINAL_STATUSES[earlier.status] then
-            reruns.link(earlier_key, earlier, key, record)
+            record.predecessor = earlier_key
+            -- If the request itself depends on that task, it wants that to complete.
+            if reruns.wait_for(earlier_key, key, record) then
+                update_task(earlier_key, 'successor', key)
+            end
             break
         end
 
         if task.wait_for_run(earlier_key, key, record) then
-            -- As with a dependency, this lets its group find it while it waits.
-            record.has_dependencies = true
-            reruns.set_predecessor(record, earlier_key)
+            record.predecessor = earlier_key
         end
         for _, cleanup in ipairs(cleanups.list_unfinished(earlier_key, earlier)) do
             reruns.wait_for(cleanup, key, record)
@@ -171,8 +158,8 @@ end
 
 -- Lets the successor of a task that has just finished continue, once any cleanup has.
 function reruns.release_successor(key, record)
-    local next_key = record.key and state.counts.dependencies ~= 0 and task.get_extras(record).successor
-    local successor = next_key and edit('task', next_key)
+    local next_key = record.successor
+    local successor = edit('task', next_key)
     if not successor or not task.remove_dependency(next_key, successor, key) then
         return
     end
@@ -187,10 +174,4 @@ function reruns.release_successor(key, record)
         workflow.cue(reruns.handle_superseded, earlier)
     end
     task.enqueue(next_key, successor)
-end
-
--- Returns whether a finished task has to be kept, because its key only leads to a running task through it.
-function reruns.has_unfinished_predecessor(record)
-    local predecessor = task.get_extras(record).predecessor
-    return predecessor and not groups.has_finished(predecessor)
 end

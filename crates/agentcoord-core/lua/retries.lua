@@ -17,7 +17,7 @@ function task.record_failure(key, record, reason, crashed)
     record.failed_attempts = (record.failed_attempts or 0) + 1
     insert('failed_attempt', key .. '/' .. format_int(record.failed_attempts), {
         at = wall, attempt = record.attempt, reason = reason, crashed = crashed, agent = record.agent,
-        name = record.name,
+        name = record.name, is_timeout = crashed and reason == task.TIMED_OUT or nil,
     })
 end
 
@@ -71,7 +71,6 @@ end
 
 -- Returns an unclaimed task to the queue with a fresh set of attempts, and returns its status.
 function task.requeue(key, record, resume)
-    task.unpark(key, record)
     cleanups.prepare_retry(key, record)
     task.wait_for_run(key, key, record)
 
@@ -82,8 +81,9 @@ function task.requeue(key, record, resume)
     record.error = nil
     task.set_note(record, nil)
     record.percent = nil
-    -- A retry may be noted in its call log.
-    record.has_never_run = nil
+    task.end_wait(record)
+    -- A resume is noted in its call log.
+    record.has_history = record.has_history or resume
 
     local status = task.enqueue(key, record)
     task.update_dependents(key)
@@ -92,11 +92,9 @@ function task.requeue(key, record, resume)
 end
 
 -- Keeps a task out of the queue for a while. The caller then enqueues it.
-function task.delay_task(key, record, delay)
+function task.delay_task(record, delay)
     record.retry_at = now + delay
-    if delay > limits.SHORT_DELAY then
-        key_table.put(key_kinds.Delay, key, {retry_at = record.retry_at, ends_at = wall + delay}, record.retry_at)
-    end
+    record.retry_wall = delay > limits.SHORT_DELAY and wall + delay or nil
 end
 
 -- Lists a task's parent, that one's parent and so on.
@@ -104,7 +102,7 @@ function task.list_ancestors(record)
     local ancestors = {}
     -- A pruned parent's short ID can be reused, so there could be a cycle.
     while #ancestors < limits.WAIT_READS do
-        local key = workflow.origin_task(record)
+        local key = record.parent
         record = key and get('task', key)
         if not record then
             break
@@ -116,17 +114,13 @@ end
 
 -- Parked tasks
 
-function task.is_parked(record)
-    return record.status == 'blocked' and not record.waits_for and not lines.find_hold(record)
-end
-
 -- Returns whether a task's failure would start a cleanup: its own, or that of a parent that then fails too.
 function task.would_start_cleanup(record)
-    if task.get_extras(record).cleanup then
+    if record.cleanup then
         return true
     end
     for _, parent in ipairs(task.list_ancestors(record)) do
-        if not FINAL_STATUSES[parent.record.status] and task.get_extras(parent.record).cleanup then
+        if not FINAL_STATUSES[parent.record.status] and parent.record.cleanup then
             return true
         end
     end
@@ -137,15 +131,7 @@ function task.park(key, record)
     task.end_claim(key, record)
     record.status = 'blocked'
     task.set_note(record, nil)
-    put('key', key_kinds.Parked.prefix .. key, {key = '', digest = '', expires = limits.NEVER})
-    return task.wait_outside(key, record, groups.find_membership(record))
-end
-
--- Takes a task off the list, if it's parked. The caller then changes its status.
-function task.unpark(key, record)
-    if task.is_parked(record) then
-        key_table.delete_if_stored(key_kinds.Parked.prefix .. key)
-    end
+    return task.wait_outside(key, record)
 end
 
 -- Unsafe retries. The block keeps its helpers from using up the library's locals.
@@ -154,24 +140,26 @@ do
         refuse({unsafe_retry = {id = id, obstacle = obstacle, other = other, reaction = reaction}})
     end
 
-    -- Refuses any retry of a finished task whose key has passed to a newer one.
+    -- Refuses any retry of a finished task whose key has passed to a newer one. A task that has lost some of its steps
+    -- to pruning counts as deleted.
     function task.require_latest(key, record)
-        if not record.key or not FINAL_STATUSES[record.status] then
+        if record.is_being_deleted then
+            refuse({not_found = {noun = 'task', id = key}})
+        elseif not record.key or not FINAL_STATUSES[record.status] then
             return
         end
 
         -- A key expires, and can also change hands without a rerun.
         local used = get('key', key_kinds.TaskKey.prefix .. record.key)
             or get('key', key_kinds.KeptTaskKey.prefix .. record.key)
-        local newer_key = used and used.key or task.get_extras(record).superseded_by
+        local newer_key = used and used.key or record.superseded_by
         if not newer_key or newer_key == key then
             return
         end
 
         -- A successor that was cancelled before it could run supersedes nothing.
         local newer = get('task', newer_key)
-        local extras = newer and newer.status == 'cancelled' and task.get_extras(newer)
-        if not (extras and extras.is_unclaimed and extras.predecessor == key) then
+        if not (newer and newer.status == 'cancelled' and newer.is_unclaimed and newer.predecessor == key) then
             refuse_retry(key, 'newer_task', newer_key)
         end
     end
@@ -182,8 +170,8 @@ do
 
     local function has_undone_steps(record, log)
         -- A parked task's last cleanup belongs to an earlier ending.
-        local has_cleanup = FINAL_STATUSES[record.status] and task.get_extras(record).last_cleanup
-        if not has_cleanup and not log.reaction and not formats.has_reacted_to_rejection(log) then
+        local has_cleanup = FINAL_STATUSES[record.status] and record.last_cleanup
+        if not has_cleanup and not log.reaction and not log.has_unnamed_reaction then
             return false
         end
         -- The other waits do nothing that could be undone.
@@ -206,12 +194,12 @@ do
         end
 
         local waits, last_seq = {}, 0
-        for _, kind in ipairs({'step', 'approval', 'subtasks', 'sleep'}) do
+        for _, kind in ipairs({'step', 'approval', 'subtasks', 'sleep', 'receive'}) do
             for _, step_key in ipairs(workflow.list_steps(limits.STEPS_AT_ONCE, record.id, kind)) do
-                local step = workflow.get_step(step_key)
+                local step = edit('step', step_key)
                 last_seq = math.max(last_seq, step.seq)
                 if kind == 'subtasks' then
-                    step.name = string.match(step_key, '^[^/]*/[^/]*/[^/]*/(.*)$')
+                    step.name = workflow.step_name(step_key)
                     waits[#waits + 1] = step
                 end
             end
@@ -235,10 +223,9 @@ do
         end
 
         for _, step in ipairs(list_repeated_subtasks(record, log)) do
-            local origin = workflow.origin_key(key, step.name)
             for subtask_key in string.gmatch(step.targets, '[^,]+') do
                 local subtask = get('task', subtask_key)
-                if subtask and subtask.key == origin and task.is_retriable(subtask) then
+                if subtask and subtask.parent == key and subtask.parent_step == step.name and task.is_retriable(subtask) then
                     local undone, reaction = task.find_undone(subtask_key, subtask)
                     if undone then
                         return undone, reaction

@@ -118,7 +118,7 @@ function approval.status_reply(key, record)
 end
 
 -- Stores a new approval, whether or not its key has been used before.
-function approval.insert(request, requested_by)
+function approval.insert(request, requested_by, parent)
     local key = allocate_key('approval', request.id)
     local record = {
         id = request.id, seq = next_seq(), action_type = request.action_type, description = request.description,
@@ -126,12 +126,12 @@ function approval.insert(request, requested_by)
         expires_at = wall + request.expires_in, deadline = now + request.expires_in, quorum = request.quorum,
         rejections = request.rejections, eligible = request.eligible, votes = {}, key = request.key,
         has_payload = request.has_payload or nil, has_diff = request.has_diff or nil, signed = request.signed or nil,
+        parent = parent,
     }
     if ACTOR == 'session' then
         record.session = ACTOR_NAME
     end
 
-    formats.start_calendar(record.seq)
     put('approval', key, record)
     return approval.status_reply(key, record)
 end
@@ -147,7 +147,7 @@ function approval.is_overdue(record)
     end
     -- The wall clock only counts after a pause, so that setting it doesn't expire anything.
     return record.deadline <= now
-        or (record.expires_at <= wall and calendar.is_catching_up() and formats.follows_calendar(record))
+        or (record.expires_at <= wall and calendar.is_catching_up() and not record.outlasts_downtime)
 end
 
 -- Refuses changes once the approval is decided or past its deadline. A transaction only processes a few due items, so

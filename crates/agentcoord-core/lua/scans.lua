@@ -49,14 +49,13 @@ local function changes_between(changes, from, to)
     return added, removed
 end
 
--- Returns up to `limit` index entries in [from, to), in order, including this transaction's changes. A caller that
--- knows which of those may be in the range can pass them.
-local function scan_unsplit(from, to, limit, changes)
+-- Returns up to `limit` index entries in [from, to), in order, including this transaction's changes.
+local function scan_unsplit(from, to, limit)
     if limit <= 0 then
         return {}
     end
 
-    changes = changes or index_delta[from:match('^%Z*')]
+    local changes = index_delta[from:match('^%Z*')]
     local entries, removed = nil, 0
     if changes then
         entries, removed = changes_between(changes, from, to)
@@ -97,6 +96,16 @@ end
 local function scan_under(limit, ...)
     local from, to = under(...)
     return scan(from, to, limit)
+end
+
+-- Returns the keys of the first records that are indexed under these parts.
+local function list_keys(limit, ...)
+    local from, to = under(...)
+    local keys = scan_unsplit(from, to, limit)
+    for i = 1, #keys do
+        keys[i] = string.match(keys[i], '^.*%z(.*)$')
+    end
+    return keys
 end
 
 -- Returns up to `limit` entries from a time index, stopping at the given time.

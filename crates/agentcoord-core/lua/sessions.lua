@@ -68,7 +68,10 @@ end
 -- Records a heartbeat for the acting session and its ancestors, since their agent is evidently working.
 local function record_actor_heartbeat(actor, progress)
     record_heartbeat(actor.id, progress)
-    for part in string.gmatch(actor.session.parent or '', '[^/]+') do
+    if not actor.session.parent then
+        return
+    end
+    for part in string.gmatch(actor.session.parent, '[^/]+') do
         local ancestor = #part == 32 and string.find(part, '^%x+$') and get('pulse', part)
         -- An ended session's heartbeat record has been deleted, and must not be recreated.
         if ancestor then

@@ -6,16 +6,16 @@ local last_state = {}
 -- Advances the state's lease clock and last token to the current time. Neither ever goes backward. See src/time.rs.
 local function advance()
     local clock = state.clock
-    local epoch = tonumber(EPOCH)
-    local boot = tonumber(BOOT_MS)
+    local epoch = tonumber(context.epoch)
+    local boot = tonumber(context.boot_ms)
     local same_epoch = clock.epoch == epoch
-    local same_boot = clock.boot_id == BOOT_ID
+    local same_boot = clock.boot_id == context.boot_id
 
     local elapsed = 0
     if same_boot and clock.epoch > 0 then
         elapsed = math.max(0, boot - clock.boot)
     elseif clock.epoch > 0 then
-        local max_elapsed = math.max(tonumber(OWN_WALL) - clock.wall, limits.WALL_STEP_LIMIT)
+        local max_elapsed = math.max(tonumber(context.own_wall) - clock.wall, limits.WALL_STEP_LIMIT)
         elapsed = math.min(math.max(0, wall - clock.wall), max_elapsed)
     end
 
@@ -28,7 +28,7 @@ local function advance()
     local time = clock.now + elapsed_in_epoch
     local max_gap = same_epoch and same_boot and limits.WALL_STEP_LIMIT or limits.WALL_GAP_LIMIT
     state.clock = {
-        now = time, wall = wall, boot_id = BOOT_ID, boot = same_boot and math.max(boot, clock.boot) or boot,
+        now = time, wall = wall, boot_id = context.boot_id, boot = same_boot and math.max(boot, clock.boot) or boot,
         sure = clock.sure == 0 and wall or math.min(wall, clock.sure + elapsed_in_epoch + max_gap),
         epoch = epoch,
         reconnect_until = (same_epoch or clock.epoch == 0) and clock.reconnect_until or time + limits.RECONNECT,
@@ -72,12 +72,12 @@ local function unpack_state(bytes)
         return cached.state
     end
 
-    local fields, upgrade_seq = unpack_table(bytes, HOT)
+    local fields = unpack_table(bytes, HOT)
     local csn, token, seq, audit, sealed, clock, next_due, next_calendar, counts = unpack(fields)
     local clock_now, clock_wall, boot_id, boot, sure, epoch, reconnect_until = unpack(clock)
     return {
         csn = csn, token = token, seq = seq, audit = audit, sealed = sealed, next_due = next_due,
-        next_calendar = next_calendar, counts = build_counters(unpack(counts)), upgrade_seq = upgrade_seq or seq + 1,
+        next_calendar = next_calendar, counts = build_counters(unpack(counts)),
         clock = {
             now = clock_now, wall = clock_wall, boot_id = boot_id, boot = boot, sure = sure, epoch = epoch,
             reconnect_until = reconnect_until,
@@ -98,14 +98,14 @@ local function pack_state()
             counts.subtrees, counts.task_waiters, counts.dependencies, counts.threads, counts.approvals,
             counts.demanding, counts.resolved, counts.decided, counts.ended,
         },
-    }, state.upgrade_seq)}
+    })}
     return last_state.bytes
 end
 
 local function initial_state()
     return {
         csn = 0, token = 0, seq = 0, audit = 0, sealed = 0, next_due = limits.NEVER, next_calendar = limits.NEVER,
-        counts = build_counters(), upgrade_seq = 1,
+        counts = build_counters(),
         clock = {now = 0, wall = 0, boot_id = '', boot = 0, sure = 0, epoch = 0, reconnect_until = 0},
     }
 end

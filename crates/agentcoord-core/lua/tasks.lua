@@ -3,35 +3,24 @@
 -- Filled in by the files with the same names.
 local groups, pauses, cleanups, reruns = {}, {}, {}, {}
 
--- The reason of a task whose texts are only for people. The rules pass the others on without reading them.
-task.PLAIN = 'plain'
+-- The rules pass a reason on without reading it. One that's 'plain' isn't stored.
+function task.set_reason(record, reason)
+    record.reason = reason ~= 'plain' and reason or nil
+end
 
 function task.set_note(record, note, reason)
     record.note = note
-    record.reason = reason or task.PLAIN
+    task.set_reason(record, reason)
 end
 
-function task.get_extras(record)
-    return key_table.get(key_kinds.Extras, record.id) or {}
+function task.end_wait(record)
+    record.wait, record.wait_offset = nil, nil
 end
 
-function task.put_extras(record, extras)
-    key_table.put(key_kinds.Extras, record.id, extras, limits.NEVER)
-end
-
--- Returns whether claims without tags skip a task, because it's meant for its definition's handler.
-function task.needs_tag(record)
-    return record.definition and contains(record.tags, record.definition)
-end
-
--- Records that a task has been claimed. Only a task with a key can have the mark, which saves the others a read.
-function task.record_claim(record)
-    local extras = record.key and task.get_extras(record)
-    if extras and extras.is_unclaimed then
-        extras.is_unclaimed = nil
-        task.put_extras(record, extras)
-    end
-end
+-- The options of a task that has none.
+task.NO_OPTIONS = {}
+-- The options that become the fields with the same names.
+task.KEPT_OPTIONS = {'definition', 'cleanup', 'cleanup_attempts', 'trace_context', 'fingerprint', 'is_key_generated'}
 
 -- Turns a new task's delay into a start time.
 function task.resolve_delay(new)
@@ -44,7 +33,8 @@ end
 -- rerun, `holder` is the task that had the key.
 function task.insert(new, created_by, options, holder)
     local key = allocate_key('task', new.id)
-    if options and options.replace then
+    options = options or task.NO_OPTIONS
+    if options.replace then
         groups.replace_tasks(options.group, key, created_by)
     end
 
@@ -57,22 +47,25 @@ function task.insert(new, created_by, options, holder)
     record.seq = next_seq()
     record.created_by = created_by
     record.created_at = wall
-    record.reason = task.PLAIN
-    record.has_never_run = true
-    record.definition = options and options.definition
-    record.has_description = new.has_description or nil
-    record.has_payload = new.has_payload or nil
-    record.has_dependencies = #new.depends_on > 0 or nil
-
-    task.set_listed(key, record.tags, record.seq, true)
-    if options then
-        groups.enroll(key, record, options)
-        cleanups.keep_options(record.id, options)
+    for _, field in ipairs(task.KEPT_OPTIONS) do
+        if options[field] then
+            record[field] = options[field]
+        end
+    end
+    if options.queue_rerun then
+        record.is_unclaimed = true
+    end
+    if options.group then
+        groups.enroll(record, options)
     end
 
-    task.link_dependencies(key, record, new.depends_on)
-    for _, failed in ipairs(holder and reruns.follow(holder, key, record) or {}) do
-        reruns.supersede_if_failed(failed, created_by)
+    if new.depends_on[1] then
+        task.link_dependencies(key, record, new.depends_on)
+    end
+    if holder then
+        for _, failed in ipairs(reruns.follow(holder, key, record)) do
+            reruns.supersede_if_failed(failed, created_by)
+        end
     end
     task.enqueue(key, record)
     return key
@@ -90,30 +83,36 @@ function task.end_claim(key, record)
     record.token = nil
     record.ticket = nil
     record.claimed_at = nil
-    record.deadline = nil
-    record.offer = nil
+    -- Even assigning nil makes room for a missing field.
+    if record.deadline or record.offer then
+        record.deadline, record.offer = nil, nil
+    end
 end
 
 -- Moves a task to a terminal state. It keeps its last holder's name, but the claim is released and nothing more is due.
 function task.finish_task(key, record, status)
     -- Cancelling a failed task only gives up on it.
-    local needs_cleanup = status ~= 'completed' and not FINAL_STATUSES[record.status]
+    local needs_cleanup = record.cleanup and status ~= 'completed' and not FINAL_STATUSES[record.status]
     local stopping = status == 'cancelled' and record.token or nil
 
-    task.unpark(key, record)
     local name = record.name
     local agent = record.agent
     task.end_claim(key, record)
     record.name = name
     record.agent = agent
 
-    record.search = nil
-    record.retry_at = nil
+    local held_group = record.holds_group and record.ending.group
+    if held_group or record.search or record.retry_at or record.wait then
+        record.holds_group, record.search, record.retry_at, record.retry_wall = nil, nil, nil, nil
+        task.end_wait(record)
+    end
     record.status = status
     record.completed_at = wall
-    workflow.cue_origin(record)
+    if record.parent then
+        workflow.cue_origin(record)
+    end
 
-    local member = groups.find_membership(record)
+    local member = record.membership
     if member then
         -- Finished tasks are listed in the order in which they were created.
         record.seq = member.seq
@@ -121,52 +120,41 @@ function task.finish_task(key, record, status)
 
     put('task', key, record)
     if needs_cleanup then
-        cleanups.follow_ending(key, record, member, stopping)
+        cleanups.follow_ending(key, record, stopping)
     end
-    reruns.release_successor(key, record)
-
-    task.update_dependents(key)
-    if cleanups.cleanup_of(record) then
-        cleanups.release_group(key, record)
+    if record.successor then
+        reruns.release_successor(key, record)
     end
-
-    if member then
-        if not member.is_listed then
-            groups.add_to_roster('members', member.group, key)
-        end
-        if member.replaces and task.has_failed(record) then
-            groups.add_to_roster('outside', member.group, key)
-        elseif groups.may_wait_outside(record, member) then
-            groups.remove_from_roster('outside', member.group, key)
-        end
-        if not (status == 'cancelled' and groups.keep_place_while_stopping(member.group, key)) then
-            groups.free_place(key, member)
-        end
+    if record.has_dependents then
+        task.update_dependents(key)
+    end
+    if held_group then
+        groups.fill_places(held_group)
+    end
+    if member and not (status == 'cancelled' and groups.keep_place_while_stopping(member.group, key)) then
+        groups.free_place(key, member)
     end
 end
 
 -- Takes a task out of the line that it's held in, and returns whether there was one. Doesn't put the task.
-function task.leave_line(key, record)
-    local hold = lines.find_hold(record)
-    if not hold then
-        return false
-    elseif hold == 'group' then
-        groups.leave_line(key, record)
-    else
-        pauses.leave_line(key, record)
-    end
-    task.set_note(record, nil)
-    return true
+function task.leave_line(record)
+    local was_held = record.is_in_line or record.paused_by
+    record.is_in_line, record.paused_by = nil, nil
+    return was_held
 end
 
 -- Enqueues a task and returns its state: blocked if it's waiting for dependencies, scheduled if it's waiting for its
 -- start time or backing off, and otherwise ready, unless its group or a pause holds it back.
 function task.enqueue(key, record)
-    local member = groups.find_membership(record)
     local start_at = record.not_before and record.not_before > wall and record.not_before
-    local earliest = now + (start_at and start_at - wall or 0)
-    local retry_at = record.retry_at and record.retry_at > earliest and record.retry_at
-    record.retry_at = retry_at or nil
+    local retry_at = record.retry_at
+    -- A backoff is dropped once it has ended, or if the task has to wait longer for its start time anyway.
+    if retry_at and retry_at <= now + (start_at and start_at - wall or 0) then
+        retry_at, record.retry_at = nil, nil
+    end
+    if record.retry_wall and not retry_at then
+        record.retry_wall = nil
+    end
 
     if record.waits_for then
         record.status = 'blocked'
@@ -176,32 +164,43 @@ function task.enqueue(key, record)
         if (start_at and start_at < state.next_calendar) or (retry_at and retry_at < state.next_due) then
             wake('leader')
         end
-    elseif member then
-        return groups.join(key, record, member)
+    elseif record.membership then
+        return groups.join(key, record, record.membership)
     else
         return task.make_ready(key, record)
     end
 
-    return task.wait_outside(key, record, member)
+    return task.wait_outside(key, record)
 end
 
 -- Stores a task that's blocked or scheduled, and returns its status.
-function task.wait_outside(key, record, member)
-    local status = record.status
+function task.wait_outside(key, record)
+    local status, member = record.status, record.membership
     put('task', key, record)
-    if member and groups.may_wait_outside(record, member) then
-        groups.add_to_roster('outside', member.group, key)
-    end
     if member and member.limit > 1 and not groups.keep_place_while_stopping(member.group, key) then
         groups.free_place(key, member)
     end
     return status
 end
 
+function task.delete_description(record)
+    delete_blob('task', not record.text and record.input_id or record.id, record.text or 'description')
+end
+
+-- Deletes a task's input and its description.
+function task.delete_texts(record)
+    if record.has_description then
+        task.delete_description(record)
+    end
+    if record.input_size then
+        delete_blob('task', record.input_id or record.id, 'input')
+    end
+end
+
 -- Points a task at the description that's stored under `name`, or at none, and deletes its old one.
 function task.replace_description(record, name)
     if record.has_description and record.text ~= name then
-        delete_blob('task', record.id, record.text or 'description')
+        task.delete_description(record)
     end
     record.has_description = name and true
     record.text = name
@@ -209,24 +208,8 @@ end
 
 -- Puts a task that was edited, and returns the reply. With new tags, a pending task may match a waiting claim.
 function task.put_edited(key, record)
-    -- The stored task still has the tags and the priority that lead to its group and its position in a line.
-    local stored = edit('task', key)
-    local member = groups.find_membership(stored)
-    if member then
-        record.tags = groups.with_tag(record.tags, member.group)
-    else
-        groups.refuse_new_tag(record.tags, stored.tags)
-    end
-
-    if not deep_equal(record.tags, stored.tags) then
-        local seq = member and member.seq or stored.seq
-        task.set_listed(key, stored.tags, seq, false)
-        task.set_listed(key, record.tags, seq, true)
-    end
-
     local status = record.status
-    if task.leave_line(key, stored) then
-        task.set_note(record, nil)
+    if task.leave_line(record) then
         status = task.enqueue(key, record)
     elseif status == 'pending' then
         status = task.make_ready(key, record)

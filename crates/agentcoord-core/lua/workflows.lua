@@ -3,26 +3,33 @@
 -- Steps, which are stored as src/workflow/record.rs describes
 
 function workflow.step_key(id, kind, name)
-    return key_kinds.SavedStep.prefix .. id .. '/' .. kind .. '/' .. name
+    return id .. '/' .. kind .. '/' .. name
 end
 
-function workflow.origin_key(key, name)
-    return 'saved-step/' .. key .. '/' .. name
-end
-
--- Returns the task that created a subtask or an approval, or nil.
-function workflow.origin_task(record)
-    return record.key and string.match(record.key, '^saved%-step/([^/]*)/')
+function workflow.step_name(step_key)
+    return string.match(step_key, '^[^/]*/[^/]*/(.*)$')
 end
 
 -- Returns the keys of up to `limit` of a task's steps. `kind` is optional.
 function workflow.list_steps(limit, id, kind)
-    return key_table.list(key_kinds.SavedStep, kind and id .. '/' .. kind or id, limit)
+    local start = join('step', kind and id .. '/' .. kind or id)
+    local keys = scan_unsplit(start .. '/', start .. '0', limit)
+    for i = 1, #keys do
+        keys[i] = string.sub(keys[i], #'step\0' + 1)
+    end
+    return keys
 end
 
 -- Returns whether earlier runs of a task have left anything to replay.
 function workflow.has_history(id)
     return get('key', key_kinds.CallLog.prefix .. id) ~= nil or workflow.list_steps(1, id)[1] ~= nil
+end
+
+-- Notes that a task has something to replay, and to delete along with it.
+function workflow.record_history(key, record)
+    if not record.has_history then
+        update_task(key, 'has_history', true)
+    end
 end
 
 -- Returns the keys of a task's steps, apart from those that are named in `keep`. `kind` is optional.
@@ -32,86 +39,51 @@ function workflow.list_except(keep, id, kind)
         is_kept[name] = true
     end
     for _, key in ipairs(workflow.list_steps(limits.STEPS_AT_ONCE + 1, id, kind)) do
-        if not is_kept[string.match(key, '^[^/]*/[^/]*/[^/]*/(.*)$')] then
+        if not is_kept[workflow.step_name(key)] then
             keys[#keys + 1] = key
         end
     end
     return keys
 end
 
--- Returns a step that the caller may modify, or nil. `until` is a keyword in Lua, so that field is called `ends`.
-function workflow.get_step(key)
-    local record = get('key', key)
-    if not record then
-        return nil
-    end
-
-    local seq, at, ends, total, blob, took, ends_at, fingerprint =
-        string.match(record.digest, '^(%d+)/(%d+)/(%d+)/(%d+)/([^/]*)/?(%d*)/?(%d*)/?(%w*)')
-    if not seq then
-        fail_corrupt(key)
-    end
-    return {
-        targets = record.key, seq = tonumber(seq), at = tonumber(at), ends = tonumber(ends), total = tonumber(total),
-        blob = blob, took = tonumber(took), ends_at = tonumber(ends_at),
-        fingerprint = fingerprint ~= '' and fingerprint or nil,
-    }
-end
-
 -- Returns the short IDs of a step's approval or subtasks, each followed by a comma.
 function workflow.targets(key)
-    local record = get('key', key)
-    return record and record.key or ''
-end
-
-function workflow.encode_step(step)
-    local digest = string.format('%d/%d/%d/%d/%s/%d', step.seq, step.at, step.ends, step.total, step.blob, step.took or 0)
-    local ends_at = step.ends_at and string.format('%d', step.ends_at)
-    if step.fingerprint then
-        digest = digest .. '/' .. (ends_at or '') .. '/' .. step.fingerprint
-    elseif ends_at then
-        digest = digest .. '/' .. ends_at
-    end
-    return {key = step.targets, digest = digest, expires = limits.NEVER}
+    local step = get('step', key)
+    return step and step.targets or ''
 end
 
 -- Deletes a step along with its value.
 function workflow.delete_step(id, key)
-    local step = workflow.get_step(key)
+    local step = get('step', key)
     if step and step.blob ~= '' then
         delete_blob('task', id, step.blob)
     end
-    delete('key', key)
+    delete('step', key)
 end
 
 -- Stores a record as the task's latest step, in place of any with the same key.
-function workflow.put_step(id, key, step)
-    local earlier = workflow.get_step(key)
+function workflow.put_step(task_key, id, key, step)
+    step.task, step.seq, step.at = task_key, next_seq(), wall
+    step.total, step.took, step.blob, step.targets = step.total or 0, step.took or 0, step.blob or '', step.targets or ''
+
+    local earlier = get('step', key)
     if earlier and earlier.blob ~= step.blob then
         workflow.delete_step(id, key)
     end
-
-    step.seq = next_seq()
-    step.at = wall
-    put('key', key, workflow.encode_step(step))
+    put('step', key, step)
 end
 
--- Gives a task its tail, and lists it as long, in the order of `seq`. See src/workflow/long.rs.
-function workflow.mark_long(key, id, seq, keep)
-    local tail = {targets = table.concat(keep, '\n'), ends = 0, total = 0, blob = ''}
-    workflow.put_step(id, workflow.step_key(id, 'tail', ''), tail)
-    local listed = key_kinds.LongTask.prefix .. pad(seq) .. '/' .. key .. '/' .. id
-    put('key', listed, {key = '', digest = '', expires = limits.NEVER})
-end
-
--- Deletes a task's steps, apart from those that are named in `keep`, or leaves them all behind a tail.
-function workflow.forget_steps(key, id, seq, keep)
+-- Deletes a task's steps, apart from those that are named in `keep`, and returns true. If there are too many, it hides
+-- them behind a tail instead. See src/workflow/long.rs.
+function workflow.forget_steps(key, id, keep)
     if #workflow.list_steps(limits.STEPS_AT_ONCE + 2, id) > limits.STEPS_AT_ONCE + 1 then
-        return workflow.mark_long(key, id, seq, keep)
+        workflow.put_step(key, id, workflow.step_key(id, 'tail', ''), {kept = keep[1] and keep})
+        return false
     end
     for _, step_key in ipairs(workflow.list_except(keep, id)) do
         workflow.delete_step(id, step_key)
     end
+    return true
 end
 
 -- Saves a step of a claimed task. Returns the reply, or nil and a refusal, in which case nothing has changed.
@@ -120,48 +92,44 @@ function workflow.save_step(actor, request)
     if request.is_late then
         key, record, refusal = cleanups.require_stopping_claim(request.id, request.token)
     else
-        key, record, refusal = task.require_claim_by(actor, request.id, request.token)
+        -- The start of an ID is nearly always its task's key, which is much quicker to look up.
+        local short_id = string.sub(request.id, 1, limits.SHORT_ID)
+        record = get('task', short_id)
+        local id = record and record.id == request.id and short_id or request.id
+        key, record, refusal = task.require_claim_by(actor, id, request.token)
     end
     if refusal then
         return nil, refusal
     end
 
     local step_key = workflow.step_key(record.id, request.kind, request.name)
-    local earlier = workflow.get_step(step_key)
+    local earlier = get('step', step_key)
     if request.kind == 'step' and earlier then
         return nil, {policy = {policy = 'key_reused', about = 'step/' .. request.name}}
     end
 
-    local ends = request.timeout and now + request.timeout or limits.NEVER
-    workflow.put_step(record.id, step_key, {
-        targets = earlier and earlier.targets or '', ends = ends, total = request.total, blob = request.blob or '',
+    local lease_end = request.timeout and now + request.timeout
+    workflow.put_step(key, record.id, step_key, {
+        task = key, seq = 0, at = 0, total = request.total, blob = request.blob, targets = earlier and earlier.targets,
         took = earlier and request.blob and math.max(0, wall - earlier.at) or request.took,
-        ends_at = request.timeout and wall + request.timeout, fingerprint = request.fingerprint,
+        fingerprint = request.fingerprint, lease_end = lease_end, wall_end = lease_end and wall + request.timeout,
     })
-    if request.kind == 'sleep' and request.total > 0 and request.blob then
-        workflow.record_reading(record.id, request.messages_read)
-    end
 
-    if request.blob and not request.is_late then
-        if record.status ~= 'in_progress' then
-            record = take('task', key)
-            record.status = 'in_progress'
-            put('task', key, record)
+    -- A task that gets further each time isn't what's killing its workers.
+    local makes_progress = request.blob and not request.is_late and (record.status ~= 'in_progress' or record.crashes > 0)
+    local reads = request.blob and request.kind == 'receive' and record.messages_read ~= request.messages_read
+    if makes_progress or reads or not record.has_history then
+        record = take('task', key)
+        record.has_history = true
+        if makes_progress then
+            record.status, record.crashes = 'in_progress', 0
         end
-
-        -- The task is always written, because the event has to name it. Nothing is derived from its crashes, so the
-        -- record can change in place, and stay unpacked for the next step.
-        local slot = find_cached('task', key)
-        unpacked.forget(slot)
-        -- A task that gets further each time isn't what's killing its workers.
-        slot.record.crashes = 0
-        slot.is_kept = true
-        if not slot.is_dirty then
-            slot.is_dirty = true
-            dirty[#dirty + 1] = slot
+        if reads then
+            record.messages_read = request.messages_read
         end
+        put('task', key, record)
     end
-    return {['until'] = ends}
+    return {['until'] = lease_end or limits.NEVER}
 end
 
 -- The call log
@@ -172,6 +140,7 @@ function workflow.reopen_calls(id, resume)
     if log then
         log.continued_call, log.refused_call, log.is_resumed, log.reaction = log.refused_call, nil, resume, nil
         log.reopened, log.ended_by, log.refunded_attempts = log.ended_by, {}, 0
+        log.has_unnamed_reaction = false
         key_table.put(key_kinds.CallLog, id, log, limits.NEVER)
     end
 end
@@ -190,50 +159,26 @@ function workflow.letter_name(id, number)
     return id .. '/' .. format_int(number)
 end
 
-function workflow.letter_key(id, key)
-    return key_kinds.LetterKey.prefix .. id .. '/' .. key
-end
-
--- Records how many messages a task has read, or that only its steps can tell.
-function workflow.record_reading(id, read)
-    local mailbox = key_table.get(key_kinds.Mailbox, id)
-    if mailbox then
-        mailbox.read, mailbox.read_seq = read, state.seq
-        key_table.put(key_kinds.Mailbox, id, mailbox, limits.NEVER)
-    end
-end
-
-function workflow.delete_messages(id)
-    local mailbox = key_table.get(key_kinds.Mailbox, id)
-    if not mailbox then
-        return
-    end
-
-    for number = 1, mailbox.sent do
-        local name = workflow.letter_name(id, number)
-        local letter = key_table.get(key_kinds.Letter, name)
+function workflow.delete_messages(record)
+    for number = 1, record.messages_sent do
+        local name = workflow.letter_name(record.id, number)
+        local letter = get('letter', name)
         if letter then
-            if letter.key then
-                delete('key', workflow.letter_key(id, letter.key))
-            end
-            delete_blob('task', id, letter.blob)
-            delete('key', key_kinds.Letter.prefix .. name)
+            delete_blob('task', record.id, letter.blob)
+            delete('letter', name)
         end
     end
-    delete('key', key_kinds.Mailbox.prefix .. id)
 end
 
 -- Waits
 
-function workflow.wait_key(key)
-    return key_kinds.Wait.prefix .. key
-end
-
--- Returns the wait that a task is parked in, or nil.
-function workflow.load_parking(key, record)
-    local stored = record.status == 'scheduled' and get('key', workflow.wait_key(key))
-    if stored and stored.expires == record.retry_at then
-        return {step_key = stored.key, offset = tonumber(stored.digest) or 0}
+-- Returns the step at which a task is waiting, and its kind.
+function workflow.find_step(record)
+    local wait = record.wait
+    if wait then
+        -- A cause is the kind's name, or a table with that as its only key.
+        local kind = type(wait.cause) == 'table' and next(wait.cause) or wait.cause
+        return get('step', workflow.step_key(record.id, kind, wait.step)), kind
     end
 end
 
@@ -258,7 +203,8 @@ function workflow.may_still_run(key)
             local dependency = get('task', dependency_key)
 
             if dependency and dependency.status == 'blocked' then
-                if dependency.key == subtask.key or dependency.lost then
+                local is_sibling = dependency.parent == subtask.parent and dependency.parent_step == subtask.parent_step
+                if is_sibling or dependency.lost then
                     return false, reads
                 elseif not contains(blocked, dependency_key) then
                     blocked[#blocked + 1] = dependency_key
@@ -271,34 +217,33 @@ end
 
 -- Returns the lease time at which a wait times out, by whichever clock gets there first.
 function workflow.end_time(step)
-    return step.ends_at and math.min(step.ends, now + math.max(0, step.ends_at - wall)) or step.ends
+    return step.lease_end and math.min(step.lease_end, now + math.max(0, (step.wall_end or limits.NEVER) - wall))
+        or limits.NEVER
 end
 
--- Returns when to check a wait again, or nil if it's over.
-function workflow.find_next_check(parking)
-    local step = workflow.get_step(parking.step_key)
-    local id, kind = string.match(parking.step_key, '^%l+/(%x+)/(%l+)/')
+-- Returns when to check a wait again, or nil if it's over. Moves the task's offset past the targets that have ended.
+function workflow.find_next_check(record)
+    local step, kind = workflow.find_step(record)
     local ends = step and workflow.end_time(step)
     if not step or ends <= now then
         return nil
-    elseif kind == 'sleep' and step.total > 0 then
-        local letter = get('key', key_kinds.Letter.prefix .. workflow.letter_name(id, step.total))
-        return not letter and math.min(ends, now + limits.DURATION) or nil
+    elseif kind == 'receive' then
+        return (record.messages_sent or 0) < step.total and math.min(ends, now + limits.DURATION) or nil
     elseif kind == 'sleep' and ends < limits.NEVER then
         return ends
     end
 
-    local reads = 0
-    while parking.offset < #step.targets do
+    local reads, offset = 0, record.wait_offset or 0
+    while offset < #step.targets do
         if reads >= limits.WAIT_READS then
             return now + 1
         end
 
-        local key = string.match(step.targets, '^[^,]*', parking.offset + 1)
+        local key = string.match(step.targets, '^[^,]*', offset + 1)
         local is_open, other_reads = false, 0
         if kind == 'approval' then
-            local record = get('approval', key)
-            is_open = record and record.status == 'pending'
+            local request = get('approval', key)
+            is_open = request and request.status == 'pending'
         else
             is_open, other_reads = workflow.may_still_run(key)
         end
@@ -310,46 +255,49 @@ function workflow.find_next_check(parking)
             return math.min(ends, time - time % limits.RECHECK_BATCH)
         end
         reads = reads + 1 + other_reads
-        parking.offset = parking.offset + #key + 1
+        offset = offset + #key + 1
+        record.wait_offset = offset
     end
 end
 
 -- Returns a task to the queue if its wait is over, and otherwise makes sure that it will be checked again. Returns its
 -- status.
-function workflow.check_wait(key, record, parking)
-    local check_at = workflow.find_next_check(parking)
+function workflow.check_wait(key, record)
+    local offset = record.wait_offset
+    local check_at = workflow.find_next_check(record)
     if not check_at then
-        key_table.delete_if_stored(workflow.wait_key(key))
+        task.end_wait(record)
         record.retry_at = nil
-        task.set_note(record, nil)
         return task.enqueue(key, record)
     end
 
-    -- A check that's already scheduled will do, so that a parent isn't rewritten for each of its subtasks.
-    local is_scheduled = record.retry_at and now < record.retry_at and record.retry_at <= check_at
-    if not is_scheduled then
-        record.retry_at = check_at
+    -- A check that's already scheduled will do.
+    if record.retry_at and now < record.retry_at and record.retry_at <= check_at then
+        if record.wait_offset ~= offset then
+            put('task', key, record)
+        end
+        return 'scheduled'
     end
-    local wait = {key = parking.step_key, digest = format_int(parking.offset), expires = record.retry_at}
-    put('key', workflow.wait_key(key), wait)
-    return is_scheduled and 'scheduled' or task.enqueue(key, record)
+
+    record.retry_at = check_at
+    return task.enqueue(key, record)
 end
 
 -- Checks whether a task's wait is over. Returns false if the task isn't waiting.
 function workflow.recheck(key)
     local record = get('task', key)
-    local parking = record and workflow.load_parking(key, record)
-    if parking then
-        workflow.check_wait(key, copy('task', record), parking)
+    if not record or not record.wait then
+        return false
     end
-    return parking ~= nil
+    workflow.check_wait(key, copy('task', record))
+    return true
 end
 
 -- Makes a waiting task look at all of its subtasks again, because one of them may run after all.
 function workflow.rewind(key)
-    local wait = get('key', workflow.wait_key(key))
-    if wait then
-        put('key', workflow.wait_key(key), {key = wait.key, digest = '0', expires = wait.expires})
+    local record = get('task', key)
+    if record and record.wait_offset then
+        update_task(key, 'wait_offset', nil)
     end
 end
 
@@ -373,7 +321,8 @@ function workflow.cancel_outstanding(key, id, fate, keep)
     end
 
     local list_key = key_kinds.Cancellation.prefix .. key .. '/' .. fate
-    local lists = {workflow.targets(list_key)}
+    local list = get('key', list_key)
+    local lists = {list and list.key or ''}
     for _, step_key in ipairs(workflow.list_except(keep, id, 'subtasks')) do
         lists[#lists + 1] = workflow.targets(step_key)
     end
@@ -386,47 +335,44 @@ end
 function workflow.start_over(typed_id, keep)
     require_principal()
     local key, record = resolve('task', typed_id)
-    if not task.is_retriable(record) and not task.is_parked(record) and not workflow.load_parking(key, record) then
+    if not task.is_retriable(record) and not task.is_parked(record) and not record.wait then
         task.wrong_state(key, record, 'waiting, failed, cancelled or dead')
     end
     task.require_latest(key, record)
 
-    key_table.delete_if_stored(workflow.wait_key(key))
     workflow.cancel_outstanding(key, record.id, 'restarted', keep)
-    workflow.forget_steps(key, record.id, record.seq, keep)
+    workflow.forget_steps(key, record.id, keep)
     workflow.delete_call_log(record.id)
-    workflow.record_reading(record.id, nil)
     task.outdate_run(key)
 
     record.retry_at = nil
+    record.messages_read = nil
+    -- A retry from a step gets a new call log.
+    record.has_history = true
     return {key = key, status = task.requeue(key, record)}, record.id
 end
 
 -- Cues, which the rules for tasks and approvals leave for later in the same transaction
 
 function workflow.abandon(key)
-    local record = edit('task', key)
-    -- The note says what it was waiting for. A task that was completed by hand may have been given another.
-    if key_table.delete_if_stored(workflow.wait_key(key)) and task.is_retriable(record) then
-        record.note = nil
-        put('task', key, record)
+    local record = get('task', key)
+    if record.has_history then
+        workflow.cancel_outstanding(key, record.id, record.status, {})
     end
-    workflow.cancel_outstanding(key, record.id, record.status, {})
 end
 
 -- Records a manual retry among a task's steps, so that its handler repeats a wait that went badly.
 function workflow.record_retry(key, resume)
     local record = get('task', key)
-    local parent = workflow.origin_task(record)
-    if parent then
-        workflow.rewind(parent)
+    if record.parent then
+        workflow.rewind(record.parent)
     end
 
     local id = record.id
     workflow.reopen_calls(id, resume)
     if workflow.list_steps(1, id)[1] then
         key_table.delete_if_stored(key_kinds.Cancellation.prefix .. key .. '/cancelled')
-        workflow.put_step(id, workflow.step_key(id, 'retry', ''), {targets = '', ends = 0, total = 0, blob = ''})
+        workflow.put_step(key, id, workflow.step_key(id, 'retry', ''), {})
     end
 end
 
@@ -446,9 +392,8 @@ end
 
 -- Has the task that created a subtask or an approval check its wait.
 function workflow.cue_origin(record)
-    local key = workflow.origin_task(record)
-    if key then
-        workflow.cue(workflow.recheck, key)
+    if record.parent then
+        workflow.cue(workflow.recheck, record.parent)
     end
 end
 

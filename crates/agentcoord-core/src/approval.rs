@@ -13,7 +13,6 @@ use crate::ids::{Id, IdPrefix};
 use crate::op::{Blob, Verb, sha256};
 use crate::string_enum::string_enum;
 use crate::table::Keyed;
-use crate::task::facts::key::check_own_key;
 use crate::time::WallMs;
 use crate::{check, limits};
 
@@ -33,15 +32,6 @@ string_enum! {
         /// Cancelled by the requester.
         Cancelled = "cancelled",
     }
-}
-
-/// Says which approvals count the time during which the lease clock is paused.
-///
-/// Earlier releases promised that their requests would outlast any downtime, so an upgrade mustn't expire those.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct CalendarStart {
-    /// The sequence number of the first approval that does.
-    pub(crate) seq: u64,
 }
 
 /// The verdict of a vote.
@@ -187,7 +177,6 @@ impl Verb for RequestApproval {
 
         check::duration("timeout", Some(self.expires_in))?;
         check::nonblank_text_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
-        check_own_key(self.key.as_deref(), &[])?;
         if self.digest.len() != 64 {
             return Err(Error::invalid("digest", &self.digest, "a sealed request"));
         }
@@ -303,6 +292,8 @@ pub struct ConsumeApproval {
     pub approval: String,
     /// The request's idempotency key, if the caller knows it.
     pub key: Option<String>,
+    /// The short ID of the task that has requested it, if the caller is running that task.
+    pub task: Option<String>,
 }
 
 impl Verb for ConsumeApproval {

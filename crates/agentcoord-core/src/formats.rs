@@ -4,11 +4,7 @@
 //! result in a new epoch. No other code knows an old format.
 
 mod first;
-pub(crate) mod groups;
-#[doc(hidden)]
-pub mod lost_result;
 pub mod processes;
-mod reason;
 mod second;
 
 use std::collections::{BTreeMap, HashMap};

@@ -8,6 +8,9 @@ pub use self::outcome::{OutcomeRecorded, RecordOutcome, StoredOutcome};
 use crate::error::Result;
 use crate::ids::IdPrefix;
 use crate::op::Verb;
+use crate::table::{Entry, Record, Table, record};
+use crate::task::facts::import::Fingerprint;
+use crate::time::WallMs;
 use crate::{check, limits};
 
 /// Deletes finished records that exceed the age or count limit. It starts with the oldest, and deletes as many as fit
@@ -28,7 +31,7 @@ use crate::{check, limits};
 /// - `pruning_by_count_takes_completed_tasks_first`.
 /// - `pruning_skips_the_failures_that_it_has_spared`, until they're old or there are too many.
 /// - `a_chain_of_cancelled_tasks_is_deleted_in_one_prune`.
-/// - `a_long_task_is_deleted_before_its_steps`.
+/// - `a_long_task_cannot_be_retried_while_its_steps_are_deleted`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PruneHistory {
     /// Deletes records that finished at least this many milliseconds ago.
@@ -67,16 +70,18 @@ pub(crate) struct SparedTasks {
     pub(crate) expires: u64,
 }
 
-/// The fields of a pruned task by which an import recognizes that its item is done.
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct PrunedImport {
-    pub(crate) short_id: String,
-    pub(crate) title: String,
-    pub(crate) key: Option<String>,
-    pub(crate) text: Option<String>,
-    pub(crate) seq: u64,
-    pub(crate) created_at: u64,
-    pub(crate) completed_at: Option<u64>,
+record! {
+    /// The fields of a pruned task by which an import recognizes that its item is done.
+    PrunedImport {
+        short_id: String, title: String, seq: u64, created_at: WallMs;
+        completed_at: WallMs, fingerprint: Box<Fingerprint>
+    }
+}
+
+impl Record for PrunedImport {
+    const TABLE: Table = Table::PrunedImport;
+
+    fn entries(&self, _key: &str, _out: &mut Vec<Entry>) {}
 }
 
 /// Deletes one finished task or decided approval, whatever its age.

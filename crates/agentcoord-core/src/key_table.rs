@@ -1,8 +1,7 @@
-//! The `key` table, which holds every kind of record that has no table of its own.
+//! The `key` table, which holds idempotency keys, and the small records that have no table of their own.
 //!
-//! An earlier release can't read a new table, and drops a record's new fields. But every release stores, copies and
-//! expires a [`KeyRecord`](crate::request::KeyRecord), whatever its key. So anything new is a [typed record](typed)
-//! here.
+//! Each of them can expire. A [typed record](typed) needs no code besides its struct, but is slower to write than a
+//! table's record and has no index entries, so nothing that's stored for each task belongs here.
 
 pub(crate) mod typed;
 
@@ -55,10 +54,8 @@ key_kinds! {
     ThreadKey = "thread/",
     /// `message/KEY`, for a message on the board.
     MessageKey = "message/",
-    /// `letter-key/TASK_ID/KEY`, for a message to a task. It lasts as long as the task.
-    LetterKey = "letter-key/",
 
-    // Released formats, which each use `key` and `digest` in their own way.
+    // These each use `key` and `digest` in their own way.
 
     /// `leave/AGENT` expires when the agent's snooze runs out.
     AgentSnooze = "leave/",
@@ -68,64 +65,25 @@ key_kinds! {
     Outcome = "outcome/",
     /// `history/TABLE/AGE/COUNT` says how far a prune has come. See `machine/history/pass.rs`.
     PrunePass = "history/",
-    /// `saved/TASK_ID/KIND/NAME` is a saved step. See `workflow/record.rs`. A release can't replay a task that has an
-    /// unknown kind of step, so only add a kind to stop it from doing so.
-    SavedStep = "saved/",
-    /// `wait/TASK` is the wait that a task is parked in. See `machine/workflow/waits.rs`.
-    Wait = "wait/",
     /// `cancel/TASK/FATE` lists subtasks that have yet to be cancelled, and `cancel/selection/SEQ` lists any other
     /// tasks. See `machine/task/cancelling.rs`.
     Cancellation = "cancel/",
 
-    // This one is always due, so as a typed record it would count as missing.
+    // These are due at once, so as typed records they would count as missing.
 
     /// `catch-up/` has the index position from which waits have yet to be corrected. See `machine/calendar.rs`.
     CatchUp = "catch-up/",
-
-    // Nearly every new task changes one of these, and a typed record would take much longer to write.
-
-    /// `tagged/TAG/PAGE` lists some of the tasks that have a tag. See `task/tag_list.rs`.
-    TagPage = "tagged/",
-
-    // Markers, which have nothing but a key. See `machine/task/line.rs`.
-
-    /// `line/LINE/RANK/TASK` is the position of a task that a group or a pause is holding back.
-    Position = "line/",
-    /// `sweep/TAG` is due when more tasks with this tag have to join or leave a line, which is usually at once.
+    /// `sweep/TAG` is due when more tasks with this tag have to join or leave a line. See `machine/task/line.rs`.
     Sweep = "sweep/",
-    /// `roster/ROSTER/GROUP/TASK` lists a task in one of a group's rosters. See `task/group.rs`.
-    Roster = "roster/",
-    /// `parked/TASK` lists a parked task. An earlier release leaves it behind when it cancels the task.
-    Parked = "parked/",
-    /// `long/SEQ/TASK/TASK_ID` lists a task whose steps may outlive it. See `workflow/long.rs`.
-    LongTask = "long/",
 
-    // Typed records. New kinds go here.
+    // Typed records.
 
     /// `calls/TASK_ID` is the record of a task's call log.
     CallLog = "calls/" as crate::workflow::CallLogRecord,
-    /// `mailbox/TASK_ID` counts the messages that a task has been sent.
-    Mailbox = "mailbox/" as crate::workflow::MailboxRecord,
-    /// `letter/TASK_ID/NUMBER` is one of those messages.
-    Letter = "letter/" as crate::workflow::LetterRecord,
-    /// `calendar-start/` tells approvals from those that were requested before the upgrade.
-    CalendarStart = "calendar-start/" as crate::approval::CalendarStart,
     /// `limiter/NAME` says how far ahead a limiter's quotas have been spent.
     Limiter = "limiter/" as crate::limiter::LimiterRecord,
     /// `schedule/all/NAME` has a schedule's times, and its last and next run.
     Schedule = "schedule/" as crate::schedule::Schedule,
-    /// `delay/TASK` has the wall time at which a long snooze or retry delay ends.
-    Delay = "delay/" as crate::task::DelayRecord,
-    /// `group/NAME` has a group's limit, and the tasks that it has admitted.
-    Group = "group/" as crate::task::Group,
-    /// `member/TASK_ID` is the group that a task was created in.
-    Membership = "member/" as crate::task::Membership,
-    /// `group-history/` says from which task on every group lists its finished tasks.
-    HistoryStart = "group-history/" as crate::task::HistoryStart,
-    /// `extras/TASK_ID` has a task's trace context, its cleanups' tag, the latest of those, and when it was requeued.
-    Extras = "extras/" as crate::task::TaskExtras,
-    /// `ending/TASK_ID` is the ending that a cleanup task was created for.
-    Ending = "ending/" as crate::task::TaskEnding,
     /// `stopping/TASK` is the run of a cancelled task, until it has stopped.
     Stopping = "stopping/" as crate::task::StoppingRun,
     /// `pause/tag/TAG` says who has paused the tasks with a tag.
@@ -144,19 +102,15 @@ key_kinds! {
     Workforce = "workforce/" as crate::agent::Workforce,
     /// `backlog/` has the last two counts of the ready tasks.
     Backlog = "backlog/" as crate::task::BacklogSamples,
-    /// `skipped/PRIORITY/REQUIREMENTS` says how far a claim without tags can skip ahead.
-    Skipped = "skipped/" as crate::task::SkippedTasks,
     /// `spared/AGE/COUNT` says how far a prune with these limits can skip ahead.
     Spared = "spared/" as crate::history::SparedTasks,
-    /// `imported/TASK_ID` is what's left of an imported task that was completed, and then pruned.
-    PrunedImport = "imported/" as crate::history::PrunedImport,
     /// `sample/NAME` has a member of each type.
     #[cfg(test)]
     Sample = "sample/" as typed::Sample,
 }
 
 impl KeyKind {
-    /// Returns the kind of the record with this key, or `None` if only a later version knows it.
+    /// Returns the kind of the record with this key.
     pub(crate) fn from_key(key: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|kind| key.starts_with(kind.prefix()))
     }
@@ -175,20 +129,12 @@ impl KeyKind {
 
     /// Like [`KeyKind::entries_under`], for the records that expire at exactly this time.
     pub(crate) fn entries_expiring_at(self, expires: LeaseMs, folder: impl Display) -> Range {
-        folder_range(expires, &self.key(folder))
-    }
-
-    /// Like [`KeyKind::entries_under`], for all the records of this kind.
-    pub(crate) fn all_entries(self) -> Range {
-        folder_range(NEVER, self.prefix().trim_end_matches('/'))
-    }
-}
-
-fn folder_range(expires: LeaseMs, folder: &str) -> Range {
-    // `0` is the character after the slash.
-    Range {
-        from: index::idle(expires, Table::Key, &format!("{folder}/")).0,
-        to: index::idle(expires, Table::Key, &format!("{folder}0")).0,
+        let folder = self.key(folder);
+        // `0` is the character after the slash.
+        Range {
+            from: index::idle(expires, Table::Key, &format!("{folder}/")).0,
+            to: index::idle(expires, Table::Key, &format!("{folder}0")).0,
+        }
     }
 }
 

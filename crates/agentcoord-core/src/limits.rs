@@ -178,10 +178,8 @@ pub const RUN_FOLLOWERS: usize = 8;
 pub const TIMEOUT_WINDOW: u64 = 2_000; // ms
 /// Maximum tasks that a worker can finish in one batch. It can claim up to the same number in that batch.
 pub const TURN: usize = 64;
-/// Maximum tasks of definitions that a claim without tags skips in one transaction. It continues in the next.
-pub const SKIPPED_TASKS: usize = 256;
-/// How long later claims remember which tasks it has skipped.
-pub const SKIPPED_TTL: u64 = 60_000; // ms
+/// The largest input that comes with the reply to a claim. A worker reads a larger one separately.
+pub const CLAIMED_INPUT_BYTES: u32 = 16 << 10; // bytes
 /// Tasks scanned per page of a filtered listing.
 pub const TASKS_PER_LOOK: usize = 10_000;
 /// Maximum number of times a task can be skipped because another agent is using its files.

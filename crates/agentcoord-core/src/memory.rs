@@ -70,6 +70,10 @@ impl Rows for MemoryRows {
         Ok(())
     }
 
+    fn blob(&mut self, name: &str) -> Result<Option<Vec<u8>>> {
+        Ok(self.blobs.get(name).cloned())
+    }
+
     fn put_blob(&mut self, blob: &Blob) -> Result<()> {
         self.blobs.insert(blob.name.clone(), blob.bytes.clone());
         Ok(())

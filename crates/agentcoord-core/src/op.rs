@@ -196,13 +196,13 @@ pub enum Answer<R> {
     Refused(Refusal),
 }
 
-/// The first byte of a response that carries extra data, which is an array of the response and three more values. All
+/// The first byte of a response that carries extra data, which is an array of the response and four more values. All
 /// other responses are maps.
-const ATTACHMENT_MARKER: u8 = 0x94;
+const ATTACHMENT_MARKER: u8 = 0x95;
 
-/// Appends three encoded values to a response. They're passed to [`Verb::attach`].
-pub(crate) fn with_attachment(answer: &[u8], [first, second, third]: [&[u8]; 3]) -> Vec<u8> {
-    [&[ATTACHMENT_MARKER][..], answer, first, second, third].concat()
+/// Appends four encoded values to a response. They're passed to [`Verb::attach`].
+pub(crate) fn with_attachment(answer: &[u8], [first, second, third, fourth]: [&[u8]; 4]) -> Vec<u8> {
+    [&[ATTACHMENT_MARKER][..], answer, first, second, third, fourth].concat()
 }
 
 impl<R: DeserializeOwned> Answer<R> {

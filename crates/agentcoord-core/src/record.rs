@@ -1,10 +1,8 @@
 //! The persisted schema. Records, the shared state and events are stored as MessagePack arrays of their fields, in
 //! order. Values nested inside a field, such as an approval's votes, use named fields.
 //!
-//! A record can gain an optional field at its end, but the previous release drops that field whenever it rewrites the
-//! record. Whatever has to survive that belongs in a typed record (see `key_table.rs`). If an
-//! earlier release would damage the new data, change the format in two releases, as CONTRIBUTING.md describes. The Lua
-//! scripts write the same formats, and the differential test compares the two.
+//! The Lua scripts write the same formats, and the differential test compares the two. CONTRIBUTING.md says how to change
+//! them.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,16 +10,17 @@ pub use crate::agent::{AgentRecord, PulseRecord, SessionRecord};
 pub use crate::approval::ApprovalRecord;
 pub use crate::audit::{AuditRecord, SealRecord};
 pub use crate::board::{InboxRecord, MessageRecord, ThreadRecord};
-use crate::error::{Error, Result};
+use crate::error::Result;
+pub use crate::history::PrunedImport;
 use crate::ids::{Csn, Epoch, Id, RequestNo, Token};
 pub use crate::lock::{HandoverRecord, LockRecord, LockTicketRecord};
-use crate::message_pack::decode_prefix;
 use crate::op::{Actor, decode, encode_compact};
 pub use crate::request::{ClientRecord, KeyRecord, RingRecord};
 use crate::table::Table;
 pub use crate::table::{Counts, Shape};
-pub use crate::task::{DependencyRecord, FailedAttemptRecord, TaskRecord, TaskTicketRecord};
+pub use crate::task::{DependencyRecord, FailedAttemptRecord, Group, TaskRecord, TaskTicketRecord};
 use crate::time::{LeaseClock, LeaseMs, NEVER, Reading, WallMs};
+pub use crate::workflow::{LetterRecord, StepRecord};
 
 /// The schema version, which is stored in the namespace's meta record and in the SQLite database's header. Data with a
 /// lower number has to be [converted](crate::formats) before it's used.
@@ -41,6 +40,10 @@ macro_rules! with_all_records {
             $crate::record::TaskTicketRecord,
             $crate::record::FailedAttemptRecord,
             $crate::record::DependencyRecord,
+            $crate::record::Group,
+            $crate::record::StepRecord,
+            $crate::record::LetterRecord,
+            $crate::record::PrunedImport,
             $crate::record::ThreadRecord,
             $crate::record::MessageRecord,
             $crate::record::ApprovalRecord,
@@ -76,13 +79,6 @@ pub struct State {
     pub next_calendar: WallMs,
     /// See [`Counts`].
     pub counts: Counts,
-    /// The first sequence number since an earlier release last ran a transaction. Whatever only this release keeps up
-    /// to date, such as a tag's list of tasks, can be trusted from there on.
-    ///
-    /// It's stored after the array of the other fields, where an earlier release overlooks it, and so drops it.
-    #[doc(hidden)]
-    #[serde(skip)]
-    pub upgrade_seq: u64,
 }
 
 impl Default for State {
@@ -97,7 +93,6 @@ impl Default for State {
             next_due: NEVER,
             next_calendar: NEVER,
             counts: Counts::default(),
-            upgrade_seq: 1,
         }
     }
 }
@@ -106,18 +101,13 @@ impl State {
     /// Encodes the state as it's stored.
     #[doc(hidden)]
     pub fn encode(&self) -> Result<Vec<u8>> {
-        Ok([encode_compact(self)?, encode_compact(&self.upgrade_seq)?].concat())
+        encode_compact(self)
     }
 
     /// The inverse of [`State::encode`]. `what` identifies the state in error messages.
     #[doc(hidden)]
     pub fn decode(bytes: &[u8], what: &str) -> Result<Self> {
-        let (state, rest) = decode_prefix::<Self>(bytes).map_err(|error| Error::corrupt(what, error))?;
-        let upgrade_seq = match rest {
-            [] => state.seq + 1,
-            _ => decode(rest, what)?,
-        };
-        Ok(Self { upgrade_seq, ..state })
+        decode(bytes, what)
     }
 
     /// Advances the lease clock and the last token to a new clock reading. Every transaction starts by calling this.
@@ -186,6 +176,7 @@ mod tests {
             crashed: None,
             agent: None,
             name,
+            is_timeout: None,
         };
         let read = |fields: &[u8], length| {
             let bytes = [&crate::table::array_header(length), fields].concat();
@@ -195,12 +186,28 @@ mod tests {
         let stored = failed_attempt(Some("ada".into())).stored().expect("encodes");
         let fields = &stored[1..];
         assert_eq!(
-            read(&[fields, b"\x81\xa3new\x01"].concat(), 7).expect("one more"),
+            read(&[fields, b"\x81\xa3new\x01"].concat(), 8).expect("one more"),
             failed_attempt(Some("ada".into()))
         );
 
-        let shorter = &fields[..fields.len() - b"\xa3ada".len()];
-        assert_eq!(read(shorter, 5).expect("one less"), failed_attempt(None));
+        let shorter = &fields[..fields.len() - b"\xa3ada\xc0".len()];
+        assert_eq!(read(shorter, 5).expect("two less"), failed_attempt(None));
         assert!(read(&fields[..2], 2).is_err(), "the reason is required");
+    }
+
+    #[test]
+    fn rare_fields_take_no_room_unless_they_are_present() {
+        let plain = TaskRecord::default();
+        let noted = TaskRecord {
+            note: Some("hi".into()),
+            superseded_by: Some("3225ab01".into()),
+            ..TaskRecord::default()
+        };
+
+        let [plain_bytes, noted_bytes] = [&plain, &noted].map(|task| task.stored().expect("encodes"));
+        // One header, and a number and a header for each field.
+        assert_eq!(noted_bytes.len() - plain_bytes.len(), 5 + "hi3225ab01".len());
+        assert_eq!(decode::<TaskRecord>(&noted_bytes, "task").expect("decodes"), noted);
+        assert_eq!(decode::<TaskRecord>(&plain_bytes, "task").expect("decodes"), plain);
     }
 }

@@ -17,7 +17,7 @@ pub mod index;
 mod shape;
 
 pub use shape::Shape;
-pub(crate) use shape::{RecordEncoder, array_header, record, required_field};
+pub(crate) use shape::{RecordEncoder, array_header, read_rare_fields, record, required_field};
 
 string_enum! {
     /// The tables.
@@ -44,6 +44,14 @@ string_enum! {
         FailedAttempt = "failed_attempt",
         /// What tasks depend on, by dependency and dependent.
         Dependency = "dependency",
+        /// Groups that have tasks under way, by name.
+        Group = "group",
+        /// Saved steps, by task, kind and name.
+        Step = "step",
+        /// Messages to tasks, by task and number.
+        Letter = "letter",
+        /// What's left of the imported tasks that were completed and then pruned, by ID.
+        PrunedImport = "pruned_import",
         /// Threads, by short ID.
         Thread = "thread",
         /// Messages, by thread and number.
@@ -54,7 +62,7 @@ string_enum! {
         Audit = "audit",
         /// Seals of audit entries, by run.
         Seal = "seal",
-        /// User-level idempotency keys, by noun and key.
+        /// Idempotency keys, and the small records that have no table of their own, by kind and name.
         Key = "key",
         /// Clients with replay slots, by client.
         Client = "client",
@@ -70,6 +78,15 @@ impl Table {
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|table| table.name() == name)
+    }
+
+    /// Returns whether its records are bookkeeping, which isn't worth showing in a list of an event's changes.
+    #[must_use]
+    pub fn is_internal(self) -> bool {
+        matches!(
+            self,
+            Self::Ring | Self::Client | Self::Key | Self::Group | Self::Step | Self::Letter | Self::PrunedImport
+        )
     }
 
     /// Returns whether almost every transaction reads from this table. A backend may store such tables together.

@@ -9,7 +9,6 @@ mod create;
 mod created;
 mod dependency;
 mod edit;
-mod extras;
 #[doc(hidden)]
 pub mod facts;
 mod group;
@@ -26,7 +25,7 @@ mod retry;
 mod setters;
 mod settle;
 mod status;
-pub(crate) mod tag_list;
+mod stopping;
 mod turn;
 mod typed;
 mod wait;
@@ -37,7 +36,6 @@ use std::ops::Deref;
 pub use assign::AssignTask;
 use async_trait::async_trait;
 pub use backoff::Backoff;
-pub(crate) use backoff::DelayRecord;
 #[doc(hidden)]
 pub use cancel_many::{CancelTasks, Cancelling};
 pub use claim::{Claim, ClaimRef, ClaimTask, ClaimedTask, ConfirmTask, WithdrawTask, Withdrawn};
@@ -47,11 +45,9 @@ pub use create::{CreateTasks, NewTask};
 pub use created::{Created, CreatedTask};
 pub use dependency::{Blocker, Dependency, DependencyRecord, DependencyState, Dependent};
 pub use edit::EditTask;
-pub(crate) use extras::{StoppingRun, TaskExtras};
 #[doc(inline)]
 pub use facts::{Hold, TaskFacts};
 pub use group::{Group, Membership, split_companion};
-pub(crate) use group::{HistoryStart, Roster};
 #[doc(hidden)]
 pub use input::TaskInput;
 pub use issue::Issue;
@@ -60,17 +56,19 @@ pub use options::TaskOptions;
 pub use pause::{Pause, PauseTasks, ResumeTasks, SweepTasks, Swept, TaskScope};
 #[doc(hidden)]
 pub use prolong::{ProlongTask, Prolonged};
-pub(crate) use ready::{BacklogSamples, SkippedTasks};
+pub(crate) use ready::BacklogSamples;
 #[doc(hidden)]
 pub use ready::{ReadyQueue, ReadyTask};
 #[doc(hidden)]
 pub use reason::TaskReason;
+pub(crate) use record::TIMED_OUT;
 pub use record::{FailedAttemptRecord, TaskRecord, TaskTicketRecord};
 pub use result_type::{DecodesAs, Untyped};
 pub use retry::{FailTask, RedriveTask};
 use serde::{Deserialize, Serialize};
 pub use settle::SettleTask;
 pub use status::TaskStatus;
+pub(crate) use stopping::StoppingRun;
 pub use turn::{EndTask, NextTasks, TurnTasks, Turned};
 pub use typed::TaskId;
 pub use wait::{Wait, WaitCause};
@@ -80,7 +78,7 @@ use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix, Token};
 use crate::op::{Blob, Verb};
 use crate::page::Page;
-use crate::time::WallMs;
+use crate::time::{LeaseClock, WallMs};
 use crate::{check, limits};
 
 /// Checks that a list is sorted and has no duplicates, because queues of tasks and waiters are keyed by the list as
@@ -224,7 +222,12 @@ pub struct CompleteTask {
     /// The claim's token.
     pub token: Token,
     /// Whether it has a result blob.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_result: bool,
+    /// Whether the task has returned a result that's too large to store.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_result_lost: bool,
     /// The result as JSON, which is stored as a blob.
     #[serde(skip)]
     pub result: Option<String>,
@@ -239,6 +242,7 @@ impl CompleteTask {
             id,
             token,
             has_result: result.is_some(),
+            is_result_lost: false,
             result,
         }
     }
@@ -319,6 +323,22 @@ pub struct Task {
     pub stranded: bool,
 }
 
+impl Task {
+    /// Wraps a stored task. `clock` converts its deadlines.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn from_record(key: String, mut record: TaskRecord, clock: &LeaseClock) -> Self {
+        record.note = record.facts().note();
+        Self {
+            key,
+            deadline_at: record.deadline.map(|at| clock.wall_at(at)),
+            next_attempt_at: record.retry_at.map(|at| clock.wall_at(at)),
+            record,
+            stranded: false,
+        }
+    }
+}
+
 impl Deref for Task {
     type Target = TaskRecord;
 
@@ -349,7 +369,7 @@ pub struct TaskDetail {
     pub result: Option<String>,
     /// Why `result` is missing although the task returned one. That only happens if it was too large to store.
     pub result_error: Option<String>,
-    /// The tasks it depends on.
+    /// The tasks it depends on, in the order in which its creator named them.
     pub depends_on: Vec<Dependency>,
     /// Its failed attempts, oldest first.
     pub failed_attempts: Vec<FailedAttemptRecord>,

@@ -13,12 +13,14 @@ pub use known_steps::KnownSteps;
 #[doc(hidden)]
 pub use long::DiscardSteps;
 pub(crate) use long::tail_key;
-pub(crate) use messages::{LetterRecord, MailboxRecord, letter_name};
-pub use messages::{SendToTask, Sent, TaskMessage};
 #[doc(hidden)]
-pub use record::StoredKind;
-pub(crate) use record::{RETRY_KIND, StepRecord, step_key, steps_of, steps_of_kind};
+pub use messages::LetterRecord;
+pub(crate) use messages::letter_name;
+pub use messages::{SendToTask, Sent, TaskMessage};
+pub(crate) use record::{RETRY_KIND, step_key, steps_of, steps_of_kind};
 pub use record::{SavedStep, StepKind};
+#[doc(hidden)]
+pub use record::{StepRecord, StoredKind, split_step_key};
 #[doc(hidden)]
 pub use save_many::SaveSteps;
 use serde::{Deserialize, Serialize};
@@ -29,7 +31,7 @@ pub use crate::check::{lost_result, oversized_result, result as check_result};
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix, Token};
 use crate::op::{Blob, Verb};
-use crate::task::{CreateTasks, Created, NewTask, TaskChanged, TaskOptions, TaskReason};
+use crate::task::{CreateTasks, Created, NewTask, TaskChanged, TaskOptions};
 #[doc(inline)]
 pub use crate::task::{Wait, facts::Origin};
 use crate::time::LeaseMs;
@@ -55,8 +57,8 @@ pub fn check_name(name: &str) -> Result<()> {
 /// - `saving_a_step_resets_the_crash_count`.
 /// - `a_step_keeps_its_fingerprint`.
 /// - `saving_a_step_keeps_the_progress_note`.
-/// - `every_steps_event_has_its_task`.
-/// - `a_claim_an_assignment_or_a_retry_may_leave_a_history`.
+/// - `only_the_first_step_rewrites_its_task`, but every step names it.
+/// - `a_task_says_whether_it_may_have_a_history`.
 /// - `steps_and_waits_record_how_long_they_took`.
 /// - `a_cancelled_run_saves_a_late_step_for_its_cleanup`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,6 +72,7 @@ pub struct SaveStep {
     /// The step's name.
     pub name: String,
     /// How long a wait lasts at most, in milliseconds from now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<u64>,
     /// The number that its [`StepKind`] carries, or 0.
     pub(crate) total: u32,
@@ -147,9 +150,6 @@ impl Verb for SaveStep {
         }
         if let Some(fingerprint) = &self.fingerprint {
             check::name("fingerprint", fingerprint)?;
-            if !fingerprint.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-                return Err(Error::invalid("fingerprint", fingerprint, "ASCII letters and digits"));
-            }
         }
         check::result(self.value.as_deref())
     }
@@ -171,7 +171,7 @@ pub struct StepSaved {
 
 /// Requests an approval for a claimed task, and saves it as a step that's named after its kind of action.
 ///
-/// Both happen atomically, so a crash can't make the task ask twice. The request's key is replaced by its [`Origin`].
+/// Both happen atomically, so a crash can't make the task ask twice. The request gets an [`Origin`] instead of a key.
 ///
 /// # Behavior
 /// - `a_tasks_request_belongs_to_the_task`, so any worker can use the verdict.
@@ -202,7 +202,7 @@ impl Verb for AskApproval {
 
 /// Creates or retries up to 100 subtasks of a step that a claimed task has saved.
 ///
-/// Each subtask is added to the step as it's created, and its key is its [`Origin`].
+/// Each subtask is added to the step as it's created, and has that as its [`Origin`].
 ///
 /// # Behavior
 /// - `subtasks_are_added_to_their_step_in_order`.
@@ -287,14 +287,8 @@ pub struct ParkTask {
     pub key: String,
     /// The claim's token.
     pub token: Token,
-    /// The kind of wait.
-    pub kind: StoredKind,
-    /// The step's name.
-    pub name: String,
-    /// The task's note while it waits.
-    pub note: String,
-    /// The wait that the note describes.
-    pub task_reason: TaskReason,
+    /// The wait.
+    pub wait: Wait,
 }
 
 impl ParkTask {
@@ -304,10 +298,7 @@ impl ParkTask {
         Self {
             key,
             token,
-            kind: StoredKind::from(&wait.cause),
-            name: wait.step.clone(),
-            note: wait.to_string(),
-            task_reason: TaskReason::Wait(wait.clone()),
+            wait: wait.clone(),
         }
     }
 }
@@ -318,8 +309,7 @@ impl Verb for ParkTask {
 
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("id", &self.key)?;
-        check_name(&self.name)?;
-        check::text("note", &self.note, limits::NOTE_BYTES)
+        check_name(&self.wait.step)
     }
 }
 

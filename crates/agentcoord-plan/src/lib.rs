@@ -21,6 +21,7 @@
 mod diff;
 mod error;
 mod formats;
+mod generated_key;
 mod graph;
 mod import;
 mod invalid_entries;

@@ -85,7 +85,7 @@ impl Reader {
             Actor::Human(name) => Principal::Person(name).to_string(),
             Actor::System => "system".to_owned(),
         };
-        let is_internal = |image: &Image| matches!(image.table, Table::Ring | Table::Client | Table::Key);
+        let is_internal = |image: &Image| image.table.is_internal();
         let changes = event.images.into_iter().filter(|image| !is_internal(image));
 
         let fields = fields!(

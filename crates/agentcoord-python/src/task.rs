@@ -272,7 +272,7 @@ impl Task {
             arguments: detail.arguments.clone(),
             module: detail.module.clone(),
             parameters: detail.parameters.clone(),
-            tags: detail.task.facts().own_tags(),
+            tags: detail.task.tags.clone(),
             group: task.group().map(str::to_owned),
             priority: detail.task.priority,
             attempt: task.attempt(),

@@ -166,15 +166,8 @@ impl Drop for CancelOnDrop<'_> {
 }
 
 /// Hands a task to Python, and waits for its handler to return.
-async fn handle(task: Arc<agentcoord::Task>, mut claim_over: ClaimLost, handlers: Handlers) -> HandlerResult {
-    let mut trace_context = None;
-    if handlers.is_tracing {
-        tokio::select! {
-            // Without it, the run only starts a trace of its own.
-            read = read_trace_context(&task) => trace_context = read.unwrap_or_default(),
-            _ = &mut claim_over => return Err(Failure::put_back("the claim is over")),
-        }
-    }
+async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimLost, handlers: Handlers) -> HandlerResult {
+    let trace_context = task.detail().task.trace_context.clone().filter(|_| handlers.is_tracing);
 
     let claim = Claim::new(Arc::clone(&task), &handlers.open);
     let (sender, mut returned) = oneshot::channel();
@@ -223,11 +216,6 @@ async fn handle(task: Arc<agentcoord::Task>, mut claim_over: ClaimLost, handlers
         }
     }
     Err(Failure::put_back("the claim is over"))
-}
-
-async fn read_trace_context(task: &agentcoord::Task) -> agentcoord::Result<Option<String>> {
-    let store = task.client().store().await?;
-    store.trace_context(&task.detail().task.id).await
 }
 
 /// How far Python has asked the worker to wind down.

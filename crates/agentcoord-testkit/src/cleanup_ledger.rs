@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord_core::op::decode;
-use agentcoord_core::record::{Event, KeyRecord, TaskRecord};
+use agentcoord_core::record::{Event, TaskRecord};
 use agentcoord_core::table::Table;
 
 /// A transaction with one of these verbs can retry a task that it has just found dead, which hides that ending.
@@ -32,14 +32,16 @@ impl CleanupLedger {
     /// # Panics
     /// If an ending has no cleanup or several, or if a task is claimed or deleted before its cleanups have finished.
     pub fn apply(&mut self, event: &Event) -> Vec<String> {
-        self.record_options(event);
-
         let mut changes = Vec::new();
         for image in event.images.iter().filter(|image| image.table == Table::Task) {
             let before = if image.record.is_empty() {
                 self.tasks.remove(&image.key)
             } else {
-                let task = decode(&image.record, &image.key).expect("a task");
+                let task: TaskRecord = decode(&image.record, &image.key).expect("a task");
+                self.asking.extend(task.cleanup.as_ref().map(|_| task.id.to_string()));
+                self.merged.extend(task.input_id.as_ref().map(|_| task.id.to_string()));
+                self.succeeded
+                    .extend(task.successor.as_ref().map(|_| task.id.to_string()));
                 self.tasks.insert(image.key.clone(), task)
             };
             changes.push((image.key.as_str(), before));
@@ -55,7 +57,7 @@ impl CleanupLedger {
             };
 
             let was_unfinished = before.as_ref().is_none_or(|before| !before.status.is_final());
-            if was_unfinished && task.status.is_retriable() && self.asking.contains(task.id.as_str()) {
+            if was_unfinished && task.status.is_retriable() && task.cleanup.is_some() {
                 ended.push(*key);
             }
             if let (None, Some(origin)) = (before, task.facts().cleanup_of()) {
@@ -78,28 +80,6 @@ impl CleanupLedger {
 
         self.created += created.len();
         created
-    }
-
-    fn record_options(&mut self, event: &Event) {
-        for image in event.images.iter().filter(|image| image.table == Table::Key) {
-            let Some(id) = image.key.strip_prefix("extras/") else {
-                continue;
-            };
-            // A deleted record's image is empty.
-            let members = decode::<KeyRecord>(&image.record, &image.key).map(|record| record.key);
-            let members = members.unwrap_or_default();
-
-            self.asking.remove(id);
-            for (member, ids) in [
-                (r#""cleanup":"#, &mut self.asking),
-                (r#""texts_id":"#, &mut self.merged),
-                (r#""successor":"#, &mut self.succeeded),
-            ] {
-                if members.contains(member) {
-                    ids.insert(id.to_owned());
-                }
-            }
-        }
     }
 
     fn has_unfinished_cleanup(&self, key: &str) -> bool {

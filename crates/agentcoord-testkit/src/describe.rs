@@ -3,9 +3,9 @@
 use agentcoord_core::agent::PulseRecord;
 use agentcoord_core::op::decode;
 use agentcoord_core::record::{
-    AgentRecord, ApprovalRecord, AuditRecord, ClientRecord, DependencyRecord, FailedAttemptRecord, HandoverRecord,
-    InboxRecord, KeyRecord, LockRecord, LockTicketRecord, MessageRecord, RingRecord, SealRecord, SessionRecord,
-    TaskRecord, TaskTicketRecord, ThreadRecord,
+    AgentRecord, ApprovalRecord, AuditRecord, ClientRecord, DependencyRecord, FailedAttemptRecord, Group,
+    HandoverRecord, InboxRecord, KeyRecord, LetterRecord, LockRecord, LockTicketRecord, MessageRecord, PrunedImport,
+    RingRecord, SealRecord, SessionRecord, StepRecord, TaskRecord, TaskTicketRecord, ThreadRecord,
 };
 use agentcoord_core::table::{Record, Table};
 
@@ -30,6 +30,10 @@ pub fn describe(table: Table, bytes: &[u8]) -> String {
         Table::TaskTicket => as_record::<TaskTicketRecord>(bytes),
         Table::FailedAttempt => as_record::<FailedAttemptRecord>(bytes),
         Table::Dependency => as_record::<DependencyRecord>(bytes),
+        Table::Group => as_record::<Group>(bytes),
+        Table::Step => as_record::<StepRecord>(bytes),
+        Table::Letter => as_record::<LetterRecord>(bytes),
+        Table::PrunedImport => as_record::<PrunedImport>(bytes),
         Table::Thread => as_record::<ThreadRecord>(bytes),
         Table::Message => as_record::<MessageRecord>(bytes),
         Table::Approval => as_record::<ApprovalRecord>(bytes),

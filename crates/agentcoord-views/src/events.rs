@@ -4,7 +4,6 @@ use std::collections::HashSet;
 
 use agentcoord::core::ids::Csn;
 use agentcoord::core::record::Event;
-use agentcoord::core::table::Table;
 use agentcoord::messaging::StreamItem;
 use agentcoord::monitoring::outcome::{Outcome, Record};
 use agentcoord_history::narration::{Description, Detail, Narrator, Repeats, find_task_key};
@@ -188,7 +187,7 @@ fn format_json(event: &Event, Description { actor, sentence }: Description) -> R
     let changes = event
         .images
         .iter()
-        .filter(|image| !is_internal_table(image.table))
+        .filter(|image| !image.table.is_internal())
         .map(|image| ChangeView {
             table: image.table.name(),
             key: &image.key,
@@ -207,10 +206,6 @@ fn format_json(event: &Event, Description { actor, sentence }: Description) -> R
     let object = serde_json::to_string(&view).context("could not write an event as JSON")?;
 
     Ok(json::escape_invisible(&object) + "\n")
-}
-
-fn is_internal_table(table: Table) -> bool {
-    matches!(table, Table::Ring | Table::Client | Table::Key)
 }
 
 /// Reports events that the log no longer keeps (`gap`), or that the backend lost after they were shown (`lost`).

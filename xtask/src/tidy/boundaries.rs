@@ -9,7 +9,7 @@ const KEYS: &str = "crates/agentcoord-redis/src/keys.rs";
 
 /// The only code that may spell out the texts that stand for a task's facts.
 const FACTS: [&str; 3] = [
-    "crates/agentcoord-core/src/formats/reason.rs",
+    "crates/agentcoord-core/src/formats/second/",
     "crates/agentcoord-core/src/task/facts/",
     "crates/agentcoord-core/src/task/wait.rs",
 ];
@@ -45,7 +45,6 @@ pub(super) fn task_facts(tree: &Tree) -> Result<Vec<String>> {
         "\" was dropped",
         "\" is in the merge queue",
         "may requeue it]",
-        "from_key(task.",
     ];
     let sources = tree.rust().filter(|f| {
         f.path.starts_with("crates/") && !f.is_test() && !FACTS.iter().any(|path| f.path.starts_with(path))

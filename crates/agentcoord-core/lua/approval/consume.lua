@@ -1,12 +1,13 @@
--- approval/consume: returns the verdict, and uses up a granted approval. The caller must be its requester or have its
--- key.
--- request {approval, key}
+-- approval/consume: returns the verdict, and uses up a granted approval. The caller must be its requester or know its
+-- key or its task.
+-- request {approval, key, task}
 -- returns {key, status, consumed, requested_by, digest, expires_at, votes}
 
 return run_transaction(function(request)
     local by = require_principal()
     local key, record = resolve('approval', request.approval)
-    if record.requested_by ~= by and (not request.key or request.key ~= record.key) then
+    local has_proof = (request.key and request.key == record.key) or (request.task and request.task == record.parent)
+    if record.requested_by ~= by and not has_proof then
         refuse_policy('not_requester')
     end
 

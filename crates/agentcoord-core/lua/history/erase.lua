@@ -16,7 +16,7 @@ return run_transaction(function(request)
     elseif not record or FINAL_STATUSES[record.status] then
         local outcome = deletion.visit_task(request.key, {})
         pruned.tasks = outcome == 'deleted' and 1 or 0
-        pruned.more = outcome == 'postponed' or deletion.delete_leftovers()
+        pruned.more = outcome == 'postponed'
     end
     return pruned
 end)

@@ -120,16 +120,26 @@ local function advance_pass(pass, keeps, visit)
         from = from .. string.gsub(pass.last_kept, '/', '\0') .. '\0'
     end
 
-    for _, entry in ipairs(scan(from, to, limits.PRUNE_READS + 1)) do
+    -- A transaction is usually full after this many, so reading all that it may visit would be wasted.
+    local entries = scan(from, to, limits.WORK_PER_STEP + 1)
+    local keys = new_list()
+    for i = 1, #entries do
+        keys[i] = entries[i][4]
+    end
+
+    for i, entry in ipairs(entries) do
         local finished_at = entry[3]
         local key = entry[4]
         if keeps(finished_at, finals(pass.kind, state.counts) - pass.kept) then
-            break
+            return true
         end
         if is_full() or pass.reads >= limits.PRUNE_READS then
             return false
         end
 
+        if i == 1 then
+            prefetch(pass.kind, keys)
+        end
         local outcome, other_reads = visit(key, pass)
         pass.reads = pass.reads + 1 + other_reads
         if outcome == 'kept' then
@@ -145,7 +155,7 @@ local function advance_pass(pass, keeps, visit)
             return false
         end
     end
-    return true
+    return #entries <= limits.WORK_PER_STEP or advance_pass(pass, keeps, visit)
 end
 
 -- Saves the pass for the next transaction or, if it's complete, lets the next one start from the beginning. Returns
@@ -166,13 +176,11 @@ end
 
 -- Keeps later imports from queuing a pruned task's item again, if it was completed.
 local function remember_import(key, record)
-    local is_from_plan = string.find(record.key or '', '^import/')
-        and string.find(record.key, '/' .. record.id .. '/', 1, true)
-    if record.status == 'completed' and (record.issue or is_from_plan) then
-        key_table.put(key_kinds.PrunedImport, record.id, {
-            short_id = key, title = record.title, key = record.key, text = record.text,
-            seq = record.seq, created_at = record.created_at, completed_at = record.completed_at,
-        }, limits.NEVER)
+    if record.status == 'completed' and (record.issue or record.fingerprint) then
+        put('pruned_import', record.id, {
+            short_id = key, title = record.title, seq = record.seq, created_at = record.created_at,
+            completed_at = record.completed_at, fingerprint = record.fingerprint,
+        })
     end
 end
 
@@ -233,6 +241,5 @@ return run_transaction(function(request)
     for _, pass in ipairs({approvals, tasks}) do
         pruned.more = close_pass(pass, is_complete, tasks.has_freed) or pruned.more
     end
-    pruned.more = deletion.delete_leftovers() or pruned.more
     return pruned
 end)

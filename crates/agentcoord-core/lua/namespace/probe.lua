@@ -14,6 +14,7 @@ local needed = {
     {'hdel', HOT, 'f'},
     {'time'},
     {'get', ROOT .. ':agent:k'},
+    {'mget', ROOT .. ':agent:k'},
     {'set', ROOT .. ':agent:k', 'v'},
     {'mset', ROOT .. ':agent:k', 'v'},
     {'del', ROOT .. ':agent:k'},

@@ -9,8 +9,8 @@ local function is_due(schedule, times)
 end
 
 local function create_nothing()
-    -- These are the task's description, payload and arguments.
-    refused_blobs[1], refused_blobs[2], refused_blobs[3] = true, true, true
+    -- These are the task's description and input.
+    refused_blobs[1], refused_blobs[2] = true, true
     return {items = {}}
 end
 

@@ -37,7 +37,6 @@ return run_transaction(function(request)
     end
 
     task.begin_claim(record, request.to, to.agent, to.name, ticket_for(request_number))
-    record.has_never_run = nil
     local lease = record.lease or request.fallback
     record.deadline = lease and now + lease
     put('task', key, record)

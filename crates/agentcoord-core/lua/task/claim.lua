@@ -9,8 +9,12 @@ local function claim_by_id(request, actor)
         refuse({held = {noun = 'task', id = key, holder = holder}})
     end
 
-    local hold = record.status == 'pending' and pauses.find(record) and 'pause' or lines.find_hold(record)
-    local actual = lines.NOTES[hold] or record.status
+    local actual = record.status
+    if record.is_in_line then
+        actual = 'waiting for its turn'
+    elseif record.paused_by or (actual == 'pending' and pauses.find(record)) then
+        actual = 'paused'
+    end
     if actual == 'pending' and task.is_being_cancelled(key) then
         actual = 'cancelled'
     end
@@ -32,7 +36,7 @@ local function claim_next(request, actor)
     local key = (keys or refuse_policy('too_complex'))[1]
     if key then
         return {claimed = task.assign_to_actor(actor, key, take('task', key), request)}
-    elseif request.wait == 0 and not task.is_search_cut then
+    elseif request.wait == 0 then
         return {nothing = {pending = math.max(0, state.counts.pending)}}
     end
 

@@ -1,5 +1,5 @@
 -- task/complete: completes a task. `id` names the result and must be the task's.
--- request {key, id, token, has_result}
+-- request {key, id, token, has_result, is_result_lost}
 -- returns {key, status}
 
 return run_transaction(function(request)

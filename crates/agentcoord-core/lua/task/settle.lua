@@ -9,7 +9,7 @@ return run_transaction(function(request)
         task.wrong_state(key, record, 'blocked, scheduled or pending')
     end
 
-    task.leave_line(key, record)
+    task.leave_line(record)
     if request.note then
         task.set_note(record, request.note)
     end

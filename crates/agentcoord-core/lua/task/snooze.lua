@@ -7,7 +7,7 @@ return run_transaction(function(request)
     task.end_claim(key, record)
 
     record.attempt = math.max(0, record.attempt - 1)
-    task.delay_task(key, record, request.delay)
+    task.delay_task(record, request.delay)
     task.set_note(record, request.reason, request.task_reason)
     record.percent = nil
 

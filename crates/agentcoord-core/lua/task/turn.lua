@@ -7,7 +7,13 @@
 
 -- Finishes the tasks. Returns the replies, and whether any of them succeeded.
 local function end_tasks(actor, ends)
-    local answers = {}
+    local keys = new_list()
+    for i = 1, #ends do
+        keys[i] = (ends[i].complete or ends[i].fail).key
+    end
+    prefetch('task', keys)
+
+    local answers = new_list()
     local any_ended = false
     local blob_index = 0
     for i, outcome in ipairs(ends) do

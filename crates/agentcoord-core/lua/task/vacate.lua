@@ -23,7 +23,7 @@ return run_transaction(function(request)
         end
     end
 
-    local member = FINAL_STATUSES[record.status] and groups.find_membership(record)
+    local member = FINAL_STATUSES[record.status] and record.membership
     if member then
         groups.free_place(key, member)
     end

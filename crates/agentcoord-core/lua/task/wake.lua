@@ -11,5 +11,6 @@ return run_transaction(function(request)
 
     record.retry_at = nil
     task.set_note(record, nil)
+    task.end_wait(record)
     return {key = key, status = task.enqueue(key, record)}
 end)

@@ -4,14 +4,15 @@
 
 return run_transaction(function(request)
     local key, record = task.require_claim(request.key, request.token)
+    workflow.record_history(key, record)
     local requested_by = require_principal()
     local new = request.approval
 
     local step_key = workflow.step_key(record.id, 'approval', new.action_type)
     workflow.cancel_request(step_key)
 
-    new.key = workflow.origin_key(key, new.action_type)
-    local reply = approval.insert(new, requested_by)
-    workflow.put_step(record.id, step_key, {targets = reply.key .. ',', ends = limits.NEVER, total = 0, blob = ''})
+    new.key = nil
+    local reply = approval.insert(new, requested_by, key)
+    workflow.put_step(key, record.id, step_key, {targets = reply.key .. ','})
     return reply
 end)

@@ -5,7 +5,7 @@
 return run_transaction(function(request)
     local key, record = task.require_claim(request.id, request.token)
     for _, step in ipairs(request.steps) do
-        workflow.delete_step(record.id, key_kinds.SavedStep.prefix .. record.id .. '/' .. step)
+        workflow.delete_step(record.id, record.id .. '/' .. step)
     end
     return {key = key, status = record.status}
 end)

@@ -13,9 +13,7 @@ return run_transaction(function(request)
         end
         delete_blob('task', record.id, earlier.blob)
     end
-    if request.log.is_long and not (earlier and earlier.is_long) then
-        workflow.mark_long(key, record.id, record.seq, {})
-    end
+    workflow.record_history(key, record)
     key_table.put(key_kinds.CallLog, record.id, request.log, limits.NEVER)
     return {key = key, status = record.status}
 end)

@@ -10,10 +10,9 @@ end
 return run_transaction(function(request)
     local key, record = task.require_claim(request.key, request.token)
     local created_by = require_principal()
-    local origin = workflow.origin_key(key, request.name)
 
     local step_key = workflow.step_key(record.id, 'subtasks', request.name)
-    local step = workflow.get_step(step_key)
+    local step = edit('step', step_key)
     if not step or last_target(step) ~= request.after then
         refuse({
             wrong_state = {noun = 'task', id = key, actual = 'missing its latest subtasks', expected = 'up to date'},
@@ -24,29 +23,27 @@ return run_transaction(function(request)
     local resume = (key_table.get(key_kinds.CallLog, record.id) or {}).is_resumed
     for _, subtask_key in ipairs(request.retry) do
         local subtask = edit('task', subtask_key)
-        if subtask and subtask.key == origin and task.is_retriable(subtask)
+        if subtask and subtask.parent == key and subtask.parent_step == request.name and task.is_retriable(subtask)
             and (resume or not task.find_undone(subtask_key, subtask))
         then
             task.requeue(subtask_key, subtask, resume)
         end
     end
 
-    local kept = key_table.get(key_kinds.Extras, record.id) or {}
-    local member = groups.find_membership(record)
     local items = {}
     local targets = {step.targets}
     for i, new in ipairs(request.tasks) do
-        new.key = origin
+        new.parent, new.parent_step = key, request.name
         task.resolve_delay(new)
         local options = request.options and request.options[i] or {}
-        options.trace_context = options.trace_context or kept.trace_context
-        groups.choose_companion(member, new, options)
+        options.trace_context = options.trace_context or record.trace_context
+        groups.choose_companion(record.membership, options)
 
         items[i] = {key = task.insert(new, created_by, options), duplicate = false}
         targets[i + 1] = items[i].key .. ','
     end
 
     step.targets = table.concat(targets)
-    put('key', step_key, workflow.encode_step(step))
+    put('step', step_key, step)
     return {items = items}
 end)

@@ -207,7 +207,7 @@ record! {
     /// It does no harm if a failover drops the report, because the next heartbeat restores it.
     /// `runs` is only set in a session's second pulse.
     PulseRecord {
-        beat: LeaseMs, progress: LeaseMs;;
+        beat: LeaseMs, progress: LeaseMs;
         handlers: Vec<HandlerPulse>, worker: WorkerPulse, runs: Vec<TagRuns>
     }
 }

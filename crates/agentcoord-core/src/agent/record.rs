@@ -67,7 +67,7 @@ record! {
         /// Its role.
         role: String,
         /// The client that's notified when it ends. Shell agents don't have one.
-        client: Id;
+        client: Id,
 
         /// The notices to deliver on a shell agent's next call.
         news: Vec<String>,

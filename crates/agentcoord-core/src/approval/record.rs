@@ -3,6 +3,7 @@
 use super::{ApprovalStatus, Vote};
 use crate::ids::Id;
 use crate::table::{Counts, Entry, Record, Table, index, record};
+use crate::task::facts::Origin;
 use crate::time::{LeaseMs, WallMs};
 
 record! {
@@ -49,11 +50,26 @@ record! {
         /// When it was decided.
         decided_at: WallMs,
         /// When it was consumed.
-        consumed_at: WallMs
+        consumed_at: WallMs,
+        /// The short ID of the task whose step has requested it.
+        #[doc(hidden)]
+        parent: String,
+        /// Whether the time during which the lease clock is paused doesn't count towards its deadline.
+        #[doc(hidden)]
+        outlasts_downtime: bool
     }
 }
 
 impl ApprovalRecord {
+    /// Returns the task and the step that have requested it, if any. A step is named after its kind of action.
+    #[must_use]
+    pub fn origin(&self) -> Option<Origin<'_>> {
+        Some(Origin {
+            task: self.parent.as_ref()?,
+            step: &self.action_type,
+        })
+    }
+
     /// Returns the vote that decided the approval, or `None` if it's pending, cancelled or expired.
     #[must_use]
     pub fn deciding_vote(&self) -> Option<&Vote> {

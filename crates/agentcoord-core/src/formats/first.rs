@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serde_bytes::ByteBuf;
 
 use super::Earlier;
+use super::second::OldTask;
 use crate::agent::{ProcessIdentity, SessionKind};
 use crate::approval::{ApprovalStatus, Vote};
 use crate::error::{Error, Result};
@@ -19,7 +20,7 @@ use crate::mode::FIRST_EPOCH;
 use crate::op::decode;
 use crate::owner::Lane;
 use crate::record::{self, ApprovalRecord, DependencyRecord, KeyRecord, LockRecord, LockTicketRecord, SessionRecord};
-use crate::record::{Counts, PulseRecord, TaskRecord};
+use crate::record::{Counts, PulseRecord};
 use crate::table::{Shape, Table, record};
 use crate::task::DependencyState;
 use crate::time::{LeaseClock, LeaseMs, WallMs};
@@ -137,7 +138,6 @@ impl State {
             next_due: self.next_due,
             next_calendar: self.next_calendar,
             counts: Counts::default(),
-            upgrade_seq: self.seq + 1,
         }
     }
 }
@@ -300,7 +300,7 @@ fn upgrade_ticket(old: LockTicket, owners: &Owners) -> LockTicketRecord {
 
 fn upgrade_approval(old: Approval, state: &State) -> ApprovalRecord {
     migrate!(old as ApprovalRecord {
-        deadline: state.lease_at(old.expires_at);
+        deadline: state.lease_at(old.expires_at), parent: None, outlasts_downtime: None;
         id, seq, action_type, description, digest, status, requested_by, requested_at, expires_at, quorum, rejections,
         eligible, votes, session, key, has_payload, has_diff, signed, decided_at, consumed_at,
     })
@@ -336,7 +336,7 @@ fn upgrade_dependencies(records: &mut Records, links: Vec<Link>, announced: Vec<
 /// The tasks and their dependencies, while the missing dependency records are being created.
 struct TaskGraph {
     /// All tasks, by key.
-    tasks: BTreeMap<String, TaskRecord>,
+    tasks: BTreeMap<String, OldTask>,
     /// The key of each task, by its full ID.
     keys_by_id: BTreeMap<String, String>,
     /// The keys of the dependency records that were already stored.
@@ -347,7 +347,7 @@ struct TaskGraph {
 
 impl TaskGraph {
     fn load(records: &Records) -> Result<Self> {
-        let mut tasks: BTreeMap<String, TaskRecord> = BTreeMap::new();
+        let mut tasks: BTreeMap<String, OldTask> = BTreeMap::new();
         for (_, key, bytes) in records.iter().filter(|(table, ..)| *table == Table::Task) {
             let task = decode(bytes, "task").map_err(|error| corrupt_record("task", key, error))?;
             tasks.insert(key.clone(), task);
@@ -406,6 +406,7 @@ impl TaskGraph {
             dependency,
             dependent: dependent.to_owned(),
             state,
+            position: None,
         };
         self.created.insert(key, record);
     }

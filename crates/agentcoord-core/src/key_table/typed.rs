@@ -1,7 +1,7 @@
-//! Typed records, whose members have names, so that later versions can add more. Mirrors `lua/key_table.lua`.
+//! Typed records, whose members have names. Mirrors `lua/key_table.lua`.
 //!
 //! A record is stored as a JSON object in a [`KeyRecord`]'s `key`, with its members sorted and without nulls, so that
-//! Rust and Lua write the same bytes. A missing member reads as its default. One that this version doesn't know is kept
+//! Rust and Lua write the same bytes. A missing member reads as its default. One that the struct doesn't have is kept
 //! when the record is rewritten.
 
 use std::collections::BTreeMap;

@@ -38,7 +38,7 @@ record! {
         /// [`Lock::deadline_at`](super::Lock::deadline_at()).
         deadline: LeaseMs,
         /// The deadline for the waiter to confirm the lock. Only set until it's confirmed.
-        offer: LeaseMs;
+        offer: LeaseMs,
         /// The checkout that an automatic lock protects. See [`AcquireLock::checkout`](super::AcquireLock::checkout).
         checkout: Id
     }
@@ -96,7 +96,7 @@ record! {
         /// The lock that it has been offered and must confirm.
         offered: Token,
         /// Set if the request waits without acquiring. See [`WaitLock`](super::WaitLock).
-        look: Look;
+        look: Look,
         /// The checkout for an automatic lock. Those requests never wait, so this is never actually stored.
         checkout: Id
     }
@@ -155,7 +155,7 @@ record! {
     /// `from` is the index position reached within the first path. For a revoked path, `news` is the notice for its
     /// holders, and `last` is the highest-numbered lock that loses it.
     #[derive(Default)]
-    HandoverRecord { paths: Vec<LockPath>; from: String, owner: String; news: String, last: Token }
+    HandoverRecord { paths: Vec<LockPath>; from: String, owner: String, news: String, last: Token }
 }
 
 impl Record for HandoverRecord {

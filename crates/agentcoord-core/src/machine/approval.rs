@@ -1,6 +1,5 @@
 //! The rules for approvals, which people vote on and agents wait for.
 
-use super::formats::{follows_calendar, start_calendar};
 use crate::approval::{
     ApprovalRef, ApprovalStatus, CancelApproval, CastVote, ConsumeApproval, Consumed, RequestApproval, Verdict, Vote,
     same_name,
@@ -31,7 +30,7 @@ pub(super) fn request(txn: &mut Transaction<'_>, request: RequestApproval) -> Tr
     // While people can still decide, a repeated request must not ask them again.
     let key_ttl = limits::KEY_TTL.max(request.expires_in);
     let digest = request.digest.clone();
-    let reply = insert(txn, request, requested_by)?;
+    let reply = insert(txn, request, requested_by, None)?;
     txn.put_key_record(idempotency_key, reply.key.clone(), digest, key_ttl)?;
     Ok(reply)
 }
@@ -41,6 +40,7 @@ pub(super) fn insert(
     txn: &mut Transaction<'_>,
     request: RequestApproval,
     requested_by: String,
+    parent: Option<String>,
 ) -> TransactionResult<ApprovalRef> {
     let key = txn.allocate_key::<ApprovalRecord>(&request.id, |record| &record.id)?;
     let session = match &txn.call.actor {
@@ -69,9 +69,10 @@ pub(super) fn insert(
         signed: request.signed.then_some(true),
         decided_at: None,
         consumed_at: None,
+        parent,
+        outlasts_downtime: None,
     };
 
-    start_calendar(txn, approval.seq)?;
     txn.put(&key, &approval)?;
     Ok(status_reply(key, &approval))
 }
@@ -157,14 +158,14 @@ fn is_overdue(txn: &mut Transaction<'_>, approval: &ApprovalRecord) -> Transacti
     }
     // The wall clock only counts after a pause, so that setting it doesn't expire anything.
     Ok(approval.deadline <= txn.now
-        || (approval.expires_at <= txn.wall && txn.is_catching_up()? && follows_calendar(txn, approval)?))
+        || (approval.expires_at <= txn.wall && txn.is_catching_up()? && approval.outlasts_downtime.is_none()))
 }
 
 pub(super) fn decide(txn: &mut Transaction<'_>, key: &str, approval: &mut ApprovalRecord, status: ApprovalStatus) {
     approval.status = status;
     approval.decided_at = Some(txn.wall);
     txn.wake(format!("approval/{key}"));
-    txn.work.cue_origin(approval.key.as_deref());
+    txn.work.cue_origin(approval.origin());
 }
 
 pub(super) fn cancel(txn: &mut Transaction<'_>, request: CancelApproval) -> TransactionResult<ApprovalRef> {
@@ -191,8 +192,12 @@ pub(super) fn consume(txn: &mut Transaction<'_>, request: ConsumeApproval) -> Tr
     let by = txn.require_principal()?;
     let (key, mut approval) = txn.resolve::<ApprovalRecord>(Noun::Approval, &request.approval, |record| &record.id)?;
 
-    // A requester that restarted may have a different name, so the key also counts as proof.
-    if approval.requested_by != by && (request.key.is_none() || request.key != approval.key) {
+    // A requester that restarted may have a different name, so the key or the task also counts as proof.
+    let is_proof = |given: &Option<String>, stored: &Option<String>| given.is_some() && given == stored;
+    if approval.requested_by != by
+        && !is_proof(&request.key, &approval.key)
+        && !is_proof(&request.task, &approval.parent)
+    {
         return Err(Policy::NotRequester.into());
     }
 

@@ -1,16 +1,16 @@
 //! Makes waits count the time during which the lease clock was paused.
 //!
-//! Waits are indexed by lease time, which earlier releases rely on, and which stands still between two epochs. So the
+//! Waits are indexed by lease time, which stands still between two epochs. So the
 //! first transaction of an epoch starts a pass over the `due` index, which brings each wait forward to its wall time.
 //! Doing that twice is harmless, so another epoch simply starts the pass again.
 
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
-use crate::machine::{approval, formats, task, workflow};
+use crate::machine::{approval, task, workflow};
 use crate::record::{ApprovalRecord, KeyRecord, TaskRecord};
 use crate::table::{Range, Table};
-use crate::task::{DelayRecord, TaskStatus};
+use crate::task::TaskStatus;
 
 /// Corrects as many waits as fit in this transaction.
 pub(super) fn catch_up(txn: &mut Transaction<'_>) -> TransactionResult<()> {
@@ -39,7 +39,7 @@ fn correct_approval(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<(
     let Some(mut approval) = txn.get::<ApprovalRecord>(key)? else {
         return Ok(());
     };
-    if !formats::follows_calendar(txn, &approval)? {
+    if approval.outlasts_downtime.is_some() {
         return Ok(());
     }
 
@@ -59,14 +59,14 @@ fn correct_task(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
         return Ok(());
     };
 
-    if let Some(deadline) = workflow::find_deadline(txn, key, &task)? {
+    if let Some(deadline) = workflow::find_deadline(txn, &task)? {
         if Some(deadline.lease_time(&txn.state.clock)) < task.retry_at {
             workflow::recheck(txn, key)?;
         }
-    } else if let Some(delay) = txn.get_typed::<DelayRecord>(key)? {
-        let left = delay.ends_at.saturating_sub(txn.wall);
-        if task.retry_at == Some(delay.retry_at) && txn.now + left < delay.retry_at {
-            task::delay_task(txn, key, &mut task, left)?;
+    } else if let (Some(retry_at), Some(retry_wall)) = (task.retry_at, task.retry_wall) {
+        let left = retry_wall.saturating_sub(txn.wall);
+        if txn.now + left < retry_at {
+            task::delay_task(txn, &mut task, left);
             task::enqueue(txn, key, task)?;
         }
     }

@@ -10,7 +10,6 @@ mod approval;
 mod audit;
 mod board;
 mod calendar;
-mod formats;
 mod history;
 mod limiter;
 mod lock;
@@ -133,7 +132,7 @@ fn store_refusal(
     let mut txn = Transaction::begin(rows, call, reading)?;
 
     // The blobs are named after records that the request didn't change. If they were stored, a lost claim's result
-    // would survive when another worker completed the task, because SQLite never overwrites a blob.
+    // would replace that of the worker that has completed the task.
     txn.refused_blobs.extend(0..call.blobs.len());
     txn.commit(Box::new(|_| Ok(answer)))
 }

@@ -53,6 +53,10 @@ pub(super) fn reap(txn: &mut Transaction<'_>, limit: usize) -> TransactionResult
             Table::Agent
             | Table::Pulse
             | Table::FailedAttempt
+            | Table::Group
+            | Table::Step
+            | Table::Letter
+            | Table::PrunedImport
             | Table::Thread
             | Table::Message
             | Table::Audit

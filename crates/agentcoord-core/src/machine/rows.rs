@@ -24,7 +24,9 @@ pub trait Rows {
     fn enter(&mut self, entry: &Entry) -> Result<()>;
     /// Removes an index entry, which must exist.
     fn remove(&mut self, entry: &Entry) -> Result<()>;
-    /// Stores a blob, which never changes afterwards.
+    /// Reads a blob. Returns `None` if it doesn't exist.
+    fn blob(&mut self, name: &str) -> Result<Option<Vec<u8>>>;
+    /// Stores a blob, in place of any that has its name.
     fn put_blob(&mut self, blob: &Blob) -> Result<()>;
     /// Deletes a blob, if it exists.
     fn delete_blob(&mut self, name: &str) -> Result<()>;

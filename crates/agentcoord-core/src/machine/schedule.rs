@@ -1,7 +1,7 @@
 //! The rules for [schedules](crate::schedule).
 
 use crate::limits;
-use crate::machine::task;
+use crate::machine::task::{self, Source};
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
 use crate::schedule::{
@@ -105,7 +105,13 @@ pub(super) fn run(txn: &mut Transaction<'_>, request: RunSchedule) -> Transactio
         return Ok(create_nothing(txn));
     }
 
-    let key = task::insert(txn, request.task, request.options.as_ref(), &created_by, None)?;
+    let key = task::insert(
+        txn,
+        request.task,
+        request.options.unwrap_or_default(),
+        &created_by,
+        Source::Request,
+    )?;
     schedule.skipped_runs = 0;
     schedule.last_run = Some(wall);
     schedule.last_task = Some(key.clone());
@@ -117,8 +123,8 @@ pub(super) fn run(txn: &mut Transaction<'_>, request: RunSchedule) -> Transactio
 }
 
 fn create_nothing(txn: &mut Transaction<'_>) -> Created {
-    // These are the task's description, payload and arguments.
-    txn.refused_blobs.extend([0, 1, 2]);
+    // These are the task's description and input.
+    txn.refused_blobs.extend([0, 1]);
     Created { items: Vec::new() }
 }
 

@@ -204,6 +204,12 @@ impl<'a> Transaction<'a> {
         Ok(())
     }
 
+    /// Lists the keys of the first records that are indexed under these parts.
+    pub(crate) fn list_keys(&mut self, parts: &[&str], limit: usize) -> TransactionResult<Vec<String>> {
+        let entries = self.scan(&Range::under(parts), limit)?;
+        Ok(entries.iter().map(|entry| entry.key().to_owned()).collect())
+    }
+
     /// Scans the index, including this transaction's uncommitted changes.
     pub(crate) fn scan(&mut self, range: &Range, limit: usize) -> TransactionResult<Vec<Entry>> {
         let mut added = Vec::new();
@@ -241,7 +247,20 @@ impl<'a> Transaction<'a> {
 
     /// Deletes a blob when the transaction commits, after the new ones are stored.
     pub(crate) fn delete_blob(&mut self, noun: &str, id: &Id, field: &str) {
-        self.deleted_blobs.push(Blob::name(noun, id, field));
+        self.delete_named_blob(Blob::name(noun, id, field));
+    }
+
+    pub(crate) fn delete_named_blob(&mut self, name: String) {
+        self.deleted_blobs.push(name);
+    }
+
+    /// Changes a task if it exists. A caller that holds a copy of that task must not store it afterwards.
+    pub(crate) fn update_task(&mut self, key: &str, change: impl FnOnce(&mut TaskRecord)) -> TransactionResult<()> {
+        let Some(mut task) = self.get::<TaskRecord>(key)? else {
+            return Ok(());
+        };
+        change(&mut task);
+        self.put(key, &task)
     }
 
     /// Records a topic, such as a ticket or an approval, that waiters should check again.

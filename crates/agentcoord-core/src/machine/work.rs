@@ -40,8 +40,6 @@ pub(crate) struct PendingWork {
     pub(crate) seeks_left: usize,
     /// The tags that have no waiting claims. No claim joins their wait queues until the very end of the transaction.
     pub(crate) empty_queues: BTreeSet<String>,
-    /// Whether a claim without tags has skipped as many tasks as one transaction may.
-    pub(crate) is_search_cut: bool,
     /// Whether any pause is in effect, once this transaction has looked.
     pub(crate) has_pauses: Option<bool>,
     /// The cues that the rules for workflows still have to handle, each with its task's key.
@@ -57,9 +55,9 @@ impl PendingWork {
         }
     }
 
-    /// Has the task that created a subtask or an approval check its wait. `key` is that record's `key` field.
-    pub(crate) fn cue_origin(&mut self, key: Option<&str>) {
-        if let Some(origin) = Origin::from_key(key) {
+    /// Has the task that created a subtask or an approval check its wait.
+    pub(crate) fn cue_origin(&mut self, origin: Option<Origin<'_>>) {
+        if let Some(origin) = origin {
             self.cue(Cue::TargetEnded, origin.task);
         }
     }
@@ -72,7 +70,6 @@ impl Default for PendingWork {
             checks_left: limits::WORK_PER_STEP,
             seeks_left: limits::SEEKS_PER_STEP,
             empty_queues: BTreeSet::new(),
-            is_search_cut: false,
             has_pauses: None,
             cues: VecDeque::new(),
         }

@@ -4,7 +4,6 @@
 
 use crate::audit::chain;
 use crate::key_table::KeyKind;
-use crate::task::tag_list;
 use crate::{ids, limiter, limits, schedule, time};
 
 macro_rules! by_name {
@@ -30,6 +29,7 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     limits::BACKLOG_SAMPLING,
     limits::BACKOFF_JITTER,
     limits::BACKOFF_MOST,
+    limits::CLAIMED_INPUT_BYTES,
     limits::CLAIMS_COMPARED,
     limits::CLAIM_TAGS,
     limits::STOP_TIMEOUT,
@@ -65,8 +65,6 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     limits::SEAL_RUN,
     limits::SEEKS_PER_STEP,
     limits::SHORT_DELAY,
-    limits::SKIPPED_TASKS,
-    limits::SKIPPED_TTL,
     limits::SPARED_TTL,
     limits::STEPS_AT_ONCE,
     limits::TASKS_COMPARED,
@@ -76,7 +74,6 @@ pub(super) const LIMITS: &[(&str, u64)] = by_name![
     limits::WORK_PER_STEP,
     schedule::BID_DELAY,
     schedule::CLOCK_SLIP,
-    tag_list::TAG_PAGE_SEQS,
     time::NEVER,
     time::WALL_GAP_LIMIT,
     time::WALL_STEP_LIMIT,

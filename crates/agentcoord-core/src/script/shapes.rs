@@ -4,9 +4,6 @@
 use crate::record::with_all_records;
 use crate::table::{Record, array_header};
 
-/// How many rare fields are packed together. A call costs about as much as packing that many absent fields.
-const RARE_FIELDS_PER_CALL: usize = 4;
-
 /// Generates the code that fills in the prelude's `shapes` table. Each kind of record gets `read`, `copy` and `pack`.
 /// `read` takes the position where reading stopped, followed by the fields.
 pub(super) fn generate() -> String {
@@ -19,55 +16,61 @@ pub(super) fn generate() -> String {
 fn generate_shape<R: Record>() -> String {
     let table = R::TABLE.name();
     let (usual, rare) = R::FIELDS.split_at(R::USUAL);
-
-    let parameters = R::FIELDS.join(", ");
-    let read = format!("function(_, {parameters}) {} end", build_record(usual, rare, ""));
-    let copy = format!("function(r) {} end", build_record(usual, rare, "r."));
-    let pack = format!("function(r) {} end", pack_record(usual, rare));
-    format!("\nshapes.{table} = {{read = {read}, copy = {copy}, pack = {pack}}}\n")
+    let (read, copy, pack) = (
+        read_record(table, usual, rare),
+        copy_record(usual, rare),
+        pack_record(usual, rare),
+    );
+    let names = list(rare, ", ", |_, field| format!("'{field}'"));
+    format!("\nshapes.{table} = {{rare = {{{names}}}, read = {read}, copy = {copy}, pack = {pack}}}\n")
 }
 
-/// Generates statements that return a new record. The constructor lets Lua allocate the table at the right size, and
-/// leaves out the rare fields, because even `nil` would take up room.
-fn build_record(usual: &[&str], rare: &[&str], prefix: &str) -> String {
-    let usual: Vec<String> = usual.iter().map(|field| format!("{field} = {prefix}{field}")).collect();
-    let rare: Vec<String> = rare
-        .iter()
-        .map(|field| format!("if {prefix}{field} ~= nil then new.{field} = {prefix}{field} end"))
-        .collect();
-    format!("local new = {{{}}} {} return new", usual.join(", "), rare.join(" "))
+/// Joins a piece of code for each field, given its number.
+fn list(fields: &[&str], separator: &str, generate: impl Fn(usize, &str) -> String) -> String {
+    let pieces = Vec::from_iter((1..).zip(fields).map(|(number, field)| generate(number, field)));
+    pieces.join(separator)
 }
 
-/// Generates statements that return a packed record. As in Rust, the rare fields are left out only when all of them are
-/// absent.
+/// Generates a constructor, which lets Lua allocate the table at the right size. It leaves out the rare fields, because
+/// even `nil` would take up room.
+fn construct(usual: &[&str], prefix: &str) -> String {
+    let fields = list(usual, ", ", |_, field| format!("{field} = {prefix}{field}"));
+    format!("local new = {{{fields}}}")
+}
+
+fn read_record(table: &str, usual: &[&str], rare: &[&str]) -> String {
+    let read_rare = match rare {
+        [] => String::new(),
+        _ => format!("if rare then for i = 1, #rare, 2 do new[shapes.{table}.rare[rare[i]]] = rare[i + 1] end end"),
+    };
+    let (parameters, new) = (usual.join(", "), construct(usual, ""));
+    format!("function(_, {parameters}, rare) {new} {read_rare} return new end")
+}
+
+fn copy_record(usual: &[&str], rare: &[&str]) -> String {
+    let copy_rare = list(rare, " ", |_, field| {
+        format!("if r.{field} then new.{field} = r.{field} end")
+    });
+    format!("function(r) {} {copy_rare} return new end", construct(usual, "r."))
+}
+
+/// A rare field that's `false` counts as absent.
 fn pack_record(usual: &[&str], rare: &[&str]) -> String {
-    let packed_usual = pack_call(usual);
-    let return_usual = format!("return {} .. {packed_usual}", header_literal(usual.len()));
+    let fields = usual.join(", r.");
+    let pack_usual = format!("return {} .. cmsgpack.pack(r.{fields})", header_literal(usual.len()));
     if rare.is_empty() {
-        return return_usual;
+        return format!("function(r) {pack_usual} end");
     }
 
-    let packed_rare: Vec<String> = rare.chunks(RARE_FIELDS_PER_CALL).map(pack_unless_absent).collect();
+    let has_rare = rare.join(" or r.");
+    let list_rare = list(rare, " ", |number, field| {
+        format!("if r.{field} then n = n + 2 rare[n - 1], rare[n] = {number}, r.{field} end")
+    });
+    let header = header_literal(usual.len() + 1);
     format!(
-        "local rare = {} if rare == {} then {return_usual} end return {} .. {packed_usual} .. rare",
-        packed_rare.join(" .. "),
-        absent_literal(rare),
-        header_literal(usual.len() + rare.len())
+        "function(r) if not (r.{has_rare}) then {pack_usual} end local rare, n = new_list(), 0 {list_rare} \
+         return {header} .. cmsgpack.pack(r.{fields}, rare) end"
     )
-}
-
-fn pack_unless_absent(fields: &[&str]) -> String {
-    let is_absent = format!("r.{} == nil", fields.join(" == nil and r."));
-    format!("({is_absent} and {} or {})", absent_literal(fields), pack_call(fields))
-}
-
-fn pack_call(fields: &[&str]) -> String {
-    format!("cmsgpack.pack(r.{})", fields.join(", r."))
-}
-
-/// Returns a string literal with MessagePack's `nil` for each of the fields.
-fn absent_literal(fields: &[&str]) -> String {
-    format!("'{}'", "\\192".repeat(fields.len()))
 }
 
 fn header_literal(length: usize) -> String {

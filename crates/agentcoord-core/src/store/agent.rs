@@ -17,7 +17,6 @@ use crate::key_table::KeyKind;
 use crate::lock::LockPath;
 use crate::record::{AgentRecord, KeyRecord, SessionRecord, State, TaskRecord};
 use crate::table::{Entry, Keyed, Range, Table, index};
-use crate::task::TaskStatus;
 use crate::time::{LeaseClock, LeaseMs};
 use crate::{boxed, limits};
 
@@ -257,12 +256,9 @@ impl Store {
         let tasks = match task {
             Some(typed) => vec![self.resolve_task(typed).await?.record],
             None => {
-                let mut keys = Vec::new();
-                for status in [TaskStatus::Claimed, TaskStatus::InProgress] {
-                    let claimed = Range::under(&["status", status.word()]);
-                    let entries = self.engine.scan(&claimed, limits::WORK_PER_STEP).await?;
-                    keys.extend(record_keys(&entries));
-                }
+                let owned = self.engine.scan(&Range::under(&["own"]), super::SCAN_PAGE_SIZE).await?;
+                let claimed = owned.iter().filter(|entry| index::is_of_task(entry));
+                let keys = record_keys(claimed.take(2 * limits::WORK_PER_STEP));
                 self.get_all::<TaskRecord>(&keys).await?.into_iter().flatten().collect()
             }
         };

@@ -9,7 +9,6 @@ use crate::ids::IdPrefix;
 use crate::record::TaskRecord;
 use crate::table::{Keyed, Range};
 use crate::task::TaskStatus;
-use crate::workflow::Origin;
 use crate::{Error, Result, boxed};
 
 #[doc(hidden)]
@@ -37,7 +36,7 @@ impl Store {
         let mut requests = Vec::from_iter(tasks.into_iter().rev().map(|task| EraseRecord::task(task.key)));
 
         for Keyed { key, record } in self.approvals().list(None).await? {
-            if !Origin::from_key(record.key.as_deref()).is_some_and(|origin| family.contains(origin.task)) {
+            if !record.origin().is_some_and(|origin| family.contains(origin.task)) {
                 continue;
             }
             if record.status == ApprovalStatus::Pending {
@@ -54,9 +53,12 @@ impl Store {
         let mut entries = self.scan_all(Range::under(&["ready", ""])).await?;
         entries.extend(self.scan_all(Range::under(&["status"])).await?);
 
+        let mut keys = record_keys(&entries);
+        keys.extend(self.running_task_keys().await?);
+
         let mut subtasks: HashMap<String, Vec<String>> = HashMap::new();
-        for page in entries.chunks(FETCH_PAGE_SIZE) {
-            for Keyed { key, record } in self.get_keyed::<TaskRecord>(record_keys(page)).await? {
+        for page in keys.chunks(FETCH_PAGE_SIZE) {
+            for Keyed { key, record } in self.get_keyed::<TaskRecord>(page.to_vec()).await? {
                 let parent = record.facts().origin().map(|origin| origin.task);
                 if let Some(owner) = parent.or(record.facts().cleanup_of()) {
                     subtasks.entry(owner.to_owned()).or_default().push(key);

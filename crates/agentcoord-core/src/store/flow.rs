@@ -3,8 +3,9 @@
 use super::{Store, record_keys};
 use crate::key_table::{KeyKind, typed};
 use crate::op::decode;
-use crate::record::{Event, TaskRecord};
-use crate::task::{Group, Hold, Membership, Pause, TaskScope};
+use crate::record::Event;
+use crate::table::Range;
+use crate::task::{Group, Pause, TaskScope};
 use crate::{Result, boxed};
 
 #[doc(hidden)]
@@ -23,29 +24,20 @@ impl Store {
     /// Reads a group, unless none of its tasks is under way.
     #[boxed]
     pub async fn group(&self, name: &str) -> Result<Option<Group>> {
-        Ok(self.get_typed(vec![KeyKind::Group.key(name)]).await?.pop().flatten())
+        self.get(name).await
     }
 
     /// Returns whether any task is waiting for its turn in a group.
     pub async fn has_line(&self, group: &str) -> Result<bool> {
-        let line = KeyKind::Position.entries_under(Hold::Group.folder(group));
+        let line = Range::under(&["line", group]);
         Ok(!self.engine.scan(&line, 1).await?.is_empty())
     }
 
-    /// Reads the group and the limit that a task was created with.
+    /// Lists the first of the cleanups that a group is waiting for.
     #[boxed]
-    pub async fn membership(&self, task: &TaskRecord) -> Result<Option<Membership>> {
-        if task.facts().group().is_none() {
-            return Ok(None);
-        }
-        let key = KeyKind::Membership.key(&task.id);
-        Ok(self.get_typed(vec![key]).await?.pop().flatten())
-    }
-
-    /// Returns the sequence number that a task was created with. Its own changes whenever its group admits it.
-    #[boxed]
-    pub async fn creation_seq(&self, task: &TaskRecord) -> Result<u64> {
-        Ok(self.membership(task).await?.map_or(task.seq, |member| member.seq))
+    pub async fn group_cleanups(&self, name: &str, limit: usize) -> Result<Vec<String>> {
+        let entries = self.engine.scan(&Range::under(&["cleanup", name]), limit).await?;
+        Ok(record_keys(&entries))
     }
 }
 

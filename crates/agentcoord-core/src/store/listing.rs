@@ -1,31 +1,26 @@
 //! Lists tasks by state, and then in claim order.
 //!
-//! Each state has its own list, and they're read one after another. A task that moves meanwhile can be met twice, or
+//! Each state has its own list, apart from running tasks, which are listed by session. The lists are read one after another. A task that moves meanwhile can be met twice, or
 //! not at all. So a page remembers what it has, and then looks in the event log for what it has missed.
 //!
 //! The tasks of a group or a tag are read from its own lists instead, and then sorted in the same way.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use futures_util::future::{try_join, try_join_all};
+use futures_util::future::try_join;
 
 use super::pending::{PendingTasks, Position, parse_position};
-use super::task::build_task;
-use super::{FETCH_PAGE_SIZE, Store};
+use super::{FETCH_PAGE_SIZE, Store, record_keys};
 use crate::error::Result;
-use crate::formats::groups::ranges_before;
 use crate::ids::Csn;
 use crate::op::decode;
 use crate::page::{Page, decode_cursor, encode_cursor, invalid_cursor};
 use crate::record::TaskRecord;
-use crate::table::{Counts, Entry, Range, Table, index};
+use crate::table::{Counts, Range, Table, index};
 use crate::task::facts::flow::parse_group_tag;
 use crate::task::{Task, TaskFilter, TaskStatus};
 use crate::time::LeaseClock;
 use crate::{boxed, limits};
-
-/// A group has a large share of the tasks if it has at least one in this many.
-const LARGE_SHARE_DIVISOR: usize = 10;
 
 /// Where a task comes in a listing.
 type Place = (TaskStatus, Position);
@@ -34,39 +29,21 @@ type Place = (TaskStatus, Position);
 enum TaskCursor {
     /// Pending tasks, which are spread over the ready queues.
     Queues(PendingTasks),
-    /// The unread parts of any other state's list, in order.
-    List(Vec<Range>),
-}
-
-/// Narrows a list's parts to what follows an entry.
-fn skip_past(parts: &mut Vec<Range>, entry: &Entry) {
-    parts.retain(|part| part.to > entry.0);
-    for part in parts.iter_mut().filter(|part| part.contains(entry)) {
-        *part = part.clone().after(entry);
-    }
+    /// The unread part of any other state's list.
+    List(Option<Range>),
 }
 
 impl TaskCursor {
-    /// Unless the tasks are pending, `before` leaves out those from that sequence number on.
-    async fn open(
-        store: &Store,
-        status: TaskStatus,
-        tags: &[String],
-        after: Option<Position>,
-        before: Option<u64>,
-    ) -> Result<Self> {
+    async fn open(store: &Store, status: TaskStatus, tags: &[String], after: Option<Position>) -> Result<Self> {
         if status == TaskStatus::Pending {
             return Ok(Self::Queues(PendingTasks::open(store, tags, after.as_ref()).await?));
         }
 
-        let mut parts = match before {
-            Some(seq) => Vec::from_iter(ranges_before(seq, &[status])),
-            None => vec![Range::under(&["status", status.word()])],
-        };
+        let mut unread = Range::under(&["status", status.word()]);
         if let Some((order, key)) = after {
-            skip_past(&mut parts, &index::status(status.word(), &order, &key));
+            unread = unread.after(&index::status(status.word(), &order, &key));
         }
-        Ok(Self::List(parts))
+        Ok(Self::List(Some(unread)))
     }
 
     /// Reads the next page, which is empty once there's nothing left.
@@ -77,13 +54,11 @@ impl TaskCursor {
             Self::List(unread) => unread,
         };
 
-        let scans = Vec::from_iter(unread.iter().map(|part| store.engine.scan(part, FETCH_PAGE_SIZE)));
-        let mut entries = try_join_all(scans).await?.concat();
-        entries.truncate(FETCH_PAGE_SIZE);
-        match entries.get(FETCH_PAGE_SIZE - 1) {
-            Some(last) => skip_past(unread, last),
-            None => unread.clear(),
-        }
+        let Some(range) = unread.take() else {
+            return Ok(Vec::new());
+        };
+        let entries = store.engine.scan(&range, FETCH_PAGE_SIZE).await?;
+        *unread = entries.get(FETCH_PAGE_SIZE - 1).map(|last| range.after(last));
         Ok(entries.iter().filter_map(parse_position).collect())
     }
 }
@@ -101,7 +76,7 @@ impl TaskFilter {
     }
 
     fn matches(&self, record: &TaskRecord) -> bool {
-        let matches_tags = self.tags.is_empty() || self.tags.iter().any(|tag| record.tags.contains(tag));
+        let matches_tags = self.tags.is_empty() || self.tags.iter().any(|tag| record.is_selected_by(tag));
         let matches_claimer = self
             .claimed_by
             .as_ref()
@@ -132,12 +107,12 @@ struct Listing<'a> {
 
 impl Listing<'_> {
     /// Adds the matching tasks in one state. The page ends if it fills up, or if the budget runs out.
-    async fn add_tasks(&mut self, store: &Store, status: TaskStatus, before: Option<u64>) -> Result<()> {
+    async fn add_tasks(&mut self, store: &Store, status: TaskStatus) -> Result<()> {
         let after = match &self.start {
             Some((first, position)) if *first == status => Some(position.clone()),
             _ => None,
         };
-        let mut tasks = TaskCursor::open(store, status, &self.filter.tags, after, before).await?;
+        let mut tasks = TaskCursor::open(store, status, &self.filter.tags, after).await?;
 
         loop {
             let positions = tasks.next_page(store).await?;
@@ -172,7 +147,7 @@ impl Listing<'_> {
             return false;
         }
 
-        let task = build_task(key.clone(), record, &self.clock);
+        let task = Task::from_record(key.clone(), record, &self.clock);
         let is_new = (self.is_wanted)(&task) && self.listed.insert(key.clone());
         if is_new {
             self.items.push((place, task));
@@ -250,22 +225,28 @@ impl Store {
             listed: HashSet::new(),
             budget: limits::TASKS_PER_LOOK,
         };
-        if let Some(mut members) = self.read_members(filter, &statuses, &state.counts).await? {
-            members.extend(self.read_changed_tasks(state.csn).await?);
-            listing.merge(members);
+        if let Some(tagged) = self.read_tagged(filter, &statuses, &state.counts).await? {
+            listing.merge(tagged);
         } else {
-            // If the tags' lists have been read, they only lack tasks from before the upgrade.
-            let tagged = self.read_tagged(filter, &statuses, &state.counts).await?;
-            let before = tagged.is_some().then_some(state.upgrade_seq);
-            let mut others = tagged.unwrap_or_default();
-
-            for &status in &statuses {
-                listing.add_tasks(self, status, before).await?;
+            let is_running = |status: &TaskStatus| matches!(status, TaskStatus::Claimed | TaskStatus::InProgress);
+            let mut has_reached_running = false;
+            for status in &statuses {
+                if is_running(status) {
+                    has_reached_running = true;
+                    continue;
+                }
+                listing.add_tasks(self, *status).await?;
                 if listing.end.is_some() {
                     break;
                 }
             }
 
+            let mut others = HashMap::new();
+            if has_reached_running
+                && count_tasks(&state.counts, statuses.iter().filter(|status| is_running(status))) > 0
+            {
+                others = self.read_tasks_by_key(self.running_task_keys().await?).await?;
+            }
             // A task that leaves the only state no longer matches, and finished tasks aren't live.
             if statuses.len() > 1 && !statuses.iter().all(|status| status.is_final()) {
                 others.extend(self.read_changed_tasks(state.csn).await?);
@@ -281,30 +262,6 @@ impl Store {
         })
     }
 
-    /// Reads the tasks that may be in the group that a filter names. Returns `None` if it doesn't name just one group, or
-    /// if it's cheaper to go through the states' lists.
-    #[boxed]
-    async fn read_members<'a>(
-        &'a self,
-        filter: &'a TaskFilter,
-        statuses: &'a [TaskStatus],
-        counts: &'a Counts,
-    ) -> Result<Option<HashMap<String, TaskRecord>>> {
-        let [tag] = &filter.tags[..] else { return Ok(None) };
-        let Some(name) = parse_group_tag(tag) else {
-            return Ok(None);
-        };
-        let Some(keys) = self.find_members(name, statuses).await? else {
-            return Ok(None);
-        };
-
-        // Each page has to read the whole group. If that has a large share of the tasks, a page soon fills up anyway.
-        if keys.len() > FETCH_PAGE_SIZE && keys.len() * LARGE_SHARE_DIVISOR >= count_tasks(counts, statuses) {
-            return Ok(None);
-        }
-        self.read_tasks_by_key(keys).await.map(Some)
-    }
-
     /// Reads the tasks in the lists of a filter's tags. Returns `None` if it has no such tags, or if it's cheaper to go
     /// through the states' lists.
     #[boxed]
@@ -316,7 +273,7 @@ impl Store {
     ) -> Result<Option<HashMap<String, TaskRecord>>> {
         // Each tag has a queue of its pending tasks.
         let total = count_tasks(counts, statuses.iter().filter(|status| **status != TaskStatus::Pending));
-        if total == 0 || filter.tags.is_empty() || filter.tags.iter().any(|tag| parse_group_tag(tag).is_some()) {
+        if total == 0 || filter.tags.is_empty() {
             return Ok(None);
         }
 
@@ -326,14 +283,24 @@ impl Store {
             limit => limit,
         };
         let most = limit.saturating_mul(total).isqrt().max(FETCH_PAGE_SIZE).min(total);
-        match self.find_tagged(&filter.tags, most).await? {
-            Some(keys) => self.read_tasks_by_key(keys).await.map(Some),
-            None => Ok(None),
+        // A group's unfinished tasks have a list of their own.
+        let wants_finished = statuses.iter().any(|status| status.is_final());
+        let mut keys = BTreeSet::new();
+        for tag in &filter.tags {
+            let list = match parse_group_tag(tag) {
+                Some(group) if !wants_finished => Range::under(&["open", group]),
+                _ => Range::under(&["tag", tag]),
+            };
+            keys.extend(record_keys(&self.engine.scan(&list, most + 1).await?));
+            if keys.len() > most {
+                return Ok(None);
+            }
         }
+        self.read_tasks_by_key(Vec::from_iter(keys)).await.map(Some)
     }
 
-    async fn read_tasks_by_key(&self, keys: BTreeSet<String>) -> Result<HashMap<String, TaskRecord>> {
-        let tasks = self.get_keyed::<TaskRecord>(Vec::from_iter(keys)).await?;
+    async fn read_tasks_by_key(&self, keys: Vec<String>) -> Result<HashMap<String, TaskRecord>> {
+        let tasks = self.get_keyed::<TaskRecord>(keys).await?;
         Ok(tasks.into_iter().map(|task| (task.key, task.record)).collect())
     }
 

@@ -9,7 +9,6 @@ mod approval;
 mod audit;
 mod backlog;
 mod board;
-mod cleanup;
 mod erasure;
 mod expired;
 mod failures;
@@ -21,7 +20,6 @@ mod inbox;
 mod limiter;
 mod listing;
 mod lock;
-mod members;
 mod parked;
 mod pending;
 mod ready;
@@ -228,6 +226,13 @@ impl Store {
                 return Ok(entries);
             }
         }
+    }
+
+    /// Lists the keys of the tasks that are claimed or in progress, by session.
+    #[doc(hidden)]
+    pub async fn running_task_keys(&self) -> Result<Vec<String>> {
+        let owned = self.scan_all(Range::under(&["own"])).await?;
+        Ok(record_keys(owned.iter().filter(|entry| index::is_of_task(entry))))
     }
 
     /// Reads a record's blobs as strings, in the order given.

@@ -7,9 +7,9 @@ use super::{FETCH_PAGE_SIZE, Store};
 use crate::agent::ANY_TAG;
 use crate::key_table::KeyKind;
 use crate::record::TaskRecord;
-use crate::table::{Entry, Keyed, Range, split_words};
+use crate::table::{Entry, Keyed, Range, index, split_words};
 use crate::task::facts::flow::parse_group_tag;
-use crate::task::{BacklogSamples, ReadyQueue, ReadyTask, TaskExtras, TaskStatus};
+use crate::task::{BacklogSamples, ReadyQueue, ReadyTask, TaskStatus};
 use crate::time::WallMs;
 use crate::{Result, boxed};
 
@@ -40,21 +40,6 @@ impl Store {
         Ok(tasks.map(|task| task.since).min())
     }
 
-    /// Reads when each of these tasks last became ready, in the same order.
-    ///
-    /// If an earlier release has requeued a task, this is the time before that.
-    #[boxed]
-    pub async fn ready_times(&self, tasks: &[&TaskRecord]) -> Result<Vec<WallMs>> {
-        let keys = tasks.iter().map(|task| KeyKind::Extras.key(&task.id)).collect();
-        let extras = self.get_typed::<TaskExtras>(keys).await?;
-
-        let find_time = |(task, extras): (&&TaskRecord, Option<TaskExtras>)| {
-            let recorded = extras.and_then(|extras| extras.ready_since);
-            task.created_at.max(recorded.max(task.not_before).unwrap_or(0))
-        };
-        Ok(tasks.iter().zip(extras).map(find_time).collect())
-    }
-
     /// Reads how many tasks were ready a while ago, and when that was. Only a live worker keeps this up to date.
     ///
     /// # Behavior
@@ -74,12 +59,11 @@ impl Store {
         let keys = BTreeSet::from_iter(queues.iter().flat_map(|(_, keys)| keys).cloned());
         let mut records = self.get_keyed::<TaskRecord>(Vec::from_iter(keys)).await?;
         records.retain(|task| task.status == TaskStatus::Pending);
-        let times = self
-            .ready_times(&Vec::from_iter(records.iter().map(|task| &task.record)))
-            .await?;
-
-        let by_key = |(Keyed { key, record }, since)| (key, ReadyTask { record, since });
-        let tasks: HashMap<String, ReadyTask> = records.into_iter().zip(times).map(by_key).collect();
+        let by_key = |Keyed { key, record }: Keyed<TaskRecord>| {
+            let since = record.ready_time();
+            (key, ReadyTask { record, since })
+        };
+        let tasks: HashMap<String, ReadyTask> = records.into_iter().map(by_key).collect();
         let fill = |(queue, keys): UnreadQueue| ReadyQueue {
             first: keys.iter().filter_map(|key| tasks.get(key)).cloned().collect(),
             ..queue
@@ -143,9 +127,12 @@ fn add_section(queues: &mut Vec<UnreadQueue>, entries: &[Entry], is_cut: bool) {
         return;
     }
 
+    let required = required.strip_prefix(index::FOR_DEFINITION).unwrap_or(required);
     let requires = Vec::from_iter(split_words(required).into_iter().map(str::to_owned));
-    let same = queues.pop_if(|(queue, _)| queue.tag == tag && queue.requires == requires);
-    let (mut queue, mut keys) = same.unwrap_or_default();
+    let same = queues
+        .iter()
+        .position(|(queue, _)| queue.tag == tag && queue.requires == requires);
+    let (mut queue, mut keys) = same.map(|position| queues.remove(position)).unwrap_or_default();
 
     queue.tag = tag.to_owned();
     queue.requires = requires;

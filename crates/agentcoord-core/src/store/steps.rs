@@ -9,13 +9,12 @@ use crate::boxed;
 use crate::error::{Error, Result};
 use crate::ids::Id;
 use crate::op::Blob;
-use crate::record::KeyRecord;
 use crate::table::Keyed;
 use crate::task::TaskRecord;
 use crate::time::{Deadline, WallMs};
 use crate::workflow::{
-    CallLogRecord, KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, StoredKind, step_key, steps_of,
-    steps_of_kind, tail_key,
+    CallLogRecord, KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, StoredKind, split_step_key, step_key,
+    steps_of, steps_of_kind, tail_key,
 };
 
 impl Store {
@@ -47,30 +46,24 @@ impl Store {
         let Some(wait) = task.facts().wait() else {
             return Ok(None);
         };
-        let key = step_key(&task.id, StoredKind::from(&wait.cause).word(), &wait.step);
-        let stored = self.get::<KeyRecord>(&key).await?;
-        stored
-            .map(|record| Ok(StepRecord::decode(&key, record)?.at))
-            .transpose()
+        let key = step_key(&task.id, wait.cause.word(), &wait.step);
+        Ok(self.get::<StepRecord>(&key).await?.map(|record| record.at))
     }
 
     /// Reads when one of a task's waits times out.
     #[doc(hidden)]
     pub async fn wait_deadline(&self, task: &Id, kind: StoredKind, name: &str) -> Result<Option<Deadline>> {
         let key = step_key(task, kind.word(), name);
-        let stored = self.get::<KeyRecord>(&key).await?;
-        stored
-            .map(|record| Ok(StepRecord::decode(&key, record)?.deadline()))
-            .transpose()
+        Ok(self.get::<StepRecord>(&key).await?.map(|record| record.deadline()))
     }
 
     /// Works out from a task's waits which messages it has read.
     #[boxed]
     pub(super) async fn list_read_messages(&self, task: &Id) -> Result<HashSet<u32>> {
-        let mut keys = record_keys(&self.scan_all(steps_of_kind(task, StoredKind::Sleep)).await?);
+        let mut keys = record_keys(&self.scan_all(steps_of_kind(task, StoredKind::Receive)).await?);
         keys.push(tail_key(task));
-        let mut records = self.read_step_records(keys).await?;
-        self.remove_forgotten(task, &mut records).await?;
+        let mut records = self.get_keyed::<StepRecord>(keys).await?;
+        remove_forgotten(task, &mut records);
         let mut values = self.complete_values(task, &records, HashMap::new()).await?;
 
         // A wait only lacks its value if a retry or a prune has just deleted it.
@@ -83,7 +76,7 @@ impl Store {
     async fn read_steps(&self, task: &Id, mut earlier: KnownSteps) -> Result<(Vec<SavedStep>, KnownSteps)> {
         let mut records = self.read_unsettled(task, &mut earlier).await?;
         records.extend(earlier.settled.drain().map(|(key, record)| Keyed { key, record }));
-        let forgotten = self.remove_forgotten(task, &mut records).await?;
+        let forgotten = remove_forgotten(task, &mut records);
         records.sort_by_cached_key(|record| record.seq);
         let mut values = self.complete_values(task, &records, earlier.into_values()).await?;
 
@@ -93,7 +86,7 @@ impl Store {
         let mut steps = Vec::with_capacity(records.len());
         let mut step_records = Vec::with_capacity(records.len());
         for Keyed { key, record } in records {
-            if key.split('/').nth(2) == Some(RETRY_KIND) {
+            if split_step_key(&key)[1] == RETRY_KIND {
                 let log = self.call_log(task).await?;
                 mark_retried(&mut steps, &record, &log, Some(record.seq) == latest);
                 known.retry = Some(record);
@@ -109,26 +102,6 @@ impl Store {
         Ok((steps, known))
     }
 
-    /// Removes a long task's tail, and the steps that a retry has forgotten. Returns those that have to be deleted.
-    async fn remove_forgotten(&self, task: &Id, records: &mut Vec<Keyed<StepRecord>>) -> Result<Vec<String>> {
-        let tail_key = tail_key(task);
-        let Some(index) = records.iter().position(|record| record.key == tail_key) else {
-            return Ok(Vec::new());
-        };
-        let tail = records.swap_remove(index);
-        if self.call_log(task).await?.is_long {
-            return Ok(Vec::new());
-        }
-
-        // The record of the retry has an empty name.
-        let keep: HashSet<&str> = tail.record.targets.lines().chain([""]).collect();
-        let skip_parts = |key: &str, count: usize| key.splitn(count + 1, '/').last().unwrap_or_default().to_owned();
-        let forgotten = records.extract_if(.., |record| !keep.contains(skip_parts(&record.key, 3).as_str()));
-        // The tail goes last, or the steps that are left would count again.
-        let keys = forgotten.map(|record| record.key).chain([tail_key]);
-        Ok(keys.map(|key| skip_parts(&key, 2)).collect())
-    }
-
     /// Reads every record that isn't settled. If the settled records are stale, it discards and rereads them too.
     async fn read_unsettled(&self, task: &Id, known: &mut KnownSteps) -> Result<Vec<Keyed<StepRecord>>> {
         let range = steps_of(task);
@@ -136,7 +109,7 @@ impl Store {
         if !known.settled.is_empty() {
             let keys = known.keys_to_check(task);
             let count = self.engine.count_after(&range, known.settled.len(), keys.len());
-            let (mut found, count) = try_join(self.read_step_records(keys), count).await?;
+            let (mut found, count) = try_join(self.get_keyed::<StepRecord>(keys), count).await?;
 
             if known.is_confirmed_by(task, &found) {
                 found.retain(|step| !known.settled.contains_key(&step.key));
@@ -151,17 +124,7 @@ impl Store {
 
         let mut keys = record_keys(&self.scan_all(range).await?);
         keys.retain(|key| !known.settled.contains_key(key));
-        self.read_step_records(keys).await
-    }
-
-    #[boxed]
-    async fn read_step_records(&self, keys: Vec<String>) -> Result<Vec<Keyed<StepRecord>>> {
-        let mut records = Vec::with_capacity(keys.len());
-        for Keyed { key, record } in self.get_keyed::<KeyRecord>(keys).await? {
-            let record = StepRecord::decode(&key, record)?;
-            records.push(Keyed { key, record });
-        }
-        Ok(records)
+        self.get_keyed::<StepRecord>(keys).await
     }
 
     /// Adds the values of `records` that are missing from `values`, which is keyed by blob.
@@ -184,16 +147,30 @@ impl Store {
     }
 }
 
-fn build_step(key: &str, record: &StepRecord, value: Option<String>) -> Result<SavedStep> {
-    let [_, _, kind, name] = key.splitn(4, '/').collect::<Vec<_>>()[..] else {
-        return Err(Error::corrupt(key, "it has no name"));
+/// Removes a long task's tail, and the steps that it hides. Returns those that have to be deleted, as `KIND/NAME`.
+fn remove_forgotten(task: &Id, records: &mut Vec<Keyed<StepRecord>>) -> Vec<String> {
+    let tail_key = tail_key(task);
+    let Some(index) = records.iter().position(|record| record.key == tail_key) else {
+        return Vec::new();
     };
+    let tail = records.swap_remove(index);
+
+    // The record of the retry has an empty name.
+    let keep: HashSet<&str> = tail.kept.iter().flatten().map(String::as_str).chain([""]).collect();
+    let forgotten = records.extract_if(.., |record| !keep.contains(split_step_key(&record.key)[2]));
+    // The tail goes last, or the steps that are left would count again.
+    let keys = forgotten.map(|record| record.key).chain([tail_key]);
+    keys.map(|key| split_step_key(&key)[1..].join("/")).collect()
+}
+
+fn build_step(key: &str, record: &StepRecord, value: Option<String>) -> Result<SavedStep> {
+    let [_, kind, name] = split_step_key(key);
     if value.is_none() && !record.blob.is_empty() {
         return Err(Error::corrupt(key, "its value is missing"));
     }
 
     let kind = StoredKind::ALL.into_iter().find(|known| known.word() == kind);
-    let kind = kind.ok_or_else(|| Error::corrupt(key, "a newer version saved it"))?;
+    let kind = kind.ok_or_else(|| Error::corrupt(key, "its kind is unknown"))?;
     Ok(SavedStep {
         name: name.to_owned(),
         kind: StepKind::decode(kind, record.total),
@@ -201,7 +178,7 @@ fn build_step(key: &str, record: &StepRecord, value: Option<String>) -> Result<S
         took: record.took,
         value,
         targets: record.targets().map(str::to_owned).collect(),
-        until: record.until,
+        until: record.deadline().lease,
         deadline: record.deadline(),
         retried_at: None,
         fingerprint: record.fingerprint.clone(),

@@ -3,11 +3,10 @@
 use std::collections::HashMap;
 
 use async_trait::async_trait;
-use futures_util::future::{try_join, try_join3, try_join4};
+use futures_util::future::{try_join, try_join3, try_join5};
 
-use super::{MAX_CANDIDATES, SCAN_PAGE_SIZE, Store, record_keys};
+use super::{BLOB_PAGE_SIZE, MAX_CANDIDATES, SCAN_PAGE_SIZE, Store, record_keys};
 use crate::error::{Error, Noun, Result};
-use crate::formats::lost_result::is_placeholder;
 use crate::history::PrunedImport;
 use crate::ids::{Id, IdPrefix, SHORT_ID, candidate_keys};
 use crate::key_table::KeyKind;
@@ -16,23 +15,10 @@ use crate::page::Page;
 use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
 use crate::table::{Entry, Keyed, Range, Table, index};
 use crate::task::{
-    ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, TaskExtras, TaskFilter, TaskInput, TaskQueue,
-    TaskStatus,
+    ClaimRef, ClaimedTask, Dependency, Issue, Task, TaskDetail, TaskFilter, TaskInput, TaskQueue, TaskStatus,
 };
 use crate::time::{LeaseClock, NEVER};
 use crate::{boxed, check};
-
-pub(super) fn build_task(key: String, record: TaskRecord, clock: &LeaseClock) -> Task {
-    let deadline_at = record.deadline.map(|at| clock.wall_at(at));
-    let next_attempt_at = record.retry_at.map(|at| clock.wall_at(at));
-    Task {
-        key,
-        record,
-        deadline_at,
-        next_attempt_at,
-        stranded: false,
-    }
-}
 
 impl Store {
     pub(super) async fn resolve_task(&self, id: &IdPrefix) -> Result<Keyed<TaskRecord>> {
@@ -61,10 +47,18 @@ impl Store {
             return Ok(found);
         }
 
-        for mut range in [Range::under(&["ready", ""]), Range::under(&["status"])] {
+        for mut range in [
+            Range::under(&["ready", ""]),
+            Range::under(&["status"]),
+            Range::under(&["own"]),
+        ] {
             loop {
                 let page = self.engine.scan(&range, SCAN_PAGE_SIZE).await?;
-                found.extend(page.iter().filter(|entry| entry.key().starts_with(digits)).cloned());
+                found.extend(
+                    page.iter()
+                        .filter(|entry| entry.key().starts_with(digits) && index::is_of_task(entry))
+                        .cloned(),
+                );
                 match page.last() {
                     Some(last) if page.len() == SCAN_PAGE_SIZE && found.len() < MAX_CANDIDATES => {
                         range = range.after(last);
@@ -162,7 +156,7 @@ impl Store {
         let mut tasks = self.get_keyed::<TaskRecord>(keys).await?.into_iter();
         // Another task may have been given a pruned one's short ID.
         match tasks.find(|task| task.record.key.as_deref() == Some(name)) {
-            Some(Keyed { key, record }) => Ok(build_task(key, record, &clock)),
+            Some(Keyed { key, record }) => Ok(Task::from_record(key, record, &clock)),
             None => Err(Error::not_found(Noun::Task, name)),
         }
     }
@@ -177,8 +171,8 @@ impl Store {
     /// the fields that an import recognizes them by.
     #[doc(hidden)]
     pub async fn pruned_imports(&self, ids: &[Id]) -> Result<Vec<Option<Keyed<TaskRecord>>>> {
-        let keys = ids.iter().map(|id| KeyKind::PrunedImport.key(id)).collect();
-        let stored = self.get_typed::<PrunedImport>(keys).await?;
+        let keys = Vec::from_iter(ids.iter().map(Id::to_string));
+        let stored = self.get_all::<PrunedImport>(&keys).await?;
 
         let to_task = |(id, pruned): (&Id, Option<PrunedImport>)| {
             let pruned = pruned?;
@@ -186,8 +180,7 @@ impl Store {
                 id: id.clone(),
                 status: TaskStatus::Completed,
                 title: pruned.title,
-                key: pruned.key,
-                text: pruned.text,
+                fingerprint: pruned.fingerprint,
                 seq: pruned.seq,
                 created_at: pruned.created_at,
                 completed_at: pruned.completed_at,
@@ -261,30 +254,28 @@ impl Store {
     /// Reads the descriptions of tasks, in the same order.
     #[doc(hidden)]
     pub async fn task_descriptions(&self, tasks: &[TaskRecord]) -> Result<Vec<Option<String>>> {
-        let name = |task: &TaskRecord| Blob::name("task", &task.id, task.description_name());
-        self.read_blobs(&Vec::from_iter(tasks.iter().map(name))).await
+        self.read_blobs(&Vec::from_iter(tasks.iter().map(TaskRecord::description_blob)))
+            .await
     }
 
-    /// Reads the payloads and arguments of tasks by their short IDs, in the same order. A missing task has neither.
+    /// Reads the inputs of tasks by their short IDs, in the same order. A missing task's is empty.
     #[boxed]
     pub async fn task_inputs(&self, keys: &[String]) -> Result<Vec<TaskInput>> {
-        let tasks = self.get_keyed::<TaskRecord>(keys.to_vec()).await?;
-        let extras_keys = tasks.iter().map(|task| KeyKind::Extras.key(&task.id)).collect();
-        let extras = self.get_typed::<TaskExtras>(extras_keys).await?;
+        let tasks = self.get_all::<TaskRecord>(keys).await?;
+        let name = |task: &Option<TaskRecord>| {
+            task.as_ref()
+                .filter(|task| task.input_size.is_some())
+                .map(TaskRecord::input_blob)
+        };
+        let names = Vec::from_iter(tasks.iter().map(name));
 
-        let mut names = Vec::new();
-        for (task, extras) in tasks.iter().zip(extras) {
-            let id = extras.unwrap_or_default().find_texts_id(&task.id)?;
-            names.extend(["payload", "arguments"].map(|field| Blob::name("task", &id, field)));
+        let mut blobs = Vec::new();
+        for page in Vec::from_iter(names.iter().flatten().cloned()).chunks(BLOB_PAGE_SIZE) {
+            blobs.extend(self.engine.blobs(page).await?);
         }
-
-        let mut texts = self.read_blobs(&names).await?.into_iter();
-        let mut next_input = || TaskInput::from_stored(texts.next().flatten(), texts.next().flatten());
-        let by_key: HashMap<_, _> = tasks.iter().map(|task| (&task.key, next_input())).collect();
-        Ok(keys
-            .iter()
-            .map(|key| by_key.get(key).cloned().unwrap_or_default())
-            .collect())
+        let mut blobs = blobs.into_iter();
+        let decode = |name: Option<String>| TaskInput::decode(name.and_then(|_| blobs.next()?).as_deref());
+        names.into_iter().map(decode).collect()
     }
 
     /// Returns a claimed task's details, including its long texts. Whatever came with the claim isn't read again.
@@ -292,7 +283,7 @@ impl Store {
         let Some(claimed_task) = &claim.claimed_task else {
             return self.show(&IdPrefix::parse("id", &claim.key)?).await;
         };
-        let ClaimedTask { now, task } = (**claimed_task).clone();
+        let ClaimedTask { now, task, input } = (**claimed_task).clone();
 
         // The clock is only used to convert deadlines to wall-clock time. The claim gives the same moment in both lease
         // time and wall-clock time, which is all that takes.
@@ -301,82 +292,55 @@ impl Store {
             wall: task.claimed_at.unwrap_or(0),
             ..LeaseClock::default()
         };
-        self.read_detail(claim.key.clone(), task, &clock).await
+        self.read_detail(claim.key.clone(), task, input, &clock).await
     }
 
     #[boxed]
-    async fn read_detail(&self, key: String, record: TaskRecord, clock: &LeaseClock) -> Result<TaskDetail> {
-        // A worker is waiting for this, so only ask for what exists. On Redis, a result takes an extra round trip.
-        let has_texts = [record.has_description, record.has_payload].contains(&Some(true));
-        let texts = async {
-            let description = record.description_name();
-            if record.has_result == Some(true) {
-                self.read_texts("task", &record.id, [description, "payload", "arguments", "result"])
-                    .await
-            } else if has_texts {
-                let fields = [description, "payload", "arguments"];
-                let [description, payload, arguments] = self.read_texts("task", &record.id, fields).await?;
-                Ok([description, payload, arguments, None])
-            } else {
-                Ok([const { None }; 4])
-            }
-        };
-        let extras = async {
-            if record.definition.is_some() || (has_texts && record.key.is_some()) {
-                self.read_extras(&record.id).await
-            } else {
-                Ok(TaskExtras::default())
+    async fn read_detail(
+        &self,
+        key: String,
+        record: TaskRecord,
+        input: Option<Vec<u8>>,
+        clock: &LeaseClock,
+    ) -> Result<TaskDetail> {
+        // A worker is waiting for this, so only ask for what exists.
+        let read_text = async |name: Option<String>| Ok(self.read_blobs(name.as_slice()).await?.pop().flatten());
+        let description = read_text(record.has_description.map(|_| record.description_blob()));
+        let result = read_text(record.has_result.map(|_| Blob::name("task", &record.id, "result")));
+        let input = async {
+            match input {
+                Some(input) => Ok(Some(input)),
+                None => self.read_input(&record).await,
             }
         };
         let failed_attempts = self.read_failed_attempts(&key, record.failed_attempts.unwrap_or(0));
         let depends_on = async {
-            if record.has_dependencies == Some(true) {
-                self.dependencies(&key).await
-            } else {
-                Ok(Vec::new())
+            match record.has_dependencies {
+                Some(_) => self.dependencies(&key).await,
+                None => Ok(Vec::new()),
             }
         };
-        let ([mut description, payload, arguments, mut result], extras, failed_attempts, depends_on) =
-            try_join4(texts, extras, failed_attempts, depends_on).await?;
-        let mut input = TaskInput::from_stored(payload, arguments);
+        let (mut description, result, input, failed_attempts, depends_on) =
+            try_join5(description, result, input, failed_attempts, depends_on).await?;
+        let input = TaskInput::decode(input.as_deref())?;
 
-        if extras.texts_id.is_some() {
-            let (newest_description, newest_input) = self.read_newest_texts(&record.id, &extras).await?;
-            if record.has_description == Some(true) && record.text.is_none() {
-                description = newest_description;
-            }
-            input = newest_input;
-        }
-
-        // A cleanup has no texts of its own, since only requests carry those.
-        let mut module = extras.module;
-        let mut parameters = extras.parameters;
-        if let Some(task) = record.facts().cleanup_of()
-            && let Some(ending) = self.ending(&record).await?
-        {
-            let id: Id = ending.id.parse()?;
-            let extras = self.read_extras(&id).await?;
-            (_, input) = self.read_newest_texts(&id, &extras).await?;
-            module = extras.module;
-            parameters = extras.parameters;
+        if let Some(ending) = &record.ending {
             description.get_or_insert_with(|| match ending.status {
-                TaskStatus::Cancelled => format!("Task {task} was {}", ending.reason),
-                _ => format!("Task {task} failed: {}", ending.reason),
+                TaskStatus::Cancelled => format!("Task {} was {}", ending.task, ending.reason),
+                _ => format!("Task {} failed: {}", ending.task, ending.reason),
             });
         }
+        let result_error = record.is_result_lost.map(|_| check::lost_result(&key).to_string());
 
-        let placeholder = result.take_if(|json| is_placeholder(json));
-        let result_error = placeholder.map(|_| check::lost_result(&key).to_string());
-
-        let mut task = build_task(key, record, clock);
+        let mut task = Task::from_record(key, record, clock);
         self.mark_stranded(std::slice::from_mut(&mut task)).await?;
         Ok(TaskDetail {
             task,
             description,
             payload: input.payload,
             arguments: input.arguments,
-            module,
-            parameters: parameters.unwrap_or_default(),
+            module: input.module,
+            parameters: input.parameters,
             result,
             result_error,
             depends_on,
@@ -384,23 +348,32 @@ impl Store {
         })
     }
 
-    /// Reads the description and the input of the last request that was merged into a task, or else its own.
-    async fn read_newest_texts(&self, task: &Id, extras: &TaskExtras) -> Result<(Option<String>, TaskInput)> {
-        let id = extras.find_texts_id(task)?;
-        let fields = ["description", "payload", "arguments"];
-        let [description, payload, arguments] = self.read_texts("task", &id, fields).await?;
-        Ok((description, TaskInput::from_stored(payload, arguments)))
+    /// Reads a task's input. A cleanup gets that of the task that it follows.
+    async fn read_input(&self, task: &TaskRecord) -> Result<Option<Vec<u8>>> {
+        let ended = match task.facts().cleanup_of() {
+            Some(key) => self.get::<TaskRecord>(key).await?,
+            None => None,
+        };
+        // A cleanup's ID ends like its task's, whereas another task may have been given a pruned one's short ID.
+        let ended = ended.filter(|ended| ended.id.as_str()[SHORT_ID..] == task.id.as_str()[SHORT_ID..]);
+
+        let owner = ended.as_ref().unwrap_or(task);
+        if owner.input_size.is_none() {
+            return Ok(None);
+        }
+        Ok(self.engine.blobs(&[owner.input_blob()]).await?.pop().flatten())
     }
 
-    /// Reads a task's dependencies. One that has been pruned from the history has no status.
+    /// Reads a task's dependencies, in the order in which its creator named them. One that has been pruned from the history has no status.
     pub async fn dependencies(&self, key: &str) -> Result<Vec<Dependency>> {
         let entries = self.scan_all(index::needs(key)).await?;
-        let edges: Vec<DependencyRecord> = self
+        let mut edges: Vec<DependencyRecord> = self
             .get_all(&record_keys(&entries))
             .await?
             .into_iter()
             .flatten()
             .collect();
+        edges.sort_by_cached_key(|edge| edge.position.map_or(u64::MAX, u64::from));
         let keys: Vec<String> = edges.iter().map(|edge| edge.dependency.clone()).collect();
         let tasks = self.get_all::<TaskRecord>(&keys).await?;
 
@@ -422,14 +395,14 @@ impl TaskQueue for Store {
 
     async fn find(&self, id: &IdPrefix) -> Result<Task> {
         let (Keyed { key, record }, (_, clock)) = try_join(self.resolve_durably(id), self.now()).await?;
-        let mut found = build_task(key, record, &clock);
+        let mut found = Task::from_record(key, record, &clock);
         self.mark_stranded(std::slice::from_mut(&mut found)).await?;
         Ok(found)
     }
 
     async fn show(&self, id: &IdPrefix) -> Result<TaskDetail> {
         let (Keyed { key, record }, (_, clock)) = try_join(self.resolve_durably(id), self.now()).await?;
-        self.read_detail(key, record, &clock).await
+        self.read_detail(key, record, None, &clock).await
     }
 
     async fn list(&self, filter: &TaskFilter) -> Result<Page<Task>> {
@@ -442,7 +415,7 @@ impl TaskQueue for Store {
         let tasks = self.get_keyed(record_keys(&entries)).await?;
         Ok(tasks
             .into_iter()
-            .map(|Keyed { key, record }| build_task(key, record, &clock))
+            .map(|Keyed { key, record }| Task::from_record(key, record, &clock))
             .collect())
     }
 }

@@ -139,8 +139,7 @@ impl Store {
                     && counted.insert(task.key.clone())
             });
 
-            let records = Vec::from_iter(ready.items.iter().map(|task| &task.record));
-            if let Some(oldest) = self.ready_times(&records).await?.into_iter().min() {
+            if let Some(oldest) = ready.items.iter().map(|task| task.ready_time()).min() {
                 unserved.push(UnservedTasks {
                     count: ready.items.len(),
                     is_partial: ready.cursor.is_some(),

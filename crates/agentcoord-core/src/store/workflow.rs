@@ -6,7 +6,8 @@ use crate::error::{Error, Result};
 use crate::ids::Id;
 use crate::key_table::KeyKind;
 use crate::op::Blob;
-use crate::workflow::{CallLogRecord, LetterRecord, MailboxRecord, TaskMessage, letter_name};
+use crate::record::TaskRecord;
+use crate::workflow::{CallLogRecord, LetterRecord, TaskMessage, letter_name};
 
 #[doc(hidden)]
 impl Store {
@@ -45,12 +46,9 @@ impl Store {
     /// `Unavailable` if the backend is unreachable.
     #[boxed]
     pub async fn task_messages(&self, task: &Id, after: u32, limit: usize) -> Result<Vec<TaskMessage>> {
-        let mailbox = self.read_mailbox(task).await?;
-        let numbers = (after + 1..=mailbox.unwrap_or_default().sent).take(limit);
-        let keys = numbers
-            .map(|number| KeyKind::Letter.key(letter_name(task, number)))
-            .collect();
-        let letters: Vec<LetterRecord> = self.get_typed(keys).await?.into_iter().flatten().collect();
+        let sent = self.read_by_id(task).await?.messages_sent.unwrap_or(0);
+        let keys = Vec::from_iter((after + 1..=sent).take(limit).map(|number| letter_name(task, number)));
+        let letters = Vec::from_iter(self.get_all::<LetterRecord>(&keys).await?.into_iter().flatten());
 
         let names: Vec<_> = letters
             .iter()
@@ -75,12 +73,11 @@ impl Store {
     /// `Unavailable` if the backend is unreachable.
     #[boxed]
     pub async fn unread_messages(&self, task: &Id) -> Result<Vec<TaskMessage>> {
-        let Some(mailbox) = self.read_mailbox(task).await? else {
-            return Ok(Vec::new());
-        };
-        let read = match mailbox.read {
-            Some(count) if mailbox.read_seq >= self.state().await?.upgrade_seq => (1..=count).collect(),
-            _ => self.list_read_messages(task).await?,
+        let record = self.read_by_id(task).await?;
+        let read = match (record.messages_sent, record.messages_read) {
+            (None, _) => return Ok(Vec::new()),
+            (_, Some(count)) => (1..=count).collect(),
+            (_, None) => self.list_read_messages(task).await?,
         };
         let mut first = 1;
         while read.contains(&first) {
@@ -92,7 +89,9 @@ impl Store {
         Ok(unread.map(|(_, message)| message).collect())
     }
 
-    async fn read_mailbox(&self, task: &Id) -> Result<Option<MailboxRecord>> {
-        Ok(self.get_typed(vec![KeyKind::Mailbox.key(task)]).await?.pop().flatten())
+    /// Reads a task, which is empty if it has been deleted.
+    async fn read_by_id(&self, task: &Id) -> Result<TaskRecord> {
+        let found = self.tasks_of(std::slice::from_ref(task)).await?.pop().flatten();
+        Ok(found.map(|task| task.record).unwrap_or_default())
     }
 }

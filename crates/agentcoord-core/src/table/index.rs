@@ -5,6 +5,10 @@ use super::{Entry, Range, Table, pad};
 /// Stands for every task in a list of tags, as it does in [`ready`] and [`wanted`].
 pub const ANY_TAG: &str = "";
 
+/// Starts the requirements under which a definition's task is listed for [`ANY_TAG`]. No capability has a control
+/// character, so claims without tags seek past all such tasks at once, whereas listings still find them.
+pub(crate) const FOR_DEFINITION: &str = "\x7f";
+
 /// Higher than any seal run's number.
 const SEAL_RUN_BOUND: u64 = 1 << 50;
 
@@ -34,6 +38,11 @@ pub fn until(index: &str, at: u64) -> Range {
 /// What a session holds or waits for.
 pub fn owned(session: &str, table: Table, key: &str) -> Entry {
     Entry::of(&["own", session, table.name(), key])
+}
+
+/// Returns whether an entry of the queues, the states' lists or [`owned`] is a task's.
+pub(crate) fn is_of_task(entry: &Entry) -> bool {
+    !matches!(entry.parts()[..], ["own", _, table, _] if table != Table::Task.name())
 }
 
 /// Range of [`owned`].
@@ -105,9 +114,63 @@ pub fn wanted(tag: &str, capabilities: &str, seq: u64, key: &str) -> Entry {
     Entry::of(&["want", tag, capabilities, &pad(seq), key])
 }
 
-/// Tasks in one state other than pending, in claim order.
+/// Tasks in one state, in claim order. Pending tasks are [`ready`] instead, and running ones are [`owned`].
 pub fn status(status: &str, order: &str, key: &str) -> Entry {
     Entry::of(&["status", status, order, key])
+}
+
+/// All the tasks with a tag or in a group, oldest first.
+pub(crate) fn with_tag(tag: &str, created_seq: u64, key: &str) -> Entry {
+    Entry::of(&["tag", tag, &pad(created_seq), key])
+}
+
+/// Running tasks that name the paths they will change.
+pub(crate) fn touching(order: &str, key: &str) -> Entry {
+    Entry::of(&["touch", order, key])
+}
+
+/// Tasks that are waiting for a place in a group, in the order in which they'll get one.
+pub(crate) fn in_line(group: &str, order: &str, key: &str) -> Entry {
+    Entry::of(&["line", group, order, key])
+}
+
+/// A group's unfinished tasks and its failed replacements, oldest first. A replacement supersedes them all.
+pub(crate) fn open(group: &str, created_seq: u64, key: &str) -> Entry {
+    Entry::of(&["open", group, &pad(created_seq), key])
+}
+
+/// The cleanups that have to finish before a group admits another task.
+pub(crate) fn holding_group(group: &str, key: &str) -> Entry {
+    Entry::of(&["cleanup", group, key])
+}
+
+/// Tasks that a tag's pause has moved aside, in claim order.
+pub(crate) fn paused(tag: &str, order: &str, key: &str) -> Entry {
+    Entry::of(&["paused", tag, order, key])
+}
+
+/// Tasks that are waiting for a person, because a replay has refused one of their calls.
+pub(crate) fn parked(key: &str) -> Entry {
+    Entry::of(&["parked", key])
+}
+
+/// Saved steps. Their keys start with their task's ID.
+pub(crate) fn step(key: &str) -> Entry {
+    Entry::of(&["step", key])
+}
+
+/// Range of [`step`]: the keys that start with `folder` and a slash.
+pub(crate) fn steps_under(folder: &str) -> Range {
+    // `0` is the character after the slash.
+    Range {
+        from: step(&format!("{folder}/")).0,
+        to: step(&format!("{folder}0")).0,
+    }
+}
+
+/// Messages to a task, by their idempotency keys.
+pub(crate) fn letter(task: &str, idempotency_key: &str, key: &str) -> Entry {
+    Entry::of(&["letter", task, idempotency_key, key])
 }
 
 /// Dependencies on a task, by state.

@@ -1,4 +1,7 @@
-//! The stored form of a record: its fields in order, without their names.
+//! The stored form of a record: a MessagePack array of its fields in order, without their names.
+//!
+//! A record may also have *rare* fields, which cost nothing while they're absent. Those that are present follow the
+//! others in one more array, each as its number and then its value. They're numbered from 1, in their declared order.
 
 use serde::de::{Error as _, SeqAccess};
 use serde::{Deserialize, Serialize};
@@ -9,7 +12,7 @@ use crate::error::Error;
 pub trait Shape {
     /// The field names.
     const FIELDS: &'static [&'static str];
-    /// How many leading fields are usually stored. The rest are omitted if they're all absent.
+    /// How many of them are always stored. The rest are rare.
     const USUAL: usize;
 
     /// Encodes this record for storage.
@@ -55,6 +58,48 @@ pub(crate) fn required_field<'de, A: SeqAccess<'de>, T: Deserialize<'de>>(
     fields.next_element()?.ok_or_else(|| A::Error::missing_field(name))
 }
 
+/// Reads the array of a record's rare fields, if it has one.
+macro_rules! read_rare_fields {
+    ($fields:ident, $record:ident, $name:ident: $($rare:ident),+) => {
+        struct RareFields<'r>(&'r mut $name);
+
+        impl<'de> serde::de::DeserializeSeed<'de> for RareFields<'_> {
+            type Value = ();
+
+            fn deserialize<D: serde::Deserializer<'de>>(self, deserializer: D) -> std::result::Result<(), D::Error> {
+                deserializer.deserialize_seq(self)
+            }
+        }
+
+        impl<'de> serde::de::Visitor<'de> for RareFields<'_> {
+            type Value = ();
+
+            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.write_str("the numbers and values of rare fields")
+            }
+
+            fn visit_seq<A: serde::de::SeqAccess<'de>>(self, mut pairs: A) -> std::result::Result<(), A::Error> {
+                let mut found = pairs.next_element::<u8>()?;
+                let mut number = 0;
+                $(
+                    number += 1;
+                    if found == Some(number) {
+                        self.0.$rare = Some($crate::table::required_field(&mut pairs, stringify!($rare))?);
+                        found = pairs.next_element()?;
+                    }
+                )+
+                match found {
+                    Some(_) => Err(serde::de::Error::custom("a rare field is unknown or out of order")),
+                    None => Ok(()),
+                }
+            }
+        }
+
+        $fields.next_element_seed(RareFields(&mut $record))?;
+    };
+}
+pub(crate) use read_rare_fields;
+
 /// Declares a record. The required fields come first, then a `;` and the optional ones, then another `;` and the ones
 /// that are rarely present.
 macro_rules! record {
@@ -87,12 +132,13 @@ macro_rules! record {
                         self,
                         mut fields: A,
                     ) -> std::result::Result<$name, A::Error> {
-                        let record = $name {
+                        #[allow(unused_mut, reason = "only a record with rare fields changes")]
+                        let mut record = $name {
                             $($field: $crate::table::required_field(&mut fields, stringify!($field))?,)+
                             $($opt: fields.next_element()?.flatten(),)*
-                            $($($rare: fields.next_element()?.flatten(),)+)?
+                            $($($rare: None,)+)?
                         };
-                        // Another version may have stored more fields.
+                        $($crate::table::read_rare_fields!(fields, record, $name: $($rare),+);)?
                         while fields.next_element::<serde::de::IgnoredAny>()?.is_some() {}
                         Ok(record)
                     }
@@ -108,15 +154,21 @@ macro_rules! record {
             const USUAL: usize = [$(stringify!($field),)+ $(stringify!($opt),)*].len();
 
             fn stored(&self) -> $crate::Result<Vec<u8>> {
-                let omits_rare_fields = true $($(&& self.$rare.is_none())+)?;
-                let length = if omits_rare_fields { Self::USUAL } else { Self::FIELDS.len() };
-
-                let mut fields = $crate::table::RecordEncoder::new(length);
+                let rare_count = 0 $($(+ usize::from(self.$rare.is_some()))+)?;
+                let mut fields = $crate::table::RecordEncoder::new(Self::USUAL + usize::from(rare_count > 0));
                 $(fields.push(&self.$field)?;)+
                 $(fields.push(&self.$opt)?;)*
-                if !omits_rare_fields {
-                    $($(fields.push(&self.$rare)?;)+)?
-                }
+                $(if rare_count > 0 {
+                    fields.0.extend($crate::table::array_header(2 * rare_count));
+                    let mut number = 0_u8;
+                    $(
+                        number += 1;
+                        if let Some(value) = &self.$rare {
+                            fields.push(&number)?;
+                            fields.push(value)?;
+                        }
+                    )+
+                })?
                 Ok(fields.0)
             }
         }

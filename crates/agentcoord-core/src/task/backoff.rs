@@ -6,18 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::content_digest::DigestField;
 use crate::error::Result;
-use crate::time::{LeaseMs, WallMs, millis};
+use crate::time::millis;
 use crate::{check, limits};
 
 /// The upper bound of [`FailTask::chance`](super::FailTask::chance).
 pub(super) const MAX_CHANCE: u32 = 1_000;
-
-/// The end of a snooze or a retry delay. It only applies while the task has the same `retry_at`.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct DelayRecord {
-    pub(crate) retry_at: LeaseMs,
-    pub(crate) ends_at: WallMs,
-}
 
 /// How long a task waits before it's retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

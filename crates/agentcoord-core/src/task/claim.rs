@@ -2,6 +2,7 @@
 
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
+use serde_bytes::ByteBuf;
 
 use super::{TaskRecord, check_sorted};
 use crate::check;
@@ -29,6 +30,7 @@ pub(super) fn check_claim_options(tags: &[String], lease: Option<u64>, wait: Opt
 /// - `a_task_is_passed_over_a_bounded_number_of_times`, so that none starves.
 /// - `a_claim_takes_the_best_task_when_all_files_are_in_use`, and only examines a bounded number of tasks.
 /// - `a_claim_without_tags_skips_the_tasks_of_definitions`; `a_claim_without_tags_gets_past_any_backlog`.
+/// - `a_small_input_comes_with_its_claim`.
 /// - `claim_by_id_names_the_owner_when_taken`.
 /// - `claim_recovers_from_a_missed_offer`: it doesn't keep tasks from others, or miss any that arrived in the
 ///   meantime.
@@ -127,19 +129,28 @@ pub struct ClaimedTask {
     pub now: LeaseMs,
     /// The task as it was claimed.
     pub task: TaskRecord,
+    /// Its input as it's stored, unless it has none or that's larger than [`limits::CLAIMED_INPUT_BYTES`].
+    pub(crate) input: Option<Vec<u8>>,
 }
 
 impl ClaimedTask {
-    /// Decodes a reply's extra data: the time, followed by the tasks in the order they were claimed.
+    /// Decodes a reply's extra data: the time, the tasks in the order they were claimed, and their inputs.
     pub fn read(more: &[u8]) -> Result<Vec<Self>> {
-        let (now, tasks): (LeaseMs, Vec<TaskRecord>) = decode(&[&array_header(2)[..], more].concat(), "claimed tasks")?;
-        Ok(tasks.into_iter().map(|task| Self { now, task }).collect())
+        let (now, tasks, inputs): (LeaseMs, Vec<TaskRecord>, Vec<ByteBuf>) =
+            decode(&[&array_header(3)[..], more].concat(), "claimed tasks")?;
+        let combine = |(task, input): (TaskRecord, ByteBuf)| Self {
+            now,
+            task,
+            input: (!input.is_empty()).then(|| input.into_vec()),
+        };
+        Ok(tasks.into_iter().zip(inputs).map(combine).collect())
     }
 
     /// Decodes the rest of a reply's extra data: the tokens of the claims whose tasks have no saved steps or call log.
     #[doc(hidden)]
     pub fn read_new_claims(more: &[u8]) -> Result<Vec<Token>> {
-        let (_, _, tokens): (IgnoredAny, IgnoredAny, _) = decode(&[&array_header(3)[..], more].concat(), "new claims")?;
+        let (_, _, _, tokens): (IgnoredAny, IgnoredAny, IgnoredAny, _) =
+            decode(&[&array_header(4)[..], more].concat(), "new claims")?;
         Ok(tokens)
     }
 

@@ -10,11 +10,12 @@ use crate::time::WallMs;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct TaskEnding {
-    /// The task's full ID, which its payload is stored under.
-    pub(crate) id: String,
+    /// The task's short ID.
+    pub(crate) task: String,
     /// `Failed`, `Dead` or `Cancelled`.
     pub status: TaskStatus,
     /// The task's error.
+    #[serde(default)]
     pub reason: String,
     /// The task's group, which may be waiting for the cleanup.
     pub(crate) group: Option<String>,

@@ -1,13 +1,13 @@
 //! Creating tasks.
 
+use std::collections::HashSet;
 use std::marker::PhantomData;
 
 use serde::{Deserialize, Serialize};
 
-use super::facts::flow::{parse_group_tag, set_group_tag};
-use super::facts::key::check_own_key;
+use super::facts::flow::{group_tag, parse_group_tag};
 use super::input::{check_arguments, count_arguments};
-use super::{Backoff, Created, Issue, TaskInput, TaskOptions, TaskReason, TaskRecord, Untyped, check_sorted};
+use super::{Backoff, Created, Issue, TaskInput, TaskOptions, TaskRecord, Untyped, check_sorted};
 use crate::content_digest::{DigestField, content_digest};
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
@@ -44,18 +44,23 @@ pub struct NewTask<R = Untyped> {
     /// The capabilities an agent needs in order to claim it. All of them are required.
     pub requires: Vec<String>,
     /// The maximum number of attempts. If `None`, the default of whatever claims the task applies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_attempts: Option<u32>,
     /// The lease for claims that don't set their own, in milliseconds. If `None`, the claim's `fallback` applies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease: Option<u64>,
     /// The delays between retries. If `None`, the default [`Backoff`] applies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backoff: Option<Backoff>,
     /// The earliest wall time at which it can be claimed. This is ignored when comparing requests with the same key, so
     /// that repeating a request for "an hour from now" returns the same task.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_before: Option<WallMs>,
     /// An alternative to `not_before`, in milliseconds after the backend has created the task.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delay: Option<u64>,
     /// The IDs of tasks that must complete first. They must already exist, or come earlier in the same request.
+    /// Their results are listed in this order.
     pub depends_on: Vec<String>,
     /// The paths that the work will change, relative to the worktree root. A directory such as `src/` covers everything
     /// under it. Claims prefer tasks whose paths are free. This is only a hint, so it's ignored when comparing requests
@@ -66,20 +71,24 @@ pub struct NewTask<R = Untyped> {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issue: Option<Issue>,
     /// A user-supplied idempotency key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
     /// A digest of the content, used to tell a repeated request from a reused key. Set by [`CreateTasks::new`].
     pub digest: String,
     /// Whether it has a description blob. Set by [`CreateTasks::new`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_description: bool,
-    /// Whether it has a payload blob. Set by [`CreateTasks::new`].
-    pub has_payload: bool,
+    /// The size of its input, if it has one. Set by [`CreateTasks::new`].
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub input_size: Option<u32>,
     /// The description, which is stored as a blob.
     #[serde(skip)]
     pub description: Option<String>,
-    /// The payload as JSON, which is stored as a blob.
+    /// The payload, as JSON.
     #[serde(skip)]
     pub payload: Option<String>,
-    /// The further arguments as a JSON object, which is stored as a blob.
+    /// The further arguments, as a JSON object.
     #[serde(skip)]
     pub arguments: Option<String>,
     /// A request sends these beside its tasks, so the rules mustn't look for them here.
@@ -122,7 +131,7 @@ impl NewTask {
             key: None,
             digest: String::new(),
             has_description: false,
-            has_payload: false,
+            input_size: None,
             description: None,
             payload: None,
             arguments: None,
@@ -148,10 +157,6 @@ impl NewTask {
     /// Sorts the lists and computes the derived fields. Called by [`CreateTasks::new`].
     #[must_use]
     pub(crate) fn seal(mut self) -> Self {
-        if let Some(name) = &self.options.group {
-            set_group_tag(&mut self.tags, name);
-        }
-
         // Normalize IDs, or two spellings would give different digests and a repeated key would be refused. Invalid IDs
         // are left as they are, for the error message.
         for id in &mut self.depends_on {
@@ -165,42 +170,44 @@ impl NewTask {
             }
         }
 
-        for list in [
-            &mut self.tags,
-            &mut self.requires,
-            &mut self.depends_on,
-            &mut self.touches,
-        ] {
+        for list in [&mut self.tags, &mut self.requires, &mut self.touches] {
             list.sort();
             list.dedup();
         }
+        let mut named = HashSet::new();
+        self.depends_on.retain(|id| named.insert(id.clone()));
 
         self.arguments.take_if(|json| count_arguments(json) == Some(0));
         self.has_description = self.description.is_some();
-        self.has_payload = self.payload.is_some() || self.arguments.is_some();
+        let input = TaskInput::of(&self).encode();
+        self.input_size = input.map(|bytes| u32::try_from(bytes.len()).unwrap_or(u32::MAX));
         self.digest = self.compute_digest();
         self
     }
 
+    /// Digests are stored with their keys, so what goes into one must never change.
     fn compute_digest(&self) -> String {
-        // Earlier releases send the same payload without a shape.
         let payload = self.payload.as_deref().map(json::strip_shape);
         let arguments = self.arguments.as_deref().map(json::strip_shape);
         let priority = u64::from(self.priority);
-        // Releases have to agree on the digest, whatever their defaults.
         let max_attempts = u64::from(self.max_attempts.unwrap_or(3));
+        let mut tags = self.tags.clone();
+        tags.extend(self.options.group.as_deref().map(group_tag));
+        tags.sort();
+        let mut depends_on = self.depends_on.clone();
+        depends_on.sort();
 
         let mut fields: Vec<&dyn DigestField> = match &self.options.definition {
             Some(name) => vec![name, &payload],
             None => vec![
                 &self.title,
                 &priority,
-                &self.tags,
+                &tags,
                 &self.requires,
                 &max_attempts,
                 &self.lease,
                 &self.backoff,
-                &self.depends_on,
+                &depends_on,
                 &self.description,
                 &payload,
             ],
@@ -212,15 +219,13 @@ impl NewTask {
     }
 
     fn validate(&self) -> Result<()> {
-        self.options.validate(self.key.is_some(), &self.tags)?;
+        self.options.validate(self.key.is_some())?;
         check::nonblank_text("title", &self.title, limits::TITLE_BYTES)?;
         check::range("priority", self.priority.into(), 1, 5)?;
 
         check::names("tags", &self.tags, limits::TAGS)?;
         check_sorted("tags", &self.tags)?;
-        if self.options.group.is_none()
-            && let Some(tag) = self.tags.iter().find(|tag| parse_group_tag(tag).is_some())
-        {
+        if let Some(tag) = self.tags.iter().find(|tag| parse_group_tag(tag).is_some()) {
             let allowed = "a tag that doesn't start with `in-group:`; to put the task in a group, set its group";
             return Err(Error::invalid("tags", tag, allowed));
         }
@@ -241,20 +246,17 @@ impl NewTask {
         self.check_touches()?;
 
         check::nonblank_text_opt("key", self.key.as_deref(), limits::KEY_BYTES)?;
-        check_own_key(self.key.as_deref(), &self.requires)?;
         check::blob("description", self.description.as_deref().map(str::as_bytes))?;
         check_arguments(self.arguments.as_deref())?;
         check::json("payload", self.payload.as_deref())
     }
 
+    /// Returns its description and its input, as far as it has them.
     pub(crate) fn blobs(&self) -> Vec<Blob> {
-        let [payload, arguments] = TaskInput::of(self).into_stored();
-        let fields = [
-            ("description", &self.description),
-            ("payload", &payload),
-            ("arguments", &arguments),
-        ];
-        Blob::from_text_fields("task", &self.id, fields)
+        let mut blobs = Blob::from_text_fields("task", &self.id, [("description", &self.description)]);
+        let input = TaskInput::of(self).encode();
+        blobs.extend(input.map(|bytes| Blob::new("task", &self.id, "input", bytes)));
+        blobs
     }
 
     fn check_touches(&self) -> Result<()> {
@@ -291,6 +293,8 @@ impl TaskInput {
         Self {
             payload: task.payload.clone(),
             arguments: task.arguments.clone(),
+            module: task.options.module.clone(),
+            parameters: task.options.parameters.clone().unwrap_or_default(),
         }
     }
 
@@ -325,14 +329,12 @@ impl From<NewTask> for TaskRecord {
             lease: new.lease,
             key: new.key,
             has_description: new.has_description.then_some(true),
-            has_payload: new.has_payload.then_some(true),
+            input_size: new.input_size,
             has_dependencies: (!new.depends_on.is_empty()).then_some(true),
             backoff: new.backoff,
             not_before: new.not_before,
             touches: (!touches.is_empty()).then_some(touches),
             issue: new.issue,
-            reason: Some(TaskReason::Plain),
-            has_never_run: Some(true),
             ..Self::default()
         }
     }
@@ -350,12 +352,15 @@ impl From<NewTask> for TaskRecord {
 /// - `a_key_lasts_while_its_task_is_unfinished`.
 /// - `a_key_lasts_for_a_day_after_the_start_time`.
 /// - `task_waits_for_its_dependencies`: it's unblocked exactly once, when all its dependencies have completed.
+/// - `dependencies_keep_the_order_they_were_named_in`, which a key doesn't cover.
+/// - `a_repeated_request_stores_no_blobs`.
+/// - `a_merge_replaces_the_whole_input`.
 /// - `task_waits_for_its_start_time`; `a_delay_counts_on_the_backends_clock`.
 /// - `a_group_runs_in_order_through_retries_waits_and_crashes`, whatever its tasks' priorities.
 /// - `a_group_continues_however_a_task_ends`.
 /// - `groups_take_turns`.
 /// - `a_waiting_task_frees_its_place_in_a_larger_group`, where priorities count.
-/// - `the_newest_tasks_limit_applies`.
+/// - `the_newest_tasks_limit_applies`, but `a_task_with_a_limit_of_one_runs_alone`.
 /// - `a_task_joins_its_group_once_it_could_run`.
 /// - `an_edit_keeps_a_task_in_its_group`.
 /// - `an_idempotency_key_covers_the_group_but_not_its_limit`.

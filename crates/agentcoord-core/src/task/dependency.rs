@@ -80,8 +80,8 @@ pub struct Dependent {
 }
 
 record! {
-    /// One task's dependency on another.
-    DependencyRecord { dependency: String, dependent: String, state: DependencyState; }
+    /// One task's dependency on another. `position` is its place in the list that the dependent was created with.
+    DependencyRecord { dependency: String, dependent: String, state: DependencyState; position: u32 }
 }
 
 impl DependencyRecord {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::facts::import::Fingerprint;
 use super::{Issue, TaskChanged, TaskReason, check_sorted};
 use crate::error::Result;
 use crate::ids::Id;
@@ -36,6 +37,9 @@ pub struct EditTask {
     pub text: Option<String>,
     /// What the new title stands for.
     pub task_reason: Option<TaskReason>,
+    /// Its plan's item, as an import now sees it.
+    #[doc(hidden)]
+    pub fingerprint: Option<Box<Fingerprint>>,
     pub(crate) remove_description: bool,
     #[serde(skip)]
     description: Option<String>,
@@ -52,6 +56,7 @@ impl EditTask {
             issue: None,
             text: None,
             task_reason: None,
+            fingerprint: None,
             remove_description: false,
             description: None,
         }

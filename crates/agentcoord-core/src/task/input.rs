@@ -1,43 +1,37 @@
-//! What a task's handler is given: its payload, and any further arguments.
+//! What a task's handler is given: its payload and any further arguments, with what's needed to make sense of them.
 
 use std::collections::BTreeMap;
 
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 
 use crate::check;
 use crate::error::{Error, Result};
+use crate::op::{decode, encode_compact};
 
-/// Follows the stored payload of a task that has arguments. It isn't JSON, so a release that would overlook them can't
-/// read the payload either, and fails the attempt instead of running the task without them.
-const ARGUMENTS_GUARD: &str = "\nThis task has further arguments. Upgrade AgentCoord to read them.";
-
-/// A task's payload and its further arguments, as JSON.
+/// A task's input. It's stored as one blob, which a merged rerun replaces whole.
 #[doc(hidden)]
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskInput {
-    /// The payload.
+    /// The payload, as JSON.
     pub payload: Option<String>,
-    /// An object with the arguments by name.
+    /// A JSON object with the further arguments by name.
     pub arguments: Option<String>,
+    /// The Python module of the definition that built it.
+    pub module: Option<String>,
+    /// The names of that definition's parameters, starting with the payload's.
+    pub parameters: Vec<String>,
 }
 
 impl TaskInput {
-    /// Takes the texts of the blobs called `payload` and `arguments`.
-    pub(crate) fn from_stored(payload: Option<String>, arguments: Option<String>) -> Self {
-        let payload = match payload.as_deref().and_then(|text| text.strip_suffix(ARGUMENTS_GUARD)) {
-            Some("") => None,
-            Some(json) => Some(json.to_owned()),
-            None => payload,
-        };
-        Self { payload, arguments }
+    /// Returns the blob's bytes, or `None` if there's nothing to store.
+    pub(crate) fn encode(&self) -> Option<Vec<u8>> {
+        // Writing strings to memory can't fail.
+        (*self != Self::default()).then(|| encode_compact(self).unwrap_or_default())
     }
 
-    /// Returns the texts to store in those blobs.
-    pub(crate) fn into_stored(mut self) -> [Option<String>; 2] {
-        if self.arguments.is_some() {
-            self.payload.get_or_insert_default().push_str(ARGUMENTS_GUARD);
-        }
-        [self.payload, self.arguments]
+    pub(crate) fn decode(stored: Option<&[u8]>) -> Result<Self> {
+        stored.map_or_else(|| Ok(Self::default()), |bytes| decode(bytes, "a task's input"))
     }
 }
 

@@ -1,19 +1,22 @@
-//! The options of a new task that its record doesn't hold, such as its group.
+//! The options that few new tasks have, such as a group.
 
 use serde::{Deserialize, Serialize};
 
 use super::facts::cleanup::CLEANUP_SUFFIX;
+use super::facts::import::Fingerprint;
 use super::group::{check_group_name, split_companion};
 use crate::error::{Error, Result};
 use crate::{check, limits};
 
-/// The options of a [`NewTask`](super::NewTask) that are stored apart from its record.
+/// The options of a [`NewTask`](super::NewTask) that a request sends beside it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct TaskOptions {
     /// See [`NewTask::group`](super::NewTask::group).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
     /// See [`NewTask::group_limit`](super::NewTask::group_limit).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group_limit: Option<u32>,
     /// See [`NewTask::replace`](super::NewTask::replace).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -39,14 +42,22 @@ pub struct TaskOptions {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub definition: Option<String>,
-    /// That definition's Python module, which an idempotency key doesn't cover.
+    /// That definition's Python module, which an idempotency key doesn't cover. It's part of the input.
     #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip)]
     pub module: Option<String>,
     /// The names of its parameters, starting with the payload's, so that a worker can tell if a deploy has moved them.
     #[doc(hidden)]
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip)]
     pub parameters: Option<Vec<String>>,
+    /// Whether an import has made up the task's key, so that it isn't shown.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_key_generated: bool,
+    /// The plan's item that an import has created it for.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fingerprint: Option<Box<Fingerprint>>,
     /// That definition's `group_limit`, which only applies once the task is put in a group.
     #[doc(hidden)]
     #[serde(skip)]
@@ -62,7 +73,7 @@ pub struct TaskOptions {
 }
 
 impl TaskOptions {
-    pub(super) fn validate(&self, has_key: bool, tags: &[String]) -> Result<()> {
+    pub(super) fn validate(&self, has_key: bool) -> Result<()> {
         if self.rerun && !has_key {
             return Err(Error::invalid("rerun", "true", "a key to be set as well"));
         }
@@ -98,12 +109,6 @@ impl TaskOptions {
         }
 
         let Some(name) = &self.group else { return Ok(()) };
-        if tags.len() > limits::TAGS {
-            // One of them names the group.
-            let given = format!("{} items", tags.len() - 1);
-            let allowed = format!("at most {} for a task in a group", limits::TAGS - 1);
-            return Err(Error::invalid("tags", given, allowed));
-        }
         if split_companion(name).is_some() {
             let allowed = "a name that doesn't end in `~sub` and a number, which is kept for subtasks and cleanups";
             return Err(Error::invalid("group", name, allowed));

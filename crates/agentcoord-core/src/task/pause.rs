@@ -93,11 +93,11 @@ impl Pause {
         TaskScope::from_tag(&self.tag)
     }
 
-    /// Returns whether it applies to a task whose record has these tags.
+    /// Returns whether it applies to a task.
     #[must_use]
     #[doc(hidden)]
-    pub fn applies_to(&self, tags: &[String]) -> bool {
-        self.tag == ANY_TAG || tags.contains(&self.tag)
+    pub fn applies_to(&self, task: &super::TaskRecord) -> bool {
+        self.tag == ANY_TAG || task.is_selected_by(&self.tag)
     }
 }
 

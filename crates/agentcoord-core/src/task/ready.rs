@@ -31,13 +31,6 @@ pub struct ReadyTask {
     pub since: WallMs,
 }
 
-/// How far the ready tasks with one priority and the same requirements are known to belong to definitions.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct SkippedTasks {
-    /// The sequence number that a claim without tags continues at.
-    pub(crate) next_seq: u64,
-}
-
 /// The last two counts of the ready tasks, which show whether a backlog is growing.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct BacklogSamples {

@@ -1,14 +1,22 @@
 //! Stored records for tasks.
 
-use super::{Backoff, Issue, TaskReason, TaskStatus};
+use std::borrow::Cow;
+
+use super::facts::flow::group_tag;
+use super::facts::import::Fingerprint;
+use super::{Backoff, Issue, Membership, TaskEnding, TaskReason, TaskStatus, Wait};
 use crate::ids::{Id, Ticket, Token};
 use crate::limits;
 use crate::lock::LockPath;
+use crate::op::Blob;
 use crate::table::{Counts, Entry, Record, Table, index, join_words, pad, record};
 use crate::time::{LeaseMs, WallMs};
 
 record! {
-    /// A task. The fields from `session` to `deadline` are set while it's claimed.
+    /// A task. The fields from `session` to `claimed_at` are set while it's claimed.
+    ///
+    /// Every change copies the record into the event log, so anything large belongs in a blob. The rules for a feature
+    /// only run if the task has one of that feature's rare fields.
     #[derive(Default)]
     TaskRecord {
         /// Its ID.
@@ -35,8 +43,6 @@ record! {
         created_by: String,
         /// When it was created.
         created_at: WallMs;
-        /// The lease for claims that don't set their own, in milliseconds.
-        lease: u64,
         /// The claiming session.
         session: Id,
         /// The claiming agent's key. A finished task keeps the one from its last claim.
@@ -49,31 +55,29 @@ record! {
         ticket: Ticket,
         /// When it was claimed.
         claimed_at: WallMs,
+        /// When it finished.
+        completed_at: WallMs,
+        /// The name of the definition that built it.
+        definition: String,
+        /// The size of its input in bytes, if it has one.
+        #[doc(hidden)]
+        input_size: u32,
+        /// Whether it has a result blob.
+        has_result: bool,
+        /// Whether each claim sets `max_attempts`.
+        has_default_attempts: bool;
+
+        // Claims and retries.
+
+        /// The lease for claims that don't set their own, in milliseconds.
+        lease: u64,
         /// The claim's deadline on the [lease clock](crate::time). For a real time, use
         /// [`Task::deadline_at`](super::Task::deadline_at()).
         deadline: LeaseMs,
-        /// When it finished.
-        completed_at: WallMs;
         /// The deadline for confirming the claim. Only set until it's confirmed.
         offer: LeaseMs,
         /// The index position to resume from. Only set while the task has yet to be offered to waiting claims.
         search: String,
-        /// The idempotency key it was created with.
-        key: String,
-        /// Whether it has a description blob.
-        has_description: bool,
-        /// Whether it has a payload blob.
-        has_payload: bool,
-        /// Whether it has a result blob.
-        has_result: bool,
-        /// Whether it depends on other tasks.
-        has_dependencies: bool,
-        /// The last error.
-        error: String,
-        /// The last progress note.
-        note: String,
-        /// The last reported progress, as a percentage.
-        percent: u8,
         /// The delays between retries. If `None`, the default applies.
         backoff: Backoff,
         /// The earliest wall time at which it can be claimed.
@@ -81,33 +85,146 @@ record! {
         /// When it will be retried after a failure, on the [lease clock](crate::time). For a real time, use
         /// [`Task::next_attempt_at`](super::Task::next_attempt_at()).
         retry_at: LeaseMs,
+        /// The same time on the wall clock, if it's the end of a long delay.
+        #[doc(hidden)]
+        retry_wall: WallMs,
+        /// When it last began to wait for a worker, unless that was when it was created.
+        #[doc(hidden)]
+        ready_since: WallMs,
         /// The number of records it has for failed and lost attempts.
         failed_attempts: u32,
-        /// The number of dependencies that haven't completed yet.
-        waits_for: u32,
-        /// How many of those finished without completing. The task stays blocked unless they're retried.
-        lost: u32,
-        /// Set while some dependents haven't yet been updated with this task's status.
-        dependents_due: LeaseMs,
         /// The paths that the work will change, sorted. A task without any is always claimed in queue order.
         touches: Vec<LockPath>,
         /// How many times a claim has skipped it for a newer task, because these paths were in use.
         passed_over: u32,
-        /// The issue it comes from.
-        issue: Issue,
-        /// The name of the blob that holds its description, if that has been edited. Defaults to `description`.
-        text: String,
-        /// What its note, error or title stands for. Read it through [`TaskRecord::facts`], because it's missing if an
-        /// earlier release was the last to write the task.
+
+        // Texts.
+
+        /// The last error.
+        error: String,
+        /// The last progress note. In a [`Task`](super::Task), it says what the task is waiting for instead, if anything.
+        note: String,
+        /// The last reported progress, as a percentage.
+        percent: u8,
+        /// What its note, error or title stands for. Read it through [`TaskRecord::facts`].
         #[doc(hidden)]
         reason: TaskReason,
-        /// Whether each claim sets `max_attempts`. A release that drops this keeps the number that's stored.
-        has_default_attempts: bool,
-        /// The name of the definition that built it. A release may drop this, so the index mustn't depend on it.
-        definition: String,
-        /// Set while it can't have anything to replay. A release may drop this, which only costs its claim two reads.
+        /// Whether it has a description blob.
+        has_description: bool,
+        /// The name of the blob that holds its description, if that has been edited.
+        text: String,
+        /// The ID that its input and its unedited description are stored under, if a later request has been merged into
+        /// it.
         #[doc(hidden)]
-        has_never_run: bool
+        input_id: Id,
+        /// Whether its handler returned a result that was too large to store.
+        #[doc(hidden)]
+        is_result_lost: bool,
+        /// The headers that identify its creator's span, as a JSON object.
+        #[doc(hidden)]
+        trace_context: String,
+
+        // Keys and reruns.
+
+        /// The idempotency key it was created with.
+        key: String,
+        /// Whether an import has made that key up.
+        #[doc(hidden)]
+        is_key_generated: bool,
+        /// Set until its first claim, but only where that matters: for a queued rerun, or a cleanup that was delayed.
+        #[doc(hidden)]
+        is_unclaimed: bool,
+        /// The short ID of the task with the same key that it has had to wait for.
+        #[doc(hidden)]
+        predecessor: String,
+        /// The short ID of the latest task that has waited for this one in that way.
+        #[doc(hidden)]
+        successor: String,
+        /// The short ID of the latest rerun that has taken its key, unless it had completed by then.
+        #[doc(hidden)]
+        superseded_by: String,
+
+        // Imports.
+
+        /// The issue it comes from.
+        issue: Issue,
+        /// Its plan's item, as the last import saw it.
+        #[doc(hidden)]
+        fingerprint: Box<Fingerprint>,
+
+        // Dependencies.
+
+        /// Whether it depends on other tasks.
+        has_dependencies: bool,
+        /// The number of dependencies that haven't completed yet.
+        waits_for: u32,
+        /// How many of those finished without completing. The task stays blocked unless they're retried.
+        lost: u32,
+        /// Whether any task has ever depended on it.
+        #[doc(hidden)]
+        has_dependents: bool,
+        /// Set while some dependents haven't yet been updated with this task's status.
+        dependents_due: LeaseMs,
+
+        // Groups and pauses.
+
+        /// The group that it was created in.
+        #[doc(hidden)]
+        membership: Membership,
+        /// Whether it's waiting for a place in that group.
+        #[doc(hidden)]
+        is_in_line: bool,
+        /// The tag whose pause has moved it aside.
+        #[doc(hidden)]
+        paused_by: String,
+
+        // Workflows.
+
+        /// The short ID of the task whose subtask it is.
+        #[doc(hidden)]
+        parent: String,
+        /// The name of that task's step.
+        #[doc(hidden)]
+        parent_step: String,
+        /// Whether it has ever had a saved step or a call log.
+        #[doc(hidden)]
+        has_history: bool,
+        /// The wait at which its handler has stopped.
+        #[doc(hidden)]
+        wait: Wait,
+        /// How many bytes of that step's targets are subtasks that have finished or can never run.
+        #[doc(hidden)]
+        wait_offset: u32,
+        /// How many messages it has been sent.
+        #[doc(hidden)]
+        messages_sent: u32,
+        /// If it's set, the task has read this many messages, and none of the later ones. That saves reading its steps.
+        #[doc(hidden)]
+        messages_read: u32,
+        /// Set once pruning has begun to delete its steps, if that takes several transactions.
+        #[doc(hidden)]
+        is_being_deleted: bool,
+
+        // Cleanups.
+
+        /// The tag of its cleanup tasks.
+        #[doc(hidden)]
+        cleanup: String,
+        /// How many attempts they get, unless that's the default.
+        #[doc(hidden)]
+        cleanup_attempts: u32,
+        /// The short ID of the latest one.
+        #[doc(hidden)]
+        last_cleanup: String,
+        /// The token of the claim that was cancelled, if that cleanup was delayed so that its run could stop.
+        #[doc(hidden)]
+        stopping: Token,
+        /// The ending that it cleans up after, if it's a cleanup task.
+        #[doc(hidden)]
+        ending: Box<TaskEnding>,
+        /// Whether the ended task's group is waiting for this cleanup.
+        #[doc(hidden)]
+        holds_group: bool
     }
 }
 
@@ -120,11 +237,56 @@ impl TaskRecord {
     /// Replaces the note with one that stands for `reason`.
     pub(crate) fn explain(&mut self, note: Option<String>, reason: TaskReason) {
         self.note = note;
-        self.reason = Some(reason);
+        self.set_reason(reason);
     }
 
-    pub(crate) fn description_name(&self) -> &str {
-        self.text.as_deref().unwrap_or("description")
+    pub(crate) fn set_reason(&mut self, reason: TaskReason) {
+        self.reason = (reason != TaskReason::Plain).then_some(reason);
+    }
+
+    pub(crate) fn end_wait(&mut self) {
+        self.wait = None;
+        self.wait_offset = None;
+    }
+
+    /// Returns the name of its input's blob.
+    pub(crate) fn input_blob(&self) -> String {
+        Blob::name("task", self.input_id.as_ref().unwrap_or(&self.id), "input")
+    }
+
+    /// Returns the sequence number that it was created with. Its own changes whenever its group admits it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn created_seq(&self) -> u64 {
+        self.membership.as_ref().map_or(self.seq, |member| member.seq)
+    }
+
+    /// Returns when it last became ready.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ready_time(&self) -> WallMs {
+        self.created_at.max(self.ready_since.max(self.not_before).unwrap_or(0))
+    }
+
+    /// Lists the tags by which filters, pauses and claims find it: its own, and one that stands for its group.
+    pub(crate) fn selectors(&self) -> impl Iterator<Item = Cow<'_, str>> {
+        let group = self.membership.iter().map(|member| group_tag(&member.group).into());
+        self.tags.iter().map(Cow::from).chain(group)
+    }
+
+    /// Returns whether a filter, a pause or a claim for this tag finds it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_selected_by(&self, tag: &str) -> bool {
+        self.selectors().any(|own| own == tag)
+    }
+
+    /// Returns the name of its description's blob.
+    pub(crate) fn description_blob(&self) -> String {
+        match &self.text {
+            Some(edited) => Blob::name("task", &self.id, edited),
+            None => Blob::name("task", self.input_id.as_ref().unwrap_or(&self.id), "description"),
+        }
     }
 
     /// Returns how long it is until a day after its start time, if it has one.
@@ -148,8 +310,67 @@ impl TaskRecord {
     /// Returns the task's sort key in a queue: highest priority first, then first in, first out.
     #[must_use]
     pub fn order(&self) -> String {
-        format!("{}{}", 5u8.saturating_sub(self.priority), pad(self.seq))
+        rank(self.priority, self.seq)
     }
+
+    /// Adds the entries for where it is: in the queues, with a session, or in its state's list.
+    fn add_places(&self, key: &str, out: &mut Vec<Entry>) {
+        let order = self.order();
+        if let Some(session) = &self.session {
+            out.push(index::owned(session.as_str(), Table::Task, key));
+            if self.touches.is_some() {
+                out.push(index::touching(&order, key));
+            }
+        } else if self.status == TaskStatus::Pending {
+            let required = join_words(&self.requires);
+            let prefix = if self.needs_tag() { index::FOR_DEFINITION } else { "" };
+            out.push(index::ready(
+                index::ANY_TAG,
+                &format!("{prefix}{required}"),
+                &order,
+                key,
+            ));
+            out.extend(self.selectors().map(|tag| index::ready(&tag, &required, &order, key)));
+        } else {
+            out.push(index::status(self.status.word(), &order, key));
+        }
+
+        if let Some(at) = self.completed_at {
+            out.push(index::finished(Table::Task, at, key));
+        }
+        if let Some(tag) = &self.paused_by {
+            out.push(index::paused(tag, &order, key));
+        }
+        if self.facts().is_parked() {
+            out.push(index::parked(key));
+        }
+    }
+
+    fn add_group_entries(&self, key: &str, out: &mut Vec<Entry>) {
+        if let Some(member) = &self.membership {
+            if !self.status.is_final() || (member.replaces && self.status.has_failed()) {
+                out.push(index::open(&member.group, member.seq, key));
+            }
+            if self.is_in_line.is_some() {
+                // A line is sorted like the queue, except that priorities mustn't change the order of ordered tasks.
+                let priority = if member.is_ordered() {
+                    limits::PRIORITY
+                } else {
+                    self.priority
+                };
+                out.push(index::in_line(&member.group, &rank(priority, member.seq), key));
+            }
+        }
+        if self.holds_group.is_some()
+            && let Some(group) = self.ending.as_ref().and_then(|ending| ending.group.as_ref())
+        {
+            out.push(index::holding_group(group, key));
+        }
+    }
+}
+
+fn rank(priority: u8, seq: u64) -> String {
+    format!("{}{}", 5u8.saturating_sub(priority), pad(seq))
 }
 
 impl TaskStatus {
@@ -180,24 +401,12 @@ impl Record for TaskRecord {
     const TABLE: Table = Table::Task;
 
     fn entries(&self, key: &str, out: &mut Vec<Entry>) {
-        let order = self.order();
-        if self.status == TaskStatus::Pending {
-            let required = join_words(&self.requires);
-            for tag in std::iter::once("").chain(self.tags.iter().map(String::as_str)) {
-                out.push(index::ready(tag, &required, &order, key));
-            }
-        } else {
-            out.push(index::status(self.status.word(), &order, key));
-        }
-
-        if self.status.is_final()
-            && let Some(at) = self.completed_at
-        {
-            out.push(index::finished(Table::Task, at, key));
-        }
-        if let Some(session) = &self.session {
-            out.push(index::owned(session.as_str(), Table::Task, key));
-        }
+        self.add_places(key, out);
+        self.add_group_entries(key, out);
+        out.extend(
+            self.selectors()
+                .map(|tag| index::with_tag(&tag, self.created_seq(), key)),
+        );
 
         if self.search.is_some() {
             // An unfinished search for a waiter is due immediately.
@@ -235,7 +444,7 @@ record! {
     /// any queue.
     TaskTicketRecord {
         seq: u64, session: Id, agent: String, name: String, tags: Vec<String>, capabilities: Vec<String>, since: WallMs;
-        lease: u64, deadline: LeaseMs, offered: String, away: bool, fallback: u64;
+        lease: u64, deadline: LeaseMs, offered: String, away: bool, fallback: u64,
         default_attempts: u32
     }
 }
@@ -294,11 +503,22 @@ record! {
         /// The agent's key.
         agent: String,
         /// The agent's name.
-        name: String
+        name: String,
+        /// Whether it counts as a crash although its worker was still alive, because its lease had ended.
+        is_timeout: bool
     }
 }
 
+/// Why an attempt was lost, if its lease expired under a live worker. `lua/retries.lua` has the same text.
+pub(crate) const TIMED_OUT: &str = "timed out: its lease ended while it was still running";
+
 impl FailedAttemptRecord {
+    /// Returns whether the attempt counts as a crash, although its worker was still alive when its lease expired.
+    #[must_use]
+    pub fn has_timed_out(&self) -> bool {
+        self.is_timeout.is_some()
+    }
+
     /// Returns the key of a task's failed attempt. Numbers start at 1.
     #[must_use]
     pub fn key(task: &str, number: u32) -> String {

@@ -175,7 +175,8 @@ impl<R> NewTask<R> {
     }
 
     /// Lets this many of the group's tasks be ready or running at once. The others wait outside the queue, so a group
-    /// with a backlog takes turns with the rest. If a group's tasks disagree, the newest one's limit applies.
+    /// with a backlog takes turns with the rest. If a group's tasks disagree, the newest one's limit applies, but a task
+    /// whose own limit is 1 always runs alone.
     ///
     /// With a limit above 1, its subtasks and cleanups go into a companion group with the same limit, unless they name
     /// a group.

@@ -55,7 +55,7 @@ impl<R> NewTask<R> {
             key: self.key,
             digest: self.digest,
             has_description: self.has_description,
-            has_payload: self.has_payload,
+            input_size: self.input_size,
             description: self.description,
             payload: self.payload,
             arguments: self.arguments,

@@ -2,8 +2,10 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 /// The wait at which a task's handler has stopped. It displays as the task's note.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Wait {
     /// The step's name.
@@ -13,7 +15,9 @@ pub struct Wait {
 }
 
 /// What a [`Wait`] is for.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+// The Lua rules take these names for the kinds of step.
+#[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum WaitCause {
     /// The decision on the approval with this short ID.
@@ -23,6 +27,7 @@ pub enum WaitCause {
     /// The task's `next_attempt_at`.
     Sleep,
     /// The task's next message.
+    #[serde(rename = "receive")]
     Message,
 }
 

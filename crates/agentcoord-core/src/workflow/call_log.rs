@@ -34,10 +34,10 @@ pub struct CallLogRecord {
     pub advice: String,
     /// Whether a step has emitted anything. If the task's stream is empty all the same, it has been lost.
     pub has_stream: bool,
-    /// Whether the task has begun more steps than one transaction can delete.
-    pub is_long: bool,
     /// The step that has reacted to the denial or the error that ended the latest run, and so may have undone another.
     pub reaction: Option<String>,
+    /// Whether there was such a step, although its name wasn't recorded.
+    pub(crate) has_unnamed_reaction: bool,
     /// The call that a replay has refused, if that ended the latest run.
     pub refused_call: Option<String>,
     /// What `refused_call` was at the latest manual retry.

@@ -1,7 +1,7 @@
 //! What a reader remembers about a task's steps, so that its next read only has to fetch the changes.
 //!
 //! A value never changes, because each save gives its blob a new name. A finished step's record is *settled*, unless a
-//! retry has reopened it. Only two things affect settled records, whichever release does them:
+//! retry has reopened it. Only two things affect settled records:
 //!
 //! - A retry either replaces the task's retry record, or deletes every step.
 //! - A restore, or a crash of Redis, loses the newest steps first.

@@ -1,11 +1,8 @@
 //! Tasks with more steps than one transaction can delete.
 //!
-//! Such a task has a *tail*: a record that sorts after its steps, and whose kind stops the previous release from
-//! replaying them. A retry from the start or from a step replaces the call log, whichever release does it. So if a task
-//! has a tail and its log doesn't say [`is_long`](super::CallLogRecord::is_long), its steps have been forgotten, apart
-//! from those that the tail names, one per line. Readers skip the others, and the next run deletes them.
-//!
-//! The task is also listed under `long/`, so that pruning finds the steps that are left once the task has been deleted.
+//! When such a task has to forget its steps, it gets a *tail* instead: a record that sorts after them, and hides all
+//! but those that it names. Readers skip the hidden steps, and the next run deletes them. Pruning deletes such a
+//! task in the same way: it hides the steps, and deletes them a batch at a time before the task itself.
 
 use serde::{Deserialize, Serialize};
 

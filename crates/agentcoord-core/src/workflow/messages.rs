@@ -3,8 +3,7 @@
 //! They're numbered from 1, and reading one doesn't change it. A task's saved steps say which it has read, so a crash
 //! can't separate taking a message from saving it, and a task that forgets its steps gets its messages again.
 //!
-//! A release can't read a new kind of step. So a wait for a message is stored as a sleep whose `total` is the message's
-//! number, and ends early once that exists. Its value is a list with the message, or an empty one after a timeout.
+//! The value of a wait for a message is a list with the message, or an empty one after a timeout.
 
 use std::collections::HashSet;
 
@@ -14,6 +13,7 @@ use super::record::{SavedStep, StepKind};
 use crate::error::Result;
 use crate::ids::Id;
 use crate::op::{Blob, Verb};
+use crate::table::{Entry, Record, Table, index, record};
 use crate::time::{LeaseMs, WallMs};
 use crate::{check, limits};
 
@@ -96,23 +96,20 @@ pub struct TaskMessage {
     pub trace_context: Option<String>,
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct MailboxRecord {
-    pub(crate) sent: u32,
-    /// If it's set, the task has read this many messages, and none of the later ones. That saves reading its steps.
-    pub(crate) read: Option<u32>,
-    /// The sequence number as of which that was true. An earlier release may have changed the steps since.
-    pub(crate) read_seq: u64,
+record! {
+    /// A message to a task. `blob` names its content, and `key` is its idempotency key. See [`TaskMessage`] for the rest.
+    LetterRecord { blob: String, by: String, at: WallMs, arrived: LeaseMs; key: String, trace_context: String }
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct LetterRecord {
-    pub(crate) blob: String,
-    pub(crate) key: Option<String>,
-    pub(crate) by: String,
-    pub(crate) at: WallMs,
-    pub(crate) arrived: LeaseMs,
-    pub(crate) trace_context: Option<String>,
+impl Record for LetterRecord {
+    const TABLE: Table = Table::Letter;
+
+    fn entries(&self, key: &str, out: &mut Vec<Entry>) {
+        if let Some(idempotency_key) = &self.key {
+            let (task, _) = key.split_once('/').unwrap_or_default();
+            out.push(index::letter(task, idempotency_key, key));
+        }
+    }
 }
 
 pub(crate) fn letter_name(task: &Id, number: u32) -> String {

@@ -1,18 +1,14 @@
 //! How saved steps are stored.
 //!
-//! Earlier releases can't read a new table, and drop new fields. So a step is a [`KeyRecord`] that never expires, under
-//! `saved/TASK_ID/KIND/NAME`. The shared expiry also puts a task's steps next to each other in the `idle` index.
+//! A step's key is `TASK_ID/KIND/NAME`, so a task's steps are next to each other in the index, by kind.
 
 use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, Result};
 use crate::ids::Id;
-use crate::key_table::KeyKind;
-use crate::request::KeyRecord;
 use crate::string_enum::string_enum;
-use crate::table::Range;
+use crate::table::{Entry, Range, Record, Table, index, record};
 use crate::task::WaitCause;
 use crate::time::{Deadline, LeaseMs, NEVER, WallMs, system_time};
 
@@ -45,10 +41,7 @@ impl StepKind {
     /// Returns the method's name.
     #[must_use]
     pub fn word(self) -> &'static str {
-        match self {
-            Self::Receive { .. } => "receive",
-            other => other.encode().0.word(),
-        }
+        self.encode().0.word()
     }
 
     /// Returns the kind in the step's key, and the `total` in its record.
@@ -58,7 +51,7 @@ impl StepKind {
             Self::Approval => (StoredKind::Approval, 0),
             Self::Subtasks { count } => (StoredKind::Subtasks, count),
             Self::Sleep => (StoredKind::Sleep, 0),
-            Self::Receive { number } => (StoredKind::Sleep, number),
+            Self::Receive { number } => (StoredKind::Receive, number),
         }
     }
 
@@ -67,14 +60,14 @@ impl StepKind {
             (StoredKind::Step, order) => Self::Step { order },
             (StoredKind::Approval, _) => Self::Approval,
             (StoredKind::Subtasks, count) => Self::Subtasks { count },
-            (StoredKind::Sleep, 0) => Self::Sleep,
-            (StoredKind::Sleep, number) => Self::Receive { number },
+            (StoredKind::Sleep, _) => Self::Sleep,
+            (StoredKind::Receive, number) => Self::Receive { number },
         }
     }
 }
 
 string_enum! {
-    /// The kind in a step's key. Releases call any other kind corrupt.
+    /// The kind in a step's key.
     #[derive(Serialize, Deserialize)]
     #[serde(rename_all = "snake_case")]
     StoredKind::word, ALL {
@@ -84,8 +77,10 @@ string_enum! {
         Approval = "approval",
         /// A wait for subtasks.
         Subtasks = "subtasks",
-        /// A wait for some time to pass, or for a message.
+        /// A wait for some time to pass.
         Sleep = "sleep",
+        /// A wait for a message.
+        Receive = "receive",
     }
 }
 
@@ -94,7 +89,8 @@ impl From<&WaitCause> for StoredKind {
         match cause {
             WaitCause::Approval(_) => Self::Approval,
             WaitCause::Subtasks(_) => Self::Subtasks,
-            WaitCause::Sleep | WaitCause::Message => Self::Sleep,
+            WaitCause::Sleep => Self::Sleep,
+            WaitCause::Message => Self::Receive,
         }
     }
 }
@@ -103,78 +99,74 @@ impl From<&WaitCause> for StoredKind {
 pub(crate) const RETRY_KIND: &str = "retry";
 
 pub(crate) fn step_key(task: &Id, kind: &str, name: &str) -> String {
-    KeyKind::SavedStep.key(format_args!("{task}/{kind}/{name}"))
+    format!("{task}/{kind}/{name}")
+}
+
+/// Splits a step's key into its task's ID, its kind and its name.
+#[must_use]
+pub fn split_step_key(key: &str) -> [&str; 3] {
+    // The name comes last, since it may contain slashes.
+    let mut parts = key.splitn(3, '/');
+    std::array::from_fn(|_| parts.next().unwrap_or_default())
 }
 
 /// Returns the index entries of all of a task's steps.
 pub(crate) fn steps_of(task: &Id) -> Range {
-    KeyKind::SavedStep.entries_under(task)
+    index::steps_under(task.as_str())
 }
 
 pub(crate) fn steps_of_kind(task: &Id, kind: StoredKind) -> Range {
-    KeyKind::SavedStep.entries_under(format_args!("{task}/{}", kind.word()))
+    index::steps_under(&format!("{task}/{}", kind.word()))
 }
 
-/// A step's [`KeyRecord`]. Its `key` holds `targets`, and its `digest` the other fields, separated by slashes.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct StepRecord {
-    /// The short IDs of its approval or subtasks, each followed by a comma.
-    pub(crate) targets: String,
-    pub(crate) seq: u64,
-    pub(crate) at: WallMs,
-    pub(crate) until: LeaseMs,
-    pub(crate) total: u32,
-    /// The task's blob that holds the value, or empty if there's none.
-    pub(crate) blob: String,
-    pub(crate) took: u64,
-    /// The wall time that corresponds to `until`. Earlier releases don't store it.
-    pub(crate) ends_at: Option<WallMs>,
-    pub(crate) fingerprint: Option<String>,
+record! {
+    /// A saved step, the marker of a retry, or a long task's tail.
+    #[derive(Default)]
+    StepRecord {
+        /// Its task's short ID, by which the task's history finds the step's event.
+        task: String,
+        /// Its position among everything that has been saved.
+        seq: u64,
+        /// When it was saved.
+        at: WallMs,
+        /// The number that its [`StepKind`] carries, or 0.
+        total: u32,
+        /// How many milliseconds it took.
+        took: u64,
+        /// The task's blob that holds the value, or empty if there's none.
+        blob: String,
+        /// The short IDs of its approval or subtasks, each followed by a comma. Each subtask that ends has the rules
+        /// read this, and Lua unpacks one string much faster than thousands.
+        targets: String;
+        /// See [`SavedStep::fingerprint`].
+        fingerprint: String;
+        /// When a sleep ends or a wait times out.
+        lease_end: LeaseMs,
+        /// The same time on the wall clock.
+        wall_end: WallMs,
+        /// The names of the steps that a tail doesn't hide.
+        kept: Vec<String>
+    }
+}
+
+impl Record for StepRecord {
+    const TABLE: Table = Table::Step;
+
+    fn entries(&self, key: &str, out: &mut Vec<Entry>) {
+        out.push(index::step(key));
+    }
 }
 
 impl StepRecord {
-    pub(crate) fn decode(key: &str, record: KeyRecord) -> Result<Self> {
-        let fields: Vec<&str> = record.digest.split('/').collect();
-        let [seq, at, until, total, blob, ..] = fields[..] else {
-            return Err(Error::corrupt(key, "it has too few fields"));
-        };
-
-        let corrupt = |error| Error::corrupt(key, error);
-        Ok(Self {
-            seq: seq.parse().map_err(corrupt)?,
-            at: at.parse().map_err(corrupt)?,
-            until: until.parse().map_err(corrupt)?,
-            total: total.parse().map_err(corrupt)?,
-            blob: blob.to_owned(),
-            took: fields.get(5).and_then(|took| took.parse().ok()).unwrap_or(0),
-            ends_at: fields.get(6).and_then(|at| at.parse().ok()),
-            fingerprint: fields.get(7).map(|text| (*text).to_owned()),
-            targets: record.key,
-        })
-    }
-
-    pub(crate) fn encode(self) -> KeyRecord {
-        let ends_at = self.ends_at.map(|at| at.to_string()).unwrap_or_default();
-        let optional = format!("/{ends_at}/{}", self.fingerprint.unwrap_or_default());
-        let optional = optional.trim_end_matches('/');
-        KeyRecord {
-            digest: format!(
-                "{}/{}/{}/{}/{}/{}{optional}",
-                self.seq, self.at, self.until, self.total, self.blob, self.took
-            ),
-            key: self.targets,
-            expires: NEVER,
-        }
-    }
-
     pub(crate) fn deadline(&self) -> Deadline {
         Deadline {
-            lease: self.until,
-            wall: self.ends_at.unwrap_or(NEVER),
+            lease: self.lease_end.unwrap_or(NEVER),
+            wall: self.wall_end.unwrap_or(NEVER),
         }
     }
 
-    pub(crate) fn targets(&self) -> impl DoubleEndedIterator<Item = &str> {
+    /// Lists the short IDs of its approval or subtasks.
+    pub fn targets(&self) -> impl DoubleEndedIterator<Item = &str> {
         self.targets.split_terminator(',')
     }
 }
@@ -189,7 +181,7 @@ pub struct SavedStep {
     pub kind: StepKind,
     /// When it finished or, if it's a wait that hasn't, when it began.
     pub saved_at: WallMs,
-    /// How many milliseconds it took. That's 0 for an unfinished wait, and for a call that an earlier release saved.
+    /// How many milliseconds it took. That's 0 for an unfinished wait, or if it wasn't recorded.
     pub took: u64,
     /// A function's result as JSON. For a wait, this is an internal record of how it ended, or `None` until the handler
     /// has continued.
@@ -202,7 +194,7 @@ pub struct SavedStep {
     pub deadline: Deadline,
     /// When the task was retried by hand, if this step is where it had stopped.
     pub retried_at: Option<WallMs>,
-    /// A digest of a Python step's function and arguments. Earlier releases don't store it.
+    /// A digest of a Python step's function and arguments.
     #[doc(hidden)]
     pub fingerprint: Option<String>,
 }
@@ -230,27 +222,5 @@ impl SavedStep {
     #[must_use]
     pub fn saved_at(&self) -> SystemTime {
         system_time(self.saved_at)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_kind_is_stored_as_releases_expect() {
-        for (kind, word, total) in [
-            (StepKind::Step { order: 3 }, "step", 3),
-            (StepKind::Step { order: 0 }, "step", 0),
-            (StepKind::Receive { number: 3 }, "sleep", 3),
-            (StepKind::Sleep, "sleep", 0),
-            (StepKind::Subtasks { count: 3 }, "subtasks", 3),
-            (StepKind::Subtasks { count: 0 }, "subtasks", 0),
-            (StepKind::Approval, "approval", 0),
-        ] {
-            let (stored, number) = kind.encode();
-            assert_eq!((stored.word(), number), (word, total));
-            assert_eq!(StepKind::decode(stored, number), kind);
-        }
     }
 }

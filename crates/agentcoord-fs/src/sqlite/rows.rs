@@ -141,6 +141,10 @@ impl Rows for SqliteRows<'_> {
         self.execute(statements::ENTRY_DELETE, params![entry.0], "write the index")
     }
 
+    fn blob(&mut self, name: &str) -> Result<Option<Vec<u8>>> {
+        super::reads::read_blob(self.conn, name)
+    }
+
     fn put_blob(&mut self, blob: &Blob) -> Result<()> {
         self.execute(statements::BLOB_PUT, params![blob.name, blob.bytes], "write a blob")
     }

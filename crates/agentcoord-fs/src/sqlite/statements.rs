@@ -32,6 +32,8 @@ fn table_sql(table: Table) -> TableSql {
         Table::Task
             | Table::FailedAttempt
             | Table::Dependency
+            | Table::Step
+            | Table::Letter
             | Table::Thread
             | Table::Message
             | Table::Approval
@@ -85,8 +87,8 @@ pub(crate) const STATE_PUT: &str =
     "INSERT INTO state (one, state) VALUES (1, ?1) ON CONFLICT (one) DO UPDATE SET state = ?1";
 
 pub(crate) const BLOB_GET: &str = "SELECT bytes FROM blob WHERE name = ?1";
-/// Blobs never change, so an existing one is left as it is.
-pub(crate) const BLOB_PUT: &str = "INSERT OR IGNORE INTO blob (name, bytes) VALUES (?1, ?2)";
+/// A merged rerun replaces its task's input, which has the same name if a program has sent the same task ID again.
+pub(crate) const BLOB_PUT: &str = "INSERT OR REPLACE INTO blob (name, bytes) VALUES (?1, ?2)";
 pub(crate) const BLOB_DELETE: &str = "DELETE FROM blob WHERE name = ?1";
 pub(crate) const BLOB_ALL: &str = "SELECT name, bytes FROM blob";
 pub(crate) const BLOB_PAGE: &str = "SELECT name, bytes FROM blob WHERE name > ?1 ORDER BY name LIMIT ?2";

@@ -264,7 +264,12 @@ fn describe_workflow_event(event: &Event, verb: &str, who: &str) -> Option<Strin
             [] => return None,
             steps if steps.len() > MAX_NAMED_TASKS => format!("{who} saved {} steps", steps.len()),
             steps => {
-                let label = |(task, name): &(_, String)| format!("step {name} of {}", label_task(task));
+                // An event only has the task's title if the step has changed the task too.
+                let tasks: Vec<Keyed<TaskRecord>> = written_records(event).collect();
+                let label = |(key, name): &(String, String)| match tasks.iter().find(|task| task.key == *key) {
+                    Some(task) => format!("step {name} of {}", label_task(task)),
+                    None => format!("step {name} of {key}"),
+                };
                 format!("{who} saved {}", steps.iter().map(label).collect::<Vec<_>>().join(", "))
             }
         },

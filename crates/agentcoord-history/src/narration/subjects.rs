@@ -8,11 +8,11 @@ use agentcoord::core::lock::RevokeLock;
 use agentcoord::core::op::Actor;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::{
-    ApprovalRecord, Event, FailedAttemptRecord, KeyRecord, LockRecord, MessageRecord, SessionRecord, TaskRecord,
+    ApprovalRecord, Event, FailedAttemptRecord, LockRecord, MessageRecord, SessionRecord, StepRecord, TaskRecord,
 };
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{CancelTask, Claim, ClaimTask, CreateTasks, WithdrawTask};
-use agentcoord::core::workflow::{Origin, SendToTask, SpawnSubtasks};
+use agentcoord::core::workflow::{SendToTask, SpawnSubtasks, StoredKind, split_step_key};
 use agentcoord::monitoring::outcome::{Outcome, Record};
 
 use crate::records::{reply, written_records};
@@ -40,35 +40,29 @@ pub(super) fn find_subject_tasks(event: &Event, verb: &str) -> Vec<Keyed<TaskRec
 /// Finds the short ID of the task that a `workflow/…` event is about.
 pub(super) fn find_workflow_task(event: &Event) -> Option<String> {
     Some(match event.verb.strip_prefix("workflow/")? {
-        "ask" => Origin::from_key(find_subject_approval(event)?.record.key.as_deref())?
-            .task
-            .to_owned(),
+        "ask" => find_subject_approval(event)?.origin()?.task.to_owned(),
         "spawn" => find_new_subtasks(event).pop()?.facts().origin()?.task.to_owned(),
         "send" => reply::<SendToTask>(event).filter(|sent| !sent.duplicate)?.key,
         "save" | "save_many" => {
             let steps = list_saved_steps(event);
             let (first, _) = steps.first()?;
-            if steps.iter().any(|(task, _)| task.key != first.key) {
+            if steps.iter().any(|(task, _)| task != first) {
                 return None;
             }
-            first.key.clone()
+            first.clone()
         }
         verb => find_subject_tasks(event, verb).pop()?.key,
     })
 }
 
-/// Lists the functions' results that an event has saved, each as a task and a step's name. Waits are saved too, but
-/// other events describe those.
-pub(super) fn list_saved_steps(event: &Event) -> Vec<(Keyed<TaskRecord>, String)> {
-    let records: Vec<Keyed<KeyRecord>> = written_records(event).collect();
-
-    let mut steps = Vec::new();
-    for task in written_records::<TaskRecord>(event) {
-        let prefix = format!("saved/{}/step/", task.id);
-        let names = records.iter().filter_map(|record| record.key.strip_prefix(&prefix));
-        steps.extend(names.map(|name| (task.clone(), name.to_owned())));
-    }
-    steps
+/// Lists the functions' results that an event has saved, each as a task's short ID and a step's name. Waits are saved
+/// too, but other events describe those.
+pub(super) fn list_saved_steps(event: &Event) -> Vec<(String, String)> {
+    let describe = |Keyed { key, record }: Keyed<StepRecord>| {
+        let [_, kind, name] = split_step_key(&key);
+        (kind == StoredKind::Step.word()).then(|| (record.task, name.to_owned()))
+    };
+    written_records(event).filter_map(describe).collect()
 }
 
 pub(super) fn find_new_subtasks(event: &Event) -> Vec<Keyed<TaskRecord>> {

@@ -184,10 +184,7 @@ pub async fn read_ready_tasks(store: &Store) -> Result<HashMap<String, WallMs>> 
 
     loop {
         let page = TaskQueue::list(store, &filter).await?;
-        let times = store
-            .ready_times(&Vec::from_iter(page.items.iter().map(|task| &task.record)))
-            .await?;
-        ready.extend(page.items.into_iter().map(|task| task.key).zip(times));
+        ready.extend(page.items.iter().map(|task| (task.key.clone(), task.ready_time())));
 
         if page.cursor.is_none() {
             return Ok(ready);

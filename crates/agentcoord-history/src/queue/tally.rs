@@ -114,7 +114,7 @@ impl OpenTasks {
         }
 
         let facts = task.facts();
-        let mut tags = facts.own_tags();
+        let mut tags = task.tags.clone();
         if facts.is_part_of_run() {
             // A team's tags only link its tasks to their plan.
             tags.clear();

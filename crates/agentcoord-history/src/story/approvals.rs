@@ -6,7 +6,6 @@ use agentcoord::core::agent::SessionKind;
 use agentcoord::core::approval::{ApprovalStatus, Verdict};
 use agentcoord::core::op::Actor;
 use agentcoord::core::record::{ApprovalRecord, Event, TaskRecord};
-use agentcoord::core::workflow::Origin;
 
 use super::entry::{Entry, Kind};
 use crate::narration::{fetch_session, find_subject_approval};
@@ -14,8 +13,7 @@ use crate::records::written_records;
 
 /// Describes what an event did to a request that one of the task's steps has made.
 pub(super) fn describe_own_request(event: &Event, task: &str) -> Option<Entry> {
-    let is_own =
-        |approval: &ApprovalRecord| Origin::from_key(approval.key.as_deref()).is_some_and(|origin| origin.task == task);
+    let is_own = |approval: &ApprovalRecord| approval.origin().is_some_and(|origin| origin.task == task);
 
     // Any event can expire a request along the way.
     let written = written_records::<ApprovalRecord>(event).find(|approval| is_own(approval))?;

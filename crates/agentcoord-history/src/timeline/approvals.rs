@@ -4,7 +4,6 @@
 
 use agentcoord::core::record::{ApprovalRecord, Event};
 use agentcoord::core::time::WallMs;
-use agentcoord::core::workflow::Origin;
 
 use super::model::{SpanKind, Wait};
 use super::spans::{Cause, OpenSpan, Spans};
@@ -14,7 +13,7 @@ pub(super) fn apply(spans: &mut Spans, event: &Event, at: WallMs) {
     for approval in written_records::<ApprovalRecord>(event) {
         let cause = Cause::Approval(approval.key.clone());
         // A task that waits for its own request leaves its worker free.
-        let is_parked = approval.session.is_none() && Origin::from_key(approval.record.key.as_deref()).is_some();
+        let is_parked = approval.session.is_none() && approval.origin().is_some();
 
         if approval.decided_at.is_some() || is_parked {
             spans.close(&cause, at);

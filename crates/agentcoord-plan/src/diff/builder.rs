@@ -6,13 +6,14 @@ use agentcoord::backend::Store;
 use agentcoord::core::ids::Id;
 use agentcoord::core::record::TaskRecord;
 use agentcoord::core::table::Keyed;
-use agentcoord::core::task::facts::import::{KEY_PREFIX, SUSPENDED_MARK};
+use agentcoord::core::task::facts::import::SUSPENDED_MARK;
 use agentcoord::core::task::{CancelTask, NewTask, RedriveTask, SettleTask, TaskReason};
 
 use super::changes::{Diff, Edit, ExistingTask, PlannedTask};
 use super::keys::reconcile_keys;
 use super::schedule::{Decision, Schedule};
 use crate::error::PlanError;
+use crate::generated_key::set_generated_key;
 use crate::invalid_entries::MAX_LISTED_PROBLEMS;
 use crate::item::{Item, ItemState};
 use crate::matching::derive_checkpoint_id;
@@ -211,7 +212,7 @@ fn build_checkpoint(file: &str, depends_on: &[String]) -> NewTask {
     );
 
     let mut task = NewTask::titled("Checkpoint: nothing to do, just mark it as done").description(description);
-    task.key = Some(format!("{KEY_PREFIX}{id}"));
+    set_generated_key(&mut task, &id);
     task.id = id;
     // It takes no time, and it holds up everything after it.
     task.priority(5)

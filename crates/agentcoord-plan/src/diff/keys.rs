@@ -7,9 +7,9 @@ use std::mem;
 
 use agentcoord::backend::Store;
 use agentcoord::core::boxed;
-use agentcoord::core::task::facts::import::replacement_key;
 
 use super::changes::{Diff, ExistingTask, PlannedTask};
+use crate::generated_key::replacement_key;
 
 const LOOKUP_BATCH_TASKS: usize = 1_000;
 

@@ -140,12 +140,7 @@ impl Plan {
             }
         }
 
-        builder.add_new_tasks(|index| {
-            let identity = ids.allocate(&items[index]);
-            let mut task = desired_task(&items[index]).key(identity.idempotency_key);
-            task.id = identity.id;
-            task
-        });
+        builder.add_new_tasks(|index| ids.identify(&items[index], desired_task(&items[index])));
 
         report_items_without_tasks(items, &by_item, &schedule, &mut builder, reporter);
 

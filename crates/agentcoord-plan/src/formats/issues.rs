@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord::core::invisible::is_invisible;
 use agentcoord::core::limits;
-use agentcoord::core::task::facts::import::KEY_PREFIX;
 use agentcoord::core::task::{Issue, NewTask};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::prose::{Label, Reference, Relation, Statement, find_statements, join_lines, parse_label, parse_references};
 use crate::error::PlanError;
+use crate::generated_key::set_generated_key;
 use crate::invalid_entries::{EntryKind, InvalidEntries};
 use crate::source::text::normalize_text;
 use crate::validation::seal_and_validate;
@@ -214,7 +214,8 @@ fn parse_issue(fields: Line) -> Result<ParsedIssue, IssueError> {
     let labels = fields.labels.unwrap_or_default();
 
     // With this key, two concurrent imports create one task, and neither of them fails.
-    let mut task = NewTask::titled(fields.title).key(format!("{KEY_PREFIX}issue/{}", fields.number));
+    let mut task = NewTask::titled(fields.title);
+    set_generated_key(&mut task, format_args!("issue/{}", fields.number));
     task.id = Issue::task_id(fields.number);
     task.description = description;
     task.tags = labels.iter().take(limits::TAGS).map(label_to_tag).collect();

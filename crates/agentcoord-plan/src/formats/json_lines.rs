@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use std::collections::HashSet;
+
 use agentcoord::core::json::JsonText;
 use agentcoord::core::limits;
 use agentcoord::core::op::{Verb, sha256};
-use agentcoord::core::task::facts::import::KEY_PREFIX;
 use agentcoord::core::task::{Backoff, CreateTasks, NewTask, TaskOptions};
 use agentcoord_util::duration::{self, DurationError};
 use agentcoord_util::priority::{self, PriorityError};
@@ -14,6 +15,7 @@ use serde::Deserialize;
 use serde_json::value::{Number, Value};
 
 use crate::error::EncodingError;
+use crate::generated_key::set_generated_key;
 use crate::source::Line;
 use crate::source::text::is_blank;
 
@@ -119,10 +121,14 @@ pub(crate) fn parse_line(root: &Path, line: Line<'_>) -> Result<Option<ParsedLin
         return Err(LineError::InvalidTask(error));
     }
     *task.options_mut() = options;
-    task.key.get_or_insert_with(|| generate_key(text, line.number));
+    if !has_own_key {
+        // The key is stored with the task, so its form must not change.
+        let hash = sha256(text.as_bytes());
+        set_generated_key(&mut task, format_args!("{}/{}", &hash[..32], line.number));
+    }
 
-    task.depends_on.sort();
-    task.depends_on.dedup();
+    let mut named = HashSet::new();
+    task.depends_on.retain(|reference| named.insert(reference.clone()));
     let references = task.depends_on.clone();
 
     let task = seal_with_placeholders(task).map_err(LineError::InvalidTask)?;
@@ -131,11 +137,6 @@ pub(crate) fn parse_line(root: &Path, line: Line<'_>) -> Result<Option<ParsedLin
         references,
         has_own_key,
     }))
-}
-
-/// The key is stored with the task, so its form must not change.
-fn generate_key(text: &str, line_number: usize) -> String {
-    format!("{KEY_PREFIX}{}/{line_number}", &sha256(text.as_bytes())[..32])
 }
 
 fn deserialize_fields(json: &str) -> Result<TaskFields, LineError> {
@@ -284,7 +285,7 @@ mod tests {
         assert_eq!(task.payload, None);
         assert_eq!(task.not_before, Some(1_000));
         assert_eq!(task.key.as_deref(), Some("k"));
-        assert_eq!(references, ["y", "z"]);
+        assert_eq!(references, ["z", "y"]);
     }
 
     #[test]

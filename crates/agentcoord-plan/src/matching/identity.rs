@@ -1,14 +1,19 @@
 //! The ids, keys and hashes by which later imports recognise a task.
 //!
-//! All of these are stored, and shared with other versions of AgentCoord, so they must never change.
+//! All of these are stored, so they must never change.
 
 use std::collections::BTreeSet;
 
 use agentcoord::core::ids::Id;
 use agentcoord::core::op::sha256;
-use agentcoord::core::task::facts::import::{Fingerprint, HASH_DIGITS};
+use agentcoord::core::task::NewTask;
+use agentcoord::core::task::facts::import::Fingerprint;
 
+use crate::generated_key::set_generated_key;
 use crate::item::Item;
+
+/// The length of each of a fingerprint's hashes, in hex digits.
+const HASH_DIGITS: usize = 16;
 
 pub(super) fn fingerprint_item(item: &Item) -> Fingerprint {
     Fingerprint {
@@ -59,13 +64,6 @@ pub(crate) fn derive_checkpoint_id(depends_on: &[String]) -> Id {
     derive_task_id("checkpoint", &depends_on.join(","))
 }
 
-/// What identifies a new task.
-#[derive(Debug)]
-pub(crate) struct TaskIdentity {
-    pub(crate) id: Id,
-    pub(crate) idempotency_key: String,
-}
-
 /// Hands out the ids of a plan's new tasks.
 #[derive(Debug)]
 pub(crate) struct IdAllocator {
@@ -82,8 +80,9 @@ impl IdAllocator {
         }
     }
 
-    pub(crate) fn allocate(&mut self, item: &Item) -> TaskIdentity {
-        let id = match &item.id {
+    /// Gives the task for an item its id, its key and its fingerprint.
+    pub(crate) fn identify(&mut self, item: &Item, mut task: NewTask) -> NewTask {
+        task.id = match &item.id {
             Some(item_id) => derive_task_id(&self.plan_key, item_id),
             None => {
                 let number = self.next_number;
@@ -92,8 +91,11 @@ impl IdAllocator {
             }
         };
 
-        let idempotency_key = fingerprint_item(item).to_key(&id);
-        TaskIdentity { id, idempotency_key }
+        let fingerprint = fingerprint_item(item);
+        let name = format!("{}/{}{}", task.id, fingerprint.context_hash, fingerprint.text_hash);
+        set_generated_key(&mut task, name);
+        task.options_mut().fingerprint = Some(Box::new(fingerprint));
+        task
     }
 }
 
@@ -104,6 +106,7 @@ mod tests {
     #[test]
     fn ids_and_keys_match_those_of_released_versions() {
         let mut ids = IdAllocator::new("PLAN.md", 0);
+        let mut identify = |item: &Item| ids.identify(item, NewTask::titled("Fix it"));
         let item = Item {
             context: "Shop".to_owned(),
             description: Some("Details".to_owned()),
@@ -115,17 +118,10 @@ mod tests {
         };
 
         assert_eq!(
-            ids.allocate(&item).idempotency_key,
+            identify(&item).key.expect("a key"),
             "import/d9844fc5973eef340997d1b22446a9ad/d00aae6b7fbf77a4b6f3b08a922fbdf9"
         );
-        assert_eq!(
-            ids.allocate(&item_with_id).id.as_str(),
-            "94e22c9cb679592784de4752669ebe56"
-        );
-        assert_eq!(ids.allocate(&item).id.as_str(), "413be53a3d71d889cc658aff742430f6");
-        assert_eq!(
-            fingerprint_item(&item).to_description_name(),
-            "plan-d00aae6b7fbf77a4b6f3b08a922fbdf9"
-        );
+        assert_eq!(identify(&item_with_id).id.as_str(), "94e22c9cb679592784de4752669ebe56");
+        assert_eq!(identify(&item).id.as_str(), "413be53a3d71d889cc658aff742430f6");
     }
 }

@@ -86,11 +86,10 @@ impl ImportedTask {
             return None;
         }
 
-        // The new fingerprint is stored with the description, but that's no reason to replace one that a person wrote.
-        if has_new_text || !self.record.facts().has_edited_description() {
+        if has_new_text {
             edit = edit.description(item.description.clone());
-            edit.text = edit.text.take().map(|_| now.to_description_name());
         }
+        edit.fingerprint = Some(Box::new(now));
         Some(edit)
     }
 

@@ -24,6 +24,7 @@ fn link(dependency: &str, dependent: &str, state: DependencyState) -> Dependency
         dependency: dependency.to_owned(),
         dependent: dependent.to_owned(),
         state,
+        position: None,
     }
 }
 

@@ -4,7 +4,6 @@ use agentcoord::approval::Ballot;
 use agentcoord::approval::approver::statement;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};
 use agentcoord::core::ids::IdPrefix;
-use agentcoord::core::workflow::Origin;
 use agentcoord::{CoordinationClient, Error};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
@@ -124,7 +123,7 @@ fn approval_fields(py: Python<'_>, Approval { key, record: approval }: Approval)
         requested_by = approval.requested_by,
         requested_at = moment(approval.requested_at),
         expires_at = moment(approval.expires_at),
-        task_id = Origin::from_key(approval.key.as_deref()).map(|origin| origin.task),
+        task_id = approval.parent,
         quorum = approval.quorum,
         votes = list_of(py, approval.votes, vote_record)?,
     ))

@@ -180,7 +180,7 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
         title = &stored.title,
         status = stored.status.word(),
         priority = stored.priority,
-        tags = stored.facts().own_tags(),
+        tags = stored.tags.clone(),
         group = stored.facts().group(),
         requires = &stored.requires,
         touches = stored

@@ -15,8 +15,7 @@ use super::{RedisEngine, is_large};
 
 /// Returns whether a blob may be the result of a step or a subtask. Other reads don't pay for a second round trip.
 fn may_be_large(name: &str) -> bool {
-    let small = ["/payload", "/arguments", "/description"];
-    name.starts_with("task/") && !small.iter().any(|field| name.ends_with(field))
+    name.starts_with("task/") && !name.ends_with("/input") && !name.ends_with("/description")
 }
 
 impl RedisEngine {

@@ -134,12 +134,13 @@ async fn task_is_created_claimed_and_completed() {
     assert_eq!(client.send(&ann, complete).await.unwrap().status, TaskStatus::Completed);
 
     let names = [
-        format!("task/{}/payload", task.id),
+        format!("task/{}/input", task.id),
         format!("task/{}/result", task.id),
         "task/x/y".to_owned(),
     ];
     let blobs = client.engine.blobs(&names).await.unwrap();
-    assert_eq!(blobs, [Some(b"{\"a\":1}".to_vec()), Some(b"\"done\"".to_vec()), None]);
+    let input = b"\x94\xa7{\"a\":1}\xc0\xc0\x90".to_vec();
+    assert_eq!(blobs, [Some(input), Some(b"\"done\"".to_vec()), None]);
 }
 
 #[tokio::test]

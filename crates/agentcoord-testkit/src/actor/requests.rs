@@ -49,6 +49,7 @@ pub fn consume_request(approval: &str, key: Option<&str>) -> ConsumeApproval {
     ConsumeApproval {
         approval: approval.to_owned(),
         key: key.map(str::to_owned),
+        task: None,
     }
 }
 

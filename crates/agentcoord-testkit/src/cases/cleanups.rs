@@ -39,7 +39,7 @@ async fn run_cleanup(scene: &Scene, key: &str) -> (TaskStatus, String) {
 
     cleaner.complete(&claim).await.expect("claimed");
     cleaner.deregister().await;
-    let ending = scene.store().ending(&detail.task).await.expect("readable");
+    let ending = detail.task.ending.clone();
     ending.map(|ending| (ending.status, ending.reason)).expect("a cleanup")
 }
 
@@ -185,7 +185,10 @@ pub async fn a_cancelled_run_saves_a_late_step_for_its_cleanup(scene: Scene) {
         }
 
         assert_eq!(run.steps().await.len(), usize::from(is_saved), "{events:?}");
-        assert_eq!(scene.task(&key).await.record, before, "{events:?}");
+        let mut after = scene.task(&key).await.record;
+        assert!(after.has_history.is_some() || !is_saved, "{events:?}");
+        after.has_history = before.has_history;
+        assert_eq!(after, before, "{events:?}");
     }
 }
 
@@ -336,17 +339,8 @@ pub async fn subtasks_and_cleanups_inherit_a_trace_context(scene: Scene) {
     ada.cancel(&key, None).await.expect("waiting");
     let cleanup = claim_cleanup(&ada).await;
 
-    let mut ids = Vec::new();
     for key in [&key, &subtask, &cleanup.key] {
-        let id = scene.task(key).await.record.id;
-        let context = scene.store().trace_context(&id).await.expect("readable");
+        let context = scene.task(key).await.record.trace_context;
         assert_eq!(context.as_deref(), Some(r#"{"traceparent":"first"}"#));
-        ids.push(id);
-    }
-
-    ada.complete(&cleanup).await.expect("claimed");
-    prune(&scene.system().await, PRUNE_ALL).await;
-    for id in &ids {
-        assert_eq!(scene.store().trace_context(id).await.expect("readable"), None);
     }
 }

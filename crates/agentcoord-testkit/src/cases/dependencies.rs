@@ -358,3 +358,28 @@ pub async fn dependents_follow_a_task_that_changes_quickly(scene: Scene) {
     assert_eq!(lost().await, 0);
     assert_eq!(scene.store().now().await.expect("readable").0.pending, 200);
 }
+
+/// Checks that the order is neither that of the IDs nor that of creation, and that a merged request brings its own.
+pub async fn dependencies_keep_the_order_they_were_named_in(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let keys = ada.create_copies(NewTask::titled("a part"), 6).await;
+    let join = |key: &str, order: &[usize]| {
+        let task = NewTask::titled("join").key(key);
+        order
+            .iter()
+            .fold(task, |task, place| task.depends_on(keys[*place].as_str()))
+    };
+    let read_order = async |key: &str| {
+        let dependencies = scene.detail(key).await.depends_on.into_iter();
+        Vec::from_iter(dependencies.filter_map(|dependency| keys.iter().position(|key| *key == dependency.key)))
+    };
+
+    let key = ada.create(join("once", &[4, 0, 5, 0, 2, 1, 3])).await;
+    assert_eq!(read_order(&key).await, [4, 0, 5, 2, 1, 3]);
+    assert_eq!(ada.create(join("once", &[0, 1, 2, 3, 4, 5])).await, key);
+    assert_eq!(read_order(&key).await, [4, 0, 5, 2, 1, 3]);
+
+    let key = ada.create(join("again", &[0, 1, 2]).queue_rerun()).await;
+    assert_eq!(ada.create(join("again", &[2, 0, 1]).queue_rerun()).await, key);
+    assert_eq!(read_order(&key).await, [2, 0, 1]);
+}

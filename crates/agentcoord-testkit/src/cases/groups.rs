@@ -100,16 +100,16 @@ pub async fn a_waiting_task_frees_its_place_in_a_larger_group(scene: Scene) {
 /// Checks that a higher limit admits more tasks than fit in a transaction, and that a lower one stops admitting.
 pub async fn the_newest_tasks_limit_applies(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let keys = ada.create_copies(page(3, 2), 60).await;
+    let keys = ada.create_copies(page(3, 2), 100).await;
 
-    ada.create(page(3, 50)).await;
-    assert!(scene.count_with_status(&keys, TaskStatus::Pending).await < 50);
+    ada.create(page(3, 90)).await;
+    assert!(scene.count_with_status(&keys, TaskStatus::Pending).await < 90);
     scene.settle().await;
-    assert_eq!(scene.count_with_status(&keys[..50], TaskStatus::Pending).await, 50);
+    assert_eq!(scene.count_with_status(&keys[..90], TaskStatus::Pending).await, 90);
 
     ada.create(page(3, 2)).await;
     ada.complete(&ada.claim().await).await.expect("claimed");
-    assert_eq!(scene.count_with_status(&keys, TaskStatus::Pending).await, 49);
+    assert_eq!(scene.count_with_status(&keys, TaskStatus::Pending).await, 89);
 }
 
 /// Checks that a task doesn't hold up its group while it waits for a dependency.
@@ -137,7 +137,7 @@ pub async fn an_edit_keeps_a_task_in_its_group(scene: Scene) {
 
     let edited = scene.task(&keys[3]).await;
     assert_eq!(
-        (edited.facts().group(), edited.facts().own_tags()),
+        (edited.facts().group(), edited.tags.clone()),
         (Some("acme"), strings(&["web"]))
     );
     assert_eq!(ada.drain().await, [0, 3, 1, 2].map(|n| keys[n].clone()));
@@ -252,5 +252,27 @@ pub async fn a_groups_listing_has_its_tasks_wherever_they_are(scene: Scene) {
         // With a second tag, the listing goes through every task.
         let expected = list(&["in-group:acme", "unused"], statuses).await;
         assert_eq!(list(&["in-group:acme"], statuses).await, expected);
+    }
+}
+
+/// Checks that a task with a limit of 1 shares its group with no other, whichever came first.
+pub async fn a_task_with_a_limit_of_one_runs_alone(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let payment = || NewTask::titled("Pay").group("acme");
+    let mut keys = ada.create_copies(page(3, 8), 2).await;
+    keys.extend(ada.create_copies(payment(), 2).await);
+    keys.extend(ada.create_copies(page(3, 8), 2).await);
+
+    for turn in [&keys[..2], &keys[2..3], &keys[3..4], &keys[4..]] {
+        assert_eq!(scene.count_with_status(&keys, TaskStatus::Pending).await, turn.len());
+        for (finished, key) in turn.iter().enumerate() {
+            assert_eq!(
+                scene.count_with_status(&keys, TaskStatus::Pending).await,
+                turn.len() - finished
+            );
+            let claim = ada.claim().await;
+            assert_eq!(claim.key, *key);
+            ada.complete(&claim).await.expect("claimed");
+        }
     }
 }

@@ -95,8 +95,7 @@ pub async fn finished_records_are_pruned_with_their_blobs(scene: Scene) {
 
     let blobs = [
         Blob::name("task", &task.id, "description"),
-        Blob::name("task", &task.id, "payload"),
-        Blob::name("task", &task.id, "arguments"),
+        Blob::name("task", &task.id, "input"),
         Blob::name("task", &task.id, "result"),
         Blob::name("message", &message, "text"),
         Blob::name("approval", &request_id, "payload"),

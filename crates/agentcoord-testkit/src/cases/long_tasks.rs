@@ -3,6 +3,7 @@
 use agentcoord_core::history::{EraseRecord, PruneHistory};
 use agentcoord_core::limits;
 use agentcoord_core::table::Range;
+use agentcoord_core::task::facts::import::Fingerprint;
 use agentcoord_core::task::{CreateTasks, NewTask, SettleTask, TaskStatus};
 use agentcoord_core::time::Clock;
 
@@ -216,7 +217,10 @@ pub async fn pruning_remembers_the_imported_tasks_that_were_completed(scene: Sce
     let grace = scene.human("grace").await;
     let mut tasks = ["Say \"done\"", "cancelled", "erased", "added"].map(NewTask::titled);
     for task in &mut tasks[..3] {
-        task.key = Some(format!("import/{}/hashes", task.id));
+        task.options_mut().fingerprint = Some(Box::new(Fingerprint {
+            text_hash: task.title.clone(),
+            ..Fingerprint::default()
+        }));
     }
     let ids = Vec::from_iter(tasks.iter().map(|task| task.id.clone()));
     let created = grace.run(CreateTasks::new(tasks.into())).await.expect("accepted").items;
@@ -244,7 +248,7 @@ pub async fn pruning_remembers_the_imported_tasks_that_were_completed(scene: Sce
         panic!("{pruned:?}");
     };
     assert_eq!((&left.key, &left.title), (&before.key, &before.title));
-    assert_eq!((&left.record.key, left.seq), (&before.record.key, before.seq));
+    assert_eq!((&left.fingerprint, left.seq), (&before.fingerprint, before.seq));
     assert_eq!(left.completed_at, before.completed_at);
 }
 

@@ -25,13 +25,12 @@ async fn start_long_run(agent: &TestClient) -> Run<'_> {
     for batch in requests.chunks(limits::TURN) {
         agent.run(SaveSteps::new(batch.to_vec())).await.expect("claimed");
     }
-    run.edit_log(|log| log.is_long = true).await;
     run
 }
 
 /// Counts the index entries that have a task's full ID.
 async fn count_records(scene: &Scene, run: &Run<'_>) -> usize {
-    let range = Range::under(&["idle"]);
+    let range = Range::under(&["step"]);
     let entries = scene.store().engine().scan(&range, 2 * limits::SAVED_STEPS).await;
     let keys = entries.expect("readable");
     keys.iter()
@@ -87,7 +86,7 @@ pub async fn a_long_task_forgets_its_steps_at_once_and_deletes_them_later(scene:
 }
 
 /// Checks pruning and erasing, and that both leave the steps of another long task alone.
-pub async fn a_long_task_is_deleted_before_its_steps(scene: Scene) {
+pub async fn a_long_task_cannot_be_retried_while_its_steps_are_deleted(scene: Scene) {
     let ada = scene.agent("ada").await;
     let grace = scene.human("grace").await;
     let pruned = start_long_run(&ada).await;
@@ -96,9 +95,10 @@ pub async fn a_long_task_is_deleted_before_its_steps(scene: Scene) {
 
     let before = scene.csn().await;
     let first = grace.run(PRUNE_ALL).await.expect("accepted");
-    assert_eq!((first.tasks, first.more), (1, true));
+    assert_eq!((first.tasks, first.more), (0, true));
     assert_err!(ada.redrive(pruned.key()).await, Error::NotFound { .. });
-    prune(&grace, PRUNE_ALL).await;
+    assert_err!(ada.restart(pruned.key()).await, Error::NotFound { .. });
+    assert_eq!(prune(&grace, PRUNE_ALL).await.tasks, 1);
     assert_eq!(count_records(&scene, &pruned).await, 0);
     assert_eq!(erased.steps().await.len(), step_count());
 

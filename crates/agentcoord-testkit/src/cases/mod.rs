@@ -22,6 +22,7 @@ pub mod groups;
 pub mod history;
 pub mod hung;
 pub mod inboxes;
+pub mod inputs;
 pub mod issues;
 pub mod leases;
 pub mod limiters;

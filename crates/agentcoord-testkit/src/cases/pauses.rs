@@ -97,8 +97,9 @@ pub async fn pausing_again_only_updates_the_reason(scene: Scene) {
 /// Checks the order of more tasks than one transaction can move.
 pub async fn resuming_keeps_the_order(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let mut keys = ada.create_copies(prompt(), 40).await;
+    let mut keys = ada.create_copies(prompt(), 60).await;
     pause(&ada, TaskScope::tag("llm"), None).await;
+    keys.extend(ada.create_copies(prompt(), 20).await);
     keys.insert(0, ada.create(prompt().priority(5)).await);
     keys.push(ada.create_titled("Send an email").await);
 

@@ -142,8 +142,8 @@ pub async fn a_successor_waits_for_any_ending_and_its_cleanup(scene: Scene) {
                 assert_eq!(scene.status(&first).await, TaskStatus::Cancelled, "{ending}");
                 assert_eq!(scene.status(&next).await, TaskStatus::Blocked, "{ending}");
                 let cleanup = expect_claimed(ada.try_claim(&[TAG]).await);
-                let seen = scene.store().ending(&scene.task(&cleanup.key).await.record).await;
-                assert_eq!(seen.expect("readable").expect("a cleanup").status.word(), ending);
+                let seen = scene.task(&cleanup.key).await.record.ending;
+                assert_eq!(seen.expect("a cleanup").status.word(), ending);
                 ada.complete(&cleanup).await.expect("claimed");
             }
             assert_eq!(scene.detail(&next).await.depends_on, [], "{ending}");

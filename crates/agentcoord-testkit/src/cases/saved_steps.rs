@@ -3,9 +3,11 @@
 use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::error::Refusal;
 use agentcoord_core::op::Verb;
+use agentcoord_core::op::decode;
+use agentcoord_core::record::StepRecord;
 use agentcoord_core::table::Table;
-use agentcoord_core::task::{AssignTask, NewTask, ProgressTask, TaskStatus, WaitCause};
-use agentcoord_core::workflow::{KnownSteps, Origin, RedoStep, SaveStep, SaveSteps, StepKind};
+use agentcoord_core::task::{NewTask, ProgressTask, RedriveTask, TaskStatus, WaitCause};
+use agentcoord_core::workflow::{KnownSteps, RedoStep, SaveStep, SaveSteps, StepKind};
 use agentcoord_core::{Error, limits};
 
 use super::history::{PRUNE_ALL, prune};
@@ -57,7 +59,7 @@ pub async fn saving_a_step_keeps_the_progress_note(scene: Scene) {
 }
 
 /// Checks that the log can say whose step each one was.
-pub async fn every_steps_event_has_its_task(scene: Scene) {
+pub async fn only_the_first_step_rewrites_its_task(scene: Scene) {
     let ada = scene.agent("ada").await;
     let run = ada.start_workflow().await;
     let before = scene.csn().await;
@@ -67,28 +69,34 @@ pub async fn every_steps_event_has_its_task(scene: Scene) {
 
     let events = scene.events(before).await;
     let images = events.iter().flat_map(|event| &event.images);
-    assert_eq!(images.filter(|image| image.table == Table::Task).count(), 3);
+    let (tasks, others): (Vec<_>, Vec<_>) = images.partition(|image| image.table == Table::Task);
+    assert_eq!(tasks.len(), 1);
+    let steps = others.into_iter().filter(|image| image.table == Table::Step);
+    let owners = steps.map(|image| decode::<StepRecord>(&image.record, "step").expect("a step").task);
+    assert_eq!(Vec::from_iter(owners), [run.key(); 3]);
     assert_eq!(scene.status(run.key()).await, TaskStatus::InProgress);
 }
 
-/// Checks that a later claim looks for a task's steps, however the task came by them.
-pub async fn a_claim_an_assignment_or_a_retry_may_leave_a_history(scene: Scene) {
+/// Checks that a later claim looks for a task's history, however the task came by it, and that other tasks don't pay for
+/// that.
+pub async fn a_task_says_whether_it_may_have_a_history(scene: Scene) {
     let ada = scene.agent("ada").await;
-    let grace = scene.human("grace").await;
-    let keys = grace.create_copies(NewTask::titled("a workflow"), 4).await;
+    let keys = ada.create_copies(NewTask::titled("a workflow"), 5).await;
 
-    ada.start_run(&keys[0]).await;
-    let assign = AssignTask {
-        key: keys[1].clone(),
-        to: Some(ada.session().clone()),
-        fallback: None,
-    };
-    grace.run(assign).await.expect("pending");
-    grace.cancel(&keys[2], None).await.expect("pending");
-    grace.redrive(&keys[2]).await.expect("cancelled");
+    ada.start_run(&keys[0]).await.save("plan", "1").await;
+    ada.start_run(&keys[1])
+        .await
+        .edit_log(|log| log.has_stream = true)
+        .await;
+    for (key, resume) in [(&keys[2], true), (&keys[3], false)] {
+        ada.cancel(key, None).await.expect("pending");
+        let key = key.clone();
+        ada.run(RedriveTask { key, resume }).await.expect("cancelled");
+    }
+    ada.start_run(&keys[4]).await.fail().await;
 
-    for (key, expected) in keys.iter().zip([None, None, None, Some(true)]) {
-        assert_eq!(scene.task(key).await.has_never_run, expected);
+    for (key, expected) in keys.iter().zip([true, true, true, false, false]) {
+        assert_eq!(scene.task(key).await.has_history.is_some(), expected, "{key}");
     }
 }
 
@@ -126,7 +134,7 @@ pub async fn saved_steps_outlive_their_claim(scene: Scene) {
     assert_eq!(values, [("plan", Some("1")), ("draft/ü", Some("2"))]);
 }
 
-/// Checks that a fingerprint is read back with its step, and can't be mistaken for the record's other fields.
+/// Checks that a fingerprint is read back with its step.
 pub async fn a_step_keeps_its_fingerprint(scene: Scene) {
     let ada = scene.agent("ada").await;
     let run = ada.start_workflow().await;
@@ -137,7 +145,7 @@ pub async fn a_step_keeps_its_fingerprint(scene: Scene) {
     };
 
     run.save("plan", "1").await;
-    assert_invalid(ada.run(save("12/34")).await, "fingerprint");
+    assert_invalid(ada.run(save("12\n34")).await, "fingerprint");
     ada.run(save("1234")).await.expect("claimed");
 
     let steps = run.steps().await;
@@ -181,12 +189,9 @@ pub async fn a_tasks_request_belongs_to_the_task(scene: Scene) {
     assert_eq!(run.steps().await[0].targets, [approval.as_str()]);
     assert_refused(bob.run(consume_request(&approval, None)).await, "not_requester");
 
-    let origin = Origin {
-        task: run.key(),
-        step: "publish",
-    };
     for is_first in [true, false] {
-        let request = consume_request(&approval, Some(&origin.to_key()));
+        let mut request = consume_request(&approval, None);
+        request.task = Some(run.key().to_owned());
         let verdict = bob.run(request).await.expect("the task's own request");
         assert_eq!((verdict.status, verdict.consumed), (ApprovalStatus::Approved, is_first));
     }

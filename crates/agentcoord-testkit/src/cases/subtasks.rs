@@ -2,7 +2,7 @@
 
 use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::task::{CompleteTask, EndTask, NewTask, SettleTask, TaskStatus, TurnTasks};
-use agentcoord_core::workflow::{Origin, SpawnSubtasks};
+use agentcoord_core::workflow::SpawnSubtasks;
 use agentcoord_core::{Error, limits};
 
 use crate::actor::{Scene, assert_invalid, numbered_tasks};
@@ -27,7 +27,7 @@ pub async fn subtasks_are_added_to_their_step_in_order(scene: Scene) {
     assert_eq!(run.steps().await[0].targets, parts);
     let last = scene.task(&parts[limits::CREATE_CHUNK]).await.record;
     assert_eq!(last.title, format!("part {}", limits::CREATE_CHUNK));
-    let origin = Origin::from_key(last.key.as_deref()).expect("a subtask");
+    let origin = last.facts().origin().expect("a subtask");
     assert_eq!((origin.task, origin.step), (run.key(), "parts"));
 }
 

@@ -19,7 +19,7 @@ async fn wait_for_message(worker: &TestClient, run: &Run<'_>, number: u32) -> Ta
         .save_request(StepKind::Receive { number }, "turn")
         .with_timeout(Some(5_000));
     worker.run(request).await.expect("claimed");
-    run.park("turn", WaitCause::Sleep).await
+    run.park("turn", WaitCause::Message).await
 }
 
 async fn list_unread(scene: &Scene, run: &Run<'_>) -> Vec<String> {

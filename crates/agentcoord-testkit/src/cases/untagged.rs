@@ -1,6 +1,5 @@
 //! Claims without tags, which leave the tasks of definitions to their handlers.
 
-use agentcoord_core::limits;
 use agentcoord_core::task::{Claim, EditTask, NewTask, NextTasks, TurnTasks};
 
 use crate::actor::{Scene, TestClient, expect_claimed, expect_waiting, strings};
@@ -45,17 +44,17 @@ pub async fn a_claim_without_tags_skips_the_tasks_of_definitions(scene: Scene) {
     assert_eq!(ada.claim().await.key, refunds[1]);
 }
 
-/// Checks that the backlog is only read once, and that a task that returns to the middle of it is found.
+/// Checks that one transaction gets past the backlog, and that a task that returns to the middle of it is found.
 pub async fn a_claim_without_tags_gets_past_any_backlog(scene: Scene) {
     let ada = scene.agent("ada").await;
-    ada.create_copies(refund(), limits::SKIPPED_TASKS + 50).await;
+    ada.create_copies(refund(), 300).await;
     let middle = ada.create_titled("In the middle").await;
     ada.create_copies(refund(), 50).await;
     let last = ada.create(NewTask::titled("Last").priority(1)).await;
 
     let (first, transactions) = search(&ada).await;
     let first = expect_claimed(first);
-    assert_eq!((&first.key, transactions), (&middle, 2));
+    assert_eq!((&first.key, transactions), (&middle, 1));
     assert_eq!(ada.claim().await.key, last);
     assert!(matches!(search(&ada).await, (Claim::Nothing { .. }, 1)));
 

@@ -124,6 +124,7 @@ impl Comparison {
         }
 
         check_no_missed_dispatch(&expected.records)?;
+        check_flags(&expected.records)?;
         self.check_derived(&derived, &entries).await?;
         self.compare_blobs().await
     }
@@ -173,20 +174,31 @@ impl Comparison {
         Ok(())
     }
 
-    /// Checks that each group's or tag's own lists have all its tasks. With a group as its second tag, a listing reads
-    /// every task instead.
+    /// Checks that listing a group or a tag finds the same tasks as going through all of them.
     async fn check_listings(&self) -> Result<(), String> {
         let store = Store::new(Arc::clone(&self.engine));
+        let list = async |tags| {
+            let filter = TaskFilter {
+                tags,
+                ..TaskFilter::default()
+            };
+            check_read(store.tasks().list(&filter).await).map(|page| page.items)
+        };
+
+        let all = list(Vec::new()).await?;
         let group_tags = GROUPS.map(|group| format!("in-group:{group}"));
-        for listed in group_tags.into_iter().chain(TAGS.map(str::to_owned)) {
-            let mut filter = TaskFilter::default();
-            let mut listings = Vec::new();
-            for tag in [listed, "in-group:unused".to_owned()] {
-                filter.tags.push(tag);
-                let tasks = check_read(store.tasks().list(&filter).await)?.items;
-                listings.push(Vec::from_iter(tasks.into_iter().map(|task| task.key)));
-            }
-            check_equal("a tag's listing", &listings[1], &listings[0])?;
+        for tag in group_tags.into_iter().chain(TAGS.map(str::to_owned)) {
+            let expected = Vec::from_iter(
+                all.iter()
+                    .filter(|task| task.is_selected_by(&tag))
+                    .map(|task| &task.key),
+            );
+            let listed = list(vec![tag]).await?;
+            check_equal(
+                "a tag's listing",
+                &expected,
+                &Vec::from_iter(listed.iter().map(|task| &task.key)),
+            )?;
         }
         Ok(())
     }
@@ -273,7 +285,12 @@ fn referenced_record(entry: &Entry) -> Option<(Table, String)> {
         }
         ["path", _, "h" | "hs", ..] | ["held", ..] => Table::Lock,
         ["waits", ..] | ["path", _, "w" | "ws", ..] => Table::LockTicket,
-        ["ready" | "status", ..] => Table::Task,
+        [
+            "ready" | "status" | "tag" | "touch" | "line" | "open" | "cleanup" | "paused" | "parked",
+            ..,
+        ] => Table::Task,
+        ["step", ..] => Table::Step,
+        ["letter", ..] => Table::Letter,
         ["want", ..] => Table::TaskTicket,
         ["dep" | "needs", ..] => Table::Dependency,
         ["live" | "here" | "tree" | "bound", ..] => Table::Session,
@@ -284,6 +301,36 @@ fn referenced_record(entry: &Entry) -> Option<(Table, String)> {
         _ => return None,
     };
     Some((table, entry.key().to_owned()))
+}
+
+/// Checks that each record that belongs to a task has that task, and that the task says so. Otherwise, the rules would
+/// skip the record.
+fn check_flags(records: &BTreeMap<(Table, String), Vec<u8>>) -> Result<(), String> {
+    let mut tasks = BTreeMap::new();
+    for ((_, key), bytes) in records.iter().filter(|((table, _), _)| *table == Table::Task) {
+        let task = check_read(decode::<TaskRecord>(bytes, "task"))?;
+        tasks.extend([(task.id.to_string(), task.clone()), (key.clone(), task)]);
+    }
+
+    for (table, key) in records.keys() {
+        let (first, rest) = key.split_once('/').unwrap_or_default();
+        let has = |name: &str, flag: fn(&TaskRecord) -> bool| tasks.get(name).is_some_and(flag);
+        let is_flagged = match table {
+            Table::Step => has(first, |task| task.has_history.is_some()),
+            Table::Key if first == "calls" => has(rest, |task| task.has_history.is_some()),
+            Table::Letter => has(first, |task| task.messages_sent.is_some()),
+            // A completed task can be pruned before its completed dependents.
+            Table::Dependency => {
+                has(rest, |task| task.has_dependencies.is_some())
+                    && !has(first, |task| task.has_dependents.is_none() && !task.status.is_final())
+            }
+            _ => true,
+        };
+        if !is_flagged {
+            return Err(format!("no task accounts for {}/{key}", table.name()));
+        }
+    }
+    Ok(())
 }
 
 /// Checks that no waiting claim matches a pending task, unless the search for that task is still under way.
@@ -298,7 +345,7 @@ fn check_no_missed_dispatch(records: &BTreeMap<(Table, String), Vec<u8>>) -> Res
         let task = check_read(decode::<TaskRecord>(bytes, "task"))?;
         let is_ready = task.status == TaskStatus::Pending && task.search.is_none();
         let matches = |waiter: &TaskTicketRecord| {
-            (waiter.tags.is_empty() || waiter.tags.iter().any(|t| task.tags.contains(t)))
+            ((waiter.tags.is_empty() && !task.needs_tag()) || waiter.tags.iter().any(|tag| task.is_selected_by(tag)))
                 && task.requires.iter().all(|r| waiter.capabilities.contains(r))
         };
         if let Some((ticket, _)) = waiting.iter().find(|(_, w)| is_ready && w.is_queued() && matches(w)) {

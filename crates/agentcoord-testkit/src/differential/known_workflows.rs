@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord_core::approval::ApprovalStatus;
 use agentcoord_core::op::{Verb, decode};
-use agentcoord_core::record::{ApprovalRecord, Event, Image, KeyRecord, TaskRecord};
+use agentcoord_core::record::{ApprovalRecord, Event, Image, StepRecord, TaskRecord};
 use agentcoord_core::table::Table;
-use agentcoord_core::workflow::{Origin, ParkTask, StoredKind};
+use agentcoord_core::workflow::{ParkTask, StoredKind, split_step_key};
 
 /// The tag of workflows and their subtasks.
 pub(super) const TAG: &str = "workflow";
@@ -38,7 +38,7 @@ impl Workflows {
         for image in &event.images {
             match image.table {
                 Table::Task => self.observe_task(&event.verb, image),
-                Table::Key => self.observe_step(&event.verb, image),
+                Table::Step => self.observe_step(&event.verb, image),
                 Table::Approval if !image.record.is_empty() => self.observe_request(image),
                 _ => {}
             }
@@ -61,26 +61,25 @@ impl Workflows {
         if verb == ParkTask::NAME {
             self.started_waits.remove(task.id.as_str());
         }
-        if task.tags == [TAG] {
+        if task.tags == [TAG] && task.membership.is_none() {
             self.tasks.insert(image.key.clone(), task);
         }
     }
 
     fn observe_step(&mut self, verb: &str, image: &Image) {
-        let ["saved", task, kind, name] = image.key.splitn(4, '/').collect::<Vec<_>>()[..] else {
-            return;
-        };
+        let [task, kind, name] = split_step_key(&image.key);
         self.started_waits.remove(task);
         if image.record.is_empty() {
             self.pruned_steps += usize::from(verb == "history/prune");
             return;
         }
 
-        let record: KeyRecord = decode(&image.record, "key").expect("a key record");
-        let has_value = record.digest.split('/').nth(4).is_some_and(|blob| !blob.is_empty());
-        if !has_value && let Some(kind) = StoredKind::ALL.into_iter().find(|known| known.word() == kind) {
+        let record: StepRecord = decode(&image.record, "step").expect("a step");
+        if record.blob.is_empty()
+            && let Some(kind) = StoredKind::ALL.into_iter().find(|known| known.word() == kind)
+        {
             let name = name.to_owned();
-            let targets = record.key.split_terminator(',').map(str::to_owned).collect();
+            let targets = record.targets().map(str::to_owned).collect();
             self.started_waits
                 .insert(task.to_owned(), StartedWait { kind, name, targets });
         }
@@ -88,7 +87,7 @@ impl Workflows {
 
     fn observe_request(&mut self, image: &Image) {
         let approval: ApprovalRecord = decode(&image.record, "approval").expect("an approval");
-        if approval.status == ApprovalStatus::Pending && Origin::from_key(approval.key.as_deref()).is_some() {
+        if approval.status == ApprovalStatus::Pending && approval.origin().is_some() {
             self.pending_requests.insert(image.key.clone());
         } else {
             self.pending_requests.remove(&image.key);

@@ -3,6 +3,7 @@
 use agentcoord_core::ids::{Id, RequestNo, Ticket, Token};
 use agentcoord_core::limits;
 use agentcoord_core::op::Actor;
+use agentcoord_core::task::facts::import::Fingerprint;
 use agentcoord_core::task::{
     AssignTask, Backoff, CancelTask, CancelTasks, ClaimTask, CompleteTask, ConfirmTask, DelegateTask, EditTask,
     EndTask, ExtendTask, FailTask, Issue, NewTask, NextTasks, ProgressTask, ProlongTask, RedriveTask, ReleaseTask,
@@ -153,7 +154,9 @@ impl Generator {
 
         let result = format!("{}", self.random.below(100));
         let result = self.maybe(2, result);
-        (CompleteTask::new(key, id, token, result), actor)
+        let mut request = CompleteTask::new(key, id, token, result);
+        request.is_result_lost = !request.has_result && token.0.is_multiple_of(5);
+        (request, actor)
     }
 
     fn failure(&mut self) -> (FailTask, Actor) {
@@ -237,6 +240,13 @@ impl Generator {
         edit.title = self.maybe(2, format!("task {number}"));
         edit.priority = self.maybe(2, priority);
         edit.issue = self.maybe(2, issue);
+        edit.fingerprint = edit.title.clone().map(|text_hash| {
+            Box::new(Fingerprint {
+                text_hash,
+                priority: edit.priority,
+                ..Fingerprint::default()
+            })
+        });
         edit.task_reason = self.maybe(4, TaskReason::Dropped);
         if let Some(mut tags) = self.maybe(2, tags) {
             tags.extend(self.maybe(8, "in-group:other".to_owned()));

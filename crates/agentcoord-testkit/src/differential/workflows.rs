@@ -221,7 +221,6 @@ impl Generator {
         body.log.has_stream = body.log.revision > 1;
         body.log.reaction = body.log.warnings.get(1).cloned();
         body.log.refused_call = body.log.warnings.first().cloned();
-        body.log.is_long = body.log.refunded_attempts == 1;
         if body.log.revision == 3 && body.log.refunded_attempts == 5 {
             let steps = ["step/plan", "tail/"].map(str::to_owned).to_vec();
             let (id, token) = (body.id, body.token);
@@ -328,6 +327,7 @@ impl Generator {
             }
             StoredKind::Subtasks => WaitCause::Subtasks(wait.targets.len()),
             StoredKind::Approval => WaitCause::Approval(wait.targets.concat()),
+            StoredKind::Receive => WaitCause::Message,
             StoredKind::Sleep | StoredKind::Step => WaitCause::Sleep,
         };
 

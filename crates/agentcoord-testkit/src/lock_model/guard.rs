@@ -120,6 +120,10 @@ impl Rows for FilteredRows<'_> {
         self.rows.remove(entry)
     }
 
+    fn blob(&mut self, name: &str) -> Result<Option<Vec<u8>>> {
+        self.rows.blob(name)
+    }
+
     fn put_blob(&mut self, blob: &Blob) -> Result<()> {
         self.rows.put_blob(blob)
     }

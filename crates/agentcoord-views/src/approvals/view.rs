@@ -4,7 +4,6 @@ use agentcoord::approval::approver::Doubt;
 use agentcoord::backend::Connection;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};
 use agentcoord::core::json::JsonText;
-use agentcoord::core::workflow::Origin;
 use agentcoord_util::escape::shorten_principal;
 use serde::Serialize;
 
@@ -90,6 +89,7 @@ impl ApprovalView {
         let deciding = approval.deciding_vote().cloned();
         let Approval { key, record: approval } = approval;
 
+        let task = approval.origin().map(OriginView::from);
         Ok(Self {
             id: key,
             action_type: approval.action_type,
@@ -111,7 +111,7 @@ impl ApprovalView {
             decided_at: approval.decided_at.map(Stamp),
             note: deciding.and_then(|vote| vote.note),
             consumed: approval.consumed_at.is_some(),
-            task: Origin::from_key(approval.key.as_deref()).map(OriginView::from),
+            task,
             details: None,
         })
     }

@@ -7,7 +7,6 @@ use agentcoord::backend::Store;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, same_name};
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::ApprovalRecord;
-use agentcoord::core::workflow::Origin;
 use agentcoord::settings::keys::APPROVERS;
 use agentcoord::{Error, Noun};
 use agentcoord_caller::{is_started_by, login_name, person_name, require_person};
@@ -161,7 +160,7 @@ async fn is_started_by_requester(store: &Store, approval: &ApprovalRecord) -> Re
     let mut sessions: Vec<_> = approval.session.iter().cloned().collect();
 
     // A suspended workflow has no session. It belongs to the agent that ran it, and to any worker that may resume it.
-    if let Some(origin) = Origin::from_key(approval.key.as_deref()) {
+    if let Some(origin) = approval.origin() {
         for (id, session) in store.bound_sessions().await? {
             if approval.requested_by.strip_prefix("agent:") == Some(session.name.as_str()) {
                 sessions.push(id);

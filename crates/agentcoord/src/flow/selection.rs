@@ -6,7 +6,7 @@ use std::slice;
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::task::{Task, TaskFilter, TaskScope, TaskStatus};
 use agentcoord_core::{Error, Result, Store, boxed};
-use futures_util::future::{try_join, try_join_all};
+use futures_util::future::try_join;
 
 use super::causes::{error_matches, identify_cause};
 
@@ -114,9 +114,8 @@ impl TaskSelection {
         tasks.retain(|task| !listed.contains(&task.key));
 
         // Times can't tell which came later, since the cancellation may create a cleanup within the same millisecond.
-        let seqs = try_join_all(tasks.iter().map(|task| store.creation_seq(task))).await?;
-        let older = tasks.into_iter().zip(seqs).filter(|(_, seq)| *seq <= listing.last_seq);
-        Ok(older.map(|(task, _)| task).collect())
+        tasks.retain(|task| task.created_seq() <= listing.last_seq);
+        Ok(tasks)
     }
 
     /// Lists the tasks that a retry applies to, oldest first.

@@ -215,9 +215,6 @@ impl Replay {
         }
         let count = self.history.earlier.len() + self.names.new.len();
         self.check_limit(name, count, limits::SAVED_STEPS, "steps and waits")?;
-        if count > limits::STEPS_AT_ONCE {
-            self.history.record_long();
-        }
 
         // A cancellation reads all of these in one transaction.
         let methods = [Method::Approval, Method::Subtasks];

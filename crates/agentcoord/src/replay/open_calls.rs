@@ -32,7 +32,8 @@ impl Method {
             Self::Step | Self::Section => StoredKind::Step,
             Self::Approval => StoredKind::Approval,
             Self::Subtasks => StoredKind::Subtasks,
-            Self::Sleep | Self::Receive => StoredKind::Sleep,
+            Self::Sleep => StoredKind::Sleep,
+            Self::Receive => StoredKind::Receive,
         }
     }
 

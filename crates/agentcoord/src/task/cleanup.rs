@@ -26,7 +26,7 @@ impl Task {
     #[boxed]
     async fn read_ending<'a>(&'a self, id: &'a str) -> Result<Option<TaskOutcome>> {
         let store = self.client.store().await?;
-        let Some(ending) = store.ending(&self.detail.task).await? else {
+        let Some(ending) = self.detail.task.ending.clone() else {
             return Ok(None);
         };
 

@@ -294,7 +294,7 @@ impl Task {
         Ok((payload, arguments))
     }
 
-    /// Returns the outcomes of the tasks that this one depends on, in the order they were created. They're all
+    /// Returns the outcomes of the tasks that this one depends on, in the order of `depends_on`. They're all
     /// completed, or this task couldn't have been claimed, but some may have been [pruned](OutcomeKind::Pruned) since.
     ///
     /// # Errors
@@ -307,12 +307,13 @@ impl Task {
     /// propagator to extract. The map is empty if it has none.
     ///
     /// # Errors
-    /// `Unavailable` if the backend is unreachable.
+    /// `Corrupt` if they're unreadable.
+    #[expect(clippy::unused_async, reason = "programs await it")]
     pub async fn trace_context(&self) -> Result<HashMap<String, String>> {
-        let Some(json) = self.client.store().await?.trace_context(&self.detail.task.id).await? else {
+        let Some(json) = &self.detail.task.trace_context else {
             return Ok(HashMap::new());
         };
-        serde_json::from_str(&json).map_err(|error| Error::corrupt("a trace context", error))
+        serde_json::from_str(json).map_err(|error| Error::corrupt("a trace context", error))
     }
 
     /// Releases the task in the background, for use in `Drop`.

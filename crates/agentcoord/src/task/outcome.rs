@@ -4,7 +4,6 @@ use std::fmt;
 use std::marker::PhantomData;
 
 use agentcoord_core::error::IncompleteTask;
-use agentcoord_core::formats::lost_result::is_placeholder;
 use agentcoord_core::task::{DecodesAs, TaskDetail, TaskStatus, Untyped};
 use agentcoord_core::workflow::lost_result;
 use agentcoord_core::{Error, Result, Store, boxed};
@@ -171,8 +170,8 @@ impl<R> TaskOutcome<R> {
 
 #[doc(hidden)]
 impl Connection {
-    /// Returns the outcomes of the tasks that `task` depends on, in the order they were created. It doesn't wait for
-    /// them. Pruned tasks come last.
+    /// Returns the outcomes of the tasks that `task` depends on, in the order in which its creator named them. It
+    /// doesn't wait for them.
     ///
     /// # Errors
     /// `Unavailable` if the backend is unreachable.
@@ -182,17 +181,13 @@ impl Connection {
             .iter()
             .map(|dependency| dependency.key.clone())
             .collect();
-        self.read_outcomes_in_creation_order(keys).await
+        self.read_current_outcomes(keys).await
     }
 
     #[boxed]
-    async fn read_outcomes_in_creation_order(&self, keys: Vec<String>) -> Result<Vec<TaskOutcome>> {
+    async fn read_current_outcomes(&self, keys: Vec<String>) -> Result<Vec<TaskOutcome>> {
         let store = self.store().await?;
-        let mut states = read_states(&store, keys).await?;
-        states.sort_by_key(|(_, state)| match state {
-            TaskState::Stored(record) => record.seq,
-            TaskState::Pruned | TaskState::Unreachable(_) => u64::MAX,
-        });
+        let states = read_states(&store, keys).await?;
         read_outcomes(&store, states).await
     }
 }
@@ -217,7 +212,8 @@ pub(crate) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)
     let mut results = store.task_results(&ids_with_results).await?.into_iter();
 
     let to_outcome = |(id, state)| {
-        let (title, mut kind) = match state {
+        let is_cut = matches!(&state, TaskState::Stored(record) if record.is_result_lost.is_some());
+        let (title, kind) = match state {
             TaskState::Pruned => (None, OutcomeKind::Pruned),
             TaskState::Unreachable(dependency) => (None, OutcomeKind::Unreachable { dependency }),
             TaskState::Stored(record) => {
@@ -232,10 +228,6 @@ pub(crate) async fn read_outcomes(store: &Store, states: Vec<(String, TaskState)
                 };
                 (Some(record.title.clone()), kind)
             }
-        };
-        let is_cut = match &mut kind {
-            OutcomeKind::Completed { result } => result.take_if(|json| is_placeholder(json)).is_some(),
-            _ => false,
         };
         TaskOutcome {
             id,

@@ -139,16 +139,11 @@ impl Snapshot {
 
         // A handler may send the same note twice in a row.
         let is_note = change.is_report && record.status == TaskStatus::InProgress;
-        let is_news = is_note || !looks_the_same(&self.task, &record);
+        let task = TaskInfo::from_record(image.key.clone(), record, &self.clock);
+        let is_news = is_note || !looks_the_same(&self.task, &task.record);
 
         self.csn = change.csn;
-        self.task = TaskInfo {
-            key: image.key.clone(),
-            deadline_at: record.deadline.map(|at| self.clock.wall_at(at)),
-            next_attempt_at: record.retry_at.map(|at| self.clock.wall_at(at)),
-            stranded: false,
-            record,
-        };
+        self.task = task;
         Ok(is_news)
     }
 }
@@ -303,6 +298,21 @@ fn looks_the_same(before: &TaskRecord, after: &TaskRecord) -> bool {
         retry_at: None,
         dependents_due: None,
         passed_over: None,
+        retry_wall: None,
+        ready_since: None,
+        input_id: None,
+        is_unclaimed: None,
+        predecessor: None,
+        successor: None,
+        superseded_by: None,
+        has_dependents: None,
+        has_history: None,
+        wait_offset: None,
+        messages_sent: None,
+        messages_read: None,
+        last_cleanup: None,
+        stopping: None,
+        holds_group: None,
         ..record.clone()
     };
     visible(before) == visible(after)

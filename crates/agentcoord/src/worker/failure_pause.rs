@@ -137,15 +137,18 @@ impl FailurePause {
 #[cfg(test)]
 mod tests {
     use agentcoord_core::ids::Id;
-    use agentcoord_core::task::{NewTask, TaskScope};
+    use agentcoord_core::task::{Membership, NewTask};
 
     use super::*;
 
     fn new_task(group: Option<&str>) -> TaskRecord {
         let mut task = TaskRecord::from(NewTask::titled("Work"));
         task.id = Id::random();
-        let group_tag = group.map(|name| TaskScope::group(name).to_tag().expect("a valid name"));
-        task.tags.extend(group_tag);
+        task.membership = group.map(|name| {
+            let mut member = Membership::default();
+            member.group = name.to_owned();
+            member
+        });
         task
     }
 

@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::error::Refusal;
-use agentcoord_core::formats::lost_result::build_placeholder;
-use agentcoord_core::task::{ClaimTask, EndTask};
+use agentcoord_core::task::{ClaimTask, CompleteTask, EndTask};
 use agentcoord_core::{Error, Result, boxed, limits};
 
 use super::batch::{Batcher, Entry};
@@ -53,12 +52,6 @@ impl Recorder {
             return Ok((Fate::session_ended(), None));
         }
 
-        // The work is done, and there may be nobody who needs its result. Anyone who does will get an error.
-        if let Ok(Some(json)) = &mut outcome
-            && json.len() > limits::STEP_BYTES
-        {
-            *json = build_placeholder();
-        }
         let mut ended = self.send_outcome(guard, &outcome, permit).await;
 
         // The backend won't accept this outcome, and retrying wouldn't help.
@@ -93,6 +86,11 @@ impl Recorder {
         permit: &mut ClaimPermit<'_>,
     ) -> Result<Receipt> {
         let end = match outcome {
+            // The work is done, and there may be nobody who needs its result. Anyone who does will get an error.
+            Ok(Some(json)) if json.len() > limits::STEP_BYTES => EndTask::Complete(CompleteTask {
+                is_result_lost: true,
+                ..guard.task.complete_request(None)
+            }),
             Ok(result) => EndTask::Complete(guard.task.complete_request(result.clone())),
             Err(failure) => match guard.task.fail_request(failure)? {
                 Some(request) => EndTask::Fail(request),

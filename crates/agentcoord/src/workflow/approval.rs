@@ -8,7 +8,7 @@ use agentcoord_core::approval::{ApprovalDetail, ApprovalStatus, Consumed, Reques
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::task::WaitCause;
 use agentcoord_core::time::millis;
-use agentcoord_core::workflow::{AskApproval, Origin, SavedStep, StepKind};
+use agentcoord_core::workflow::{AskApproval, SavedStep, StepKind};
 use agentcoord_core::{Error, Result, Store, boxed, json};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
@@ -113,7 +113,6 @@ impl Task {
         request.signed |= client.connection().config().approvers.is_some();
         let approval = request.seal();
         let digest = approval.digest.clone();
-        let origin = self.origin_key(&approval.action_type);
 
         let reply = client
             .run(AskApproval {
@@ -122,11 +121,7 @@ impl Task {
                 approval,
             })
             .await?;
-        Ok(Asked::with_key(reply.key, origin, digest))
-    }
-
-    fn origin_key(&self, step: &str) -> String {
-        Origin { task: self.id(), step }.to_key()
+        Ok(Asked::by_task(reply.key, self.id(), digest))
     }
 
     #[boxed]
@@ -171,11 +166,7 @@ impl Task {
                 )));
             }
 
-            let asked = Asked::with_key(
-                stored.approval.key.clone(),
-                self.origin_key(&saved.name),
-                stored.digest(),
-            );
+            let asked = Asked::by_task(stored.approval.key.clone(), self.id(), stored.digest());
             let decision = self.read_verdict(&asked, Some(Instant::now())).await?;
             Ok(Some((asked, decision)))
         };

@@ -199,7 +199,7 @@ impl Task {
         while let Some(key) = next
             && let Some(ancestor) = store.task_records(std::slice::from_ref(&key)).await?.pop().flatten()
         {
-            if let Some(member) = store.membership(&ancestor).await?
+            if let Some(member) = &ancestor.membership
                 && tasks.iter().map(NewTask::options).any(|options| {
                     let has_one_place = member.is_ordered() || options.group_limit.unwrap_or(1) == 1;
                     options.group.as_ref() == Some(&member.group) && has_one_place
@@ -210,7 +210,7 @@ impl Task {
                      and waits for the subtask, so they would deadlock",
                     member.group
                 );
-                return Err(Error::invalid("group", member.group, allowed));
+                return Err(Error::invalid("group", &member.group, allowed));
             }
             next = ancestor.facts().origin().map(|origin| origin.task.to_owned());
         }

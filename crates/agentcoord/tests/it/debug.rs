@@ -23,9 +23,9 @@ const MAX_BYTES: usize = 1_000;
 
 /// The types that only hold what their caller gave them or asked for, and never see the configuration.
 const PLAIN_DATA: &str = "Advisory Anchor ApprovalOutcome BackendChange BackendChoice Ballot Chunk ChunkKind \
-    Decision Definition Doubt Entry Failure FailureCause Fate LeftBehind Missing OutcomeKind ProcessLifetime Purged \
-    RedisNow Report Routes Spelling Standing StreamItem Caller EarlierCalls Listing Method Retry SavedOutcome \
-    Scheduler Switched TaskOutcome TaskSelection WorkerSummary WorkflowError Workspace";
+    Decision Definition Doubt Entry Failure FailureCause Fate LeftBehind Missing OnEarlierProcesses OutcomeKind \
+    ProcessLifetime Purged RedisNow Report Routes Spelling Standing StreamItem Caller EarlierCalls Listing Method Retry \
+    SavedOutcome Scheduler Switched TaskOutcome TaskSelection Upgraded WorkerSummary WorkflowError Workspace";
 
 /// The parts of `src/` that only the CLI and the Python package use.
 const INTERNAL: [&str; 5] = [

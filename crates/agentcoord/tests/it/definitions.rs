@@ -202,7 +202,6 @@ async fn a_cleanup_has_its_own_attempts_and_timeout(env: &TestEnv) {
 async fn a_default_group_limit_only_applies_in_a_group(env: &TestEnv) {
     const INDEX: Definition = Definition::new("index").group_limit(8);
     let coord = env.session("indexer").await.unwrap();
-    let store = coord.store().await.unwrap();
     let index = || INDEX.task(()).unwrap();
 
     for (task, expected) in [
@@ -213,7 +212,7 @@ async fn a_default_group_limit_only_applies_in_a_group(env: &TestEnv) {
     ] {
         let created = coord.create_task(task).await.unwrap();
         let task = show_task(&coord, created.id()).await.task;
-        let member = store.membership(&task).await.unwrap();
+        let member = task.membership.clone();
         assert_eq!(member.map(|member| member.limit), expected);
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use agentcoord::core::history::PruneHistory;
 use agentcoord::core::op::Actor;
+use agentcoord::core::table::Range;
 use agentcoord::task::{TaskFilter, TaskInfo};
 use agentcoord::{CoordinationClient, NewTask};
 use agentcoord_testkit::redis_server::RedisServer;
@@ -31,10 +32,10 @@ async fn a_page_shows_a_live_task_once_however_it_moves(env: &TestEnv) {
     let store = coord.store().await.unwrap();
 
     for limit in [100, 1] {
-        let tag = limit.to_string();
-        let create = |title| coord.create_task(NewTask::titled(title).tag(&tag));
-        let moves_up = create("moves up").await.unwrap().key;
-        let moves_down = create("moves down").await.unwrap().key;
+        let text = format!("{limit} moves");
+        let create = |way| coord.create_task(NewTask::titled(format!("{text} {way}")));
+        let moves_up = create("up").await.unwrap().key;
+        let moves_down = create("down").await.unwrap().key;
         coord.cancel_task(&moves_up, None).await.unwrap();
 
         // This runs after the pending tasks have been read, and before the cancelled ones.
@@ -44,7 +45,7 @@ async fn a_page_shows_a_live_task_once_however_it_moves(env: &TestEnv) {
             true
         };
         let filter = TaskFilter {
-            tags: vec![tag.clone()],
+            text: Some(text.clone()),
             limit,
             ..TaskFilter::default()
         };
@@ -109,7 +110,7 @@ async fn listing_a_tag_reads_no_other_task() {
 }
 
 #[tokio::test]
-async fn pages_of_a_tag_include_the_tasks_from_before_an_upgrade() {
+async fn pages_of_a_tag_follow_the_queues_order() {
     let server = RedisServer::start();
     let env = TestEnv::shared_at(&server.url()).patient();
     let coord = env.session("shop").await.unwrap();
@@ -118,11 +119,6 @@ async fn pages_of_a_tag_include_the_tasks_from_before_an_upgrade() {
     let urgent = schedule(&coord, "support", 5, 2).await;
     let late = schedule(&coord, "support", 3, 2).await;
 
-    // An earlier release stores no lists, and nothing after the state's array.
-    let downgrade = "local hot = redis.call('KEYS', '*:hot')[1] \
-                     redis.call('HSET', hot, 'state', string.sub(redis.call('HGET', hot, 'state'), 1, -2)) \
-                     return redis.call('DEL', unpack(redis.call('KEYS', '*:key:tagged/7:support/*'))) > 0";
-    assert_eq!(server.command(&["EVAL", downgrade, "0"]), ":1");
     let new_urgent = schedule(&coord, "support", 5, 2).await;
     let new = schedule(&coord, "support", 3, 2).await;
 
@@ -140,10 +136,11 @@ async fn pruning_leaves_nothing_of_a_tags_list() {
     for key in schedule(&coord, "support", 3, 40).await {
         coord.cancel_task(&key, None).await.unwrap();
     }
-    let list_pages = || server.command(&["KEYS", "*:key:tagged/*"]);
-    assert_ne!(list_pages(), "*0");
+    let store = coord.store().await.unwrap();
+    let count_listed = async || store.engine().scan(&Range::under(&["tag"]), 100).await.unwrap().len();
+    assert_eq!(count_listed().await, 40);
 
     let prune = PruneHistory { older_than: 0, keep: 0 };
     while coord.connection().run(&Actor::System, prune).await.unwrap().more {}
-    assert_eq!(list_pages(), "*0");
+    assert_eq!(count_listed().await, 0);
 }

@@ -24,7 +24,7 @@ on_both_backends!(
     worker_runs_new_tasks_and_stores_their_results,
     handler_error_or_panic_fails_the_task,
     long_result_comes_back_whole_or_is_an_error,
-    result_that_an_earlier_release_truncated_is_an_error,
+    result_that_only_looks_truncated_is_readable,
     until_empty_retries_its_failed_tasks,
     until_empty_stops_when_another_agent_claims_the_retry,
     until_empty_waits_for_its_snoozed_tasks,
@@ -160,19 +160,18 @@ async fn long_result_comes_back_whole_or_is_an_error(env: &TestEnv) {
     assert!(detail.result.is_none() && detail.result_error.unwrap().contains("at most 8 MiB"));
 }
 
-async fn result_that_an_earlier_release_truncated_is_an_error(env: &TestEnv) {
+async fn result_that_only_looks_truncated_is_readable(env: &TestEnv) {
     let agent = env.session("worker").await.unwrap();
     let marker = " [truncated]";
+    let result = "x".repeat(limits::BLOB_BYTES - marker.len() - 2) + marker;
 
-    // A result that merely ends in the same way is fine.
-    for (length, is_readable) in [(limits::BLOB_BYTES - marker.len() - 2, false), (100, true)] {
-        let created = agent.create_task("talkative").await.unwrap();
-        let task = agent.claim_task([]).await.unwrap().unwrap();
-        task.complete("x".repeat(length) + marker).await.unwrap();
-
-        let outcome = agent.wait_task(&created).await.unwrap();
-        assert_eq!(outcome.result::<String>().is_ok(), is_readable);
-    }
+    let created = agent.create_task("talkative").await.unwrap();
+    let task = agent.claim_task([]).await.unwrap().unwrap();
+    task.complete(&result).await.unwrap();
+    assert_eq!(
+        agent.wait_task(&created).await.unwrap().result::<String>().unwrap(),
+        result
+    );
 }
 
 async fn until_empty_waits_for_its_snoozed_tasks(env: &TestEnv) {

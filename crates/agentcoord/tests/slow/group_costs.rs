@@ -1,4 +1,4 @@
-//! What it costs to find one group's tasks, and that an earlier release's are found too.
+//! What it costs to find one group's tasks.
 
 use agentcoord::core::task::TaskFilter;
 use agentcoord::flow::TaskScope;
@@ -41,33 +41,4 @@ async fn listing_and_cancelling_a_group_read_no_other_task() {
             .iter()
             .any(|task| commands.contains(&format!(":task:{}", task.id())))
     );
-}
-
-/// Release 0e3c8a75 created and finished tasks without listing them, and recorded no start of the history.
-#[tokio::test]
-async fn tasks_that_an_earlier_release_has_finished_are_listed_too() {
-    let server = RedisServer::start();
-    let env = TestEnv::shared_at(&server.url());
-    let client = env.session("shop").await.unwrap();
-    let reply = || NewTask::titled("Reply").group("chat");
-    client.create_task(reply()).await.unwrap();
-    client
-        .claim_task([])
-        .await
-        .unwrap()
-        .unwrap()
-        .complete(())
-        .await
-        .unwrap();
-
-    let unlist = "local index = redis.call('KEYS', '*:index')[1] \
-                  for _, entry in ipairs(redis.call('ZRANGE', index, 0, -1)) do \
-                      if string.find(entry, 'roster/members', 1, true) then redis.call('ZREM', index, entry) end \
-                  end \
-                  return redis.call('DEL', unpack(redis.call('KEYS', '*:key:group-history/')))";
-    assert_eq!(server.command(&["EVAL", unlist, "0"]), ":1");
-    assert_eq!(list_group(&client, "chat").await, 1);
-
-    client.create_task(reply()).await.unwrap();
-    assert_eq!(list_group(&client, "chat").await, 2);
 }

@@ -1,7 +1,5 @@
 //! Groups and pauses, as an operator sees them.
 
-use agentcoord_testkit::redis_server::RedisServer;
-
 use crate::support::tasks::{assert_says, run};
 use crate::support::terminal::Repository;
 
@@ -45,39 +43,13 @@ fn history_says_who_has_cancelled_a_large_group() {
     let repository = Repository::new();
     let terminal = &repository.terminal();
     let amber = &terminal.agent("amber");
-    let ids = Vec::from_iter((0..40).map(|_| run(amber, "-o id tasks add Send --group acme")));
+    let ids = Vec::from_iter((0..70).map(|_| run(amber, "-o id tasks add Send --group acme")));
 
     let cancelled = run(amber, "-o id tasks cancel --group acme --yes");
     assert_eq!(cancelled.lines().count(), ids.len());
-    assert_says(&run(terminal, "log"), &["amber  cancelled 40 tasks"]);
+    assert_says(&run(terminal, "log"), &["amber  cancelled 70 tasks"]);
 
     // The last task didn't fit in amber's own request.
-    let story = run(terminal, &format!("log {}", ids[39]));
+    let story = run(terminal, &format!("log {}", ids[69]));
     assert_says(&story, &["It was cancelled", "cancelled by agent:amber"]);
-}
-
-/// Deletes the records of a kind that earlier releases don't know, so that the rules do what theirs would.
-fn forget_records(redis: &RedisServer, kind: &str) {
-    let script = "return redis.call('DEL', unpack(redis.call('KEYS', ARGV[1])))";
-    drop(redis.command(&["EVAL", script, "0", &format!("*:key:{kind}/*")]));
-}
-
-#[test]
-fn place_that_an_earlier_release_never_freed_does_not_stall_its_group_for_good() {
-    let redis = RedisServer::start();
-    let repository = Repository::new();
-    let terminal = &repository.on_redis(&redis.url());
-    let add = "-o id tasks add Reply --group chat";
-
-    for repair in ["tasks resume --group chat", add] {
-        let first = run(terminal, add);
-        forget_records(&redis, "member");
-        let second = run(terminal, add);
-        run(terminal, &format!("tasks cancel {first}"));
-        assert_eq!(run(terminal, "-o id tasks --status blocked"), second);
-
-        run(terminal, repair);
-        assert_eq!(run(terminal, "-o id tasks --status ready"), second);
-        run(terminal, "tasks cancel --group chat --yes");
-    }
 }

@@ -28,6 +28,20 @@ fn start_plan(repository: &Repository, file: &str) {
 }
 
 #[test]
+fn graph_includes_a_running_task_that_has_no_dependents() {
+    let repository = Repository::new();
+    let ann = repository.terminal().agent("ann");
+    for title in ["Design", "Write"] {
+        ann.data(&["tasks", "add", title]);
+    }
+    ann.data(&["tasks", "done", &claim_task(&ann)]);
+    claim_task(&ann);
+
+    let graph = ann.run(&["tasks", "graph"]).stdout;
+    assert!(graph.contains("1 of 2 done, 1 active"), "{graph}");
+}
+
+#[test]
 fn graph_shows_what_blocks_what() {
     let repository = Repository::new();
     let person = repository.terminal();

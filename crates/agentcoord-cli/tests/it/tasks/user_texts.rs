@@ -54,22 +54,10 @@ fn texts_that_read_like_ours_leave_the_state_alone() {
 }
 
 #[test]
-fn keys_and_tags_that_would_invent_a_parent_a_cleanup_or_a_group_are_refused() {
+fn tag_that_selects_a_group_is_refused() {
     on_both_backends(|ann| {
-        let cases: [(&[&str], &str); 3] = [
-            (&["--key", "saved-step/13decfa3/x"], "saved-step/"),
-            (
-                &["--key", "cleanup-of/13decfa3", "--requires", "agentcoord:cleanup"],
-                "cleanup-of/",
-            ),
-            (&["--tag", "in-group:x"], "set its group"),
-        ];
-        for (arguments, hint) in cases {
-            ann.run(&[&["tasks", "add", "Work"], arguments].concat())
-                .assert_exit(2, hint);
-        }
-        ann.run(&["approvals", "request", "deploy", "v1", "--key", "saved-step/13decfa3/x"])
-            .assert_exit(2, "saved-step/");
+        ann.run(&["tasks", "add", "Work", "--tag", "in-group:x"])
+            .assert_exit(2, "set its group");
         assert_eq!(ann.data(&["tasks"])["total"], 0);
 
         let id = add_task(ann, &["Work"]);
@@ -88,6 +76,8 @@ fn other_keys_and_tags_are_kept_as_they_are() {
     on_both_backends(|ann| {
         let tags = ["follow-up", "onto:main", "plan:pro"];
         for key in [
+            "saved-step/13decfa3/x",
+            "cleanup-of/13decfa3",
             "import/2026-01",
             "import/customers/7",
             "cleanup-of/garage",
@@ -103,9 +93,9 @@ fn other_keys_and_tags_are_kept_as_they_are() {
             assert_eq!((&task["key"], &task["tags"]), (&key.into(), &tags.to_vec().into()));
         }
 
-        // A program may pass a task's stored tags back.
+        // A task's group isn't among its tags, so replacing those keeps it.
         let id = add_task(ann, &["Work", "--group", "acme"]);
-        ann.data(&["tasks", "edit", &id, "--tag", "in-group:acme", "--tag", "web"]);
+        ann.data(&["tasks", "edit", &id, "--tag", "web"]);
         assert_eq!(ann.data(&["tasks", "show", &id])["task"]["group"], "acme");
     });
 }

@@ -99,7 +99,7 @@ fn join_task_comes_with_the_results_of_its_dependencies() {
         let outcomes = task["dependency_results"].as_array().unwrap();
         Value::from_iter(outcomes.iter().map(|outcome| outcome["result"].clone()))
     };
-    let expected = json!([[1], essay]);
+    let expected = json!([essay, [1]]);
     assert_eq!(results_in(&ann.data(&["tasks", "show", &join])["task"]), expected);
 
     let claimed = ann.run(&["tasks", "claim"]).stdout;

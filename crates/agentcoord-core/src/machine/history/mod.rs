@@ -74,7 +74,6 @@ pub(super) fn prune(txn: &mut Transaction<'_>, request: PruneHistory) -> Transac
     for pass in [approvals, tasks] {
         pruned.more |= pass.close(txn, is_complete, has_freed)?;
     }
-    pruned.more |= tasks::delete_leftovers(txn)?;
     Ok(pruned)
 }
 
@@ -93,7 +92,7 @@ pub(super) fn erase(txn: &mut Transaction<'_>, request: EraseRecord) -> Transact
     } else if txn.get::<TaskRecord>(key)?.is_none_or(|task| task.status.is_final()) {
         let visit = tasks::visit(txn, key, &mut 0, &mut false)?;
         pruned.tasks = matches!(visit, Visit::Deleted).into();
-        pruned.more = matches!(visit, Visit::Postponed) || tasks::delete_leftovers(txn)?;
+        pruned.more = matches!(visit, Visit::Postponed);
     }
     Ok(pruned)
 }
@@ -164,7 +163,7 @@ fn visit_approval(txn: &mut Transaction<'_>, key: &str, _reads: &mut usize) -> T
     let Some(approval) = txn.get::<ApprovalRecord>(key)? else {
         return Ok(Visit::Deleted);
     };
-    if may_be_replayed(txn, approval.key.as_deref())? {
+    if may_be_replayed(txn, approval.origin())? {
         return Ok(Visit::Kept);
     }
 

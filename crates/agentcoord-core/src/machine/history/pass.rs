@@ -196,9 +196,9 @@ pub(super) fn may_run_again(txn: &mut Transaction<'_>, key: &str) -> Transaction
     Ok(task.is_some_and(|task| task.status != TaskStatus::Completed))
 }
 
-/// Returns whether the subtask or approval with this `key` field belongs to a task that may still replay it.
-pub(super) fn may_be_replayed(txn: &mut Transaction<'_>, key: Option<&str>) -> TransactionResult<bool> {
-    match Origin::from_key(key) {
+/// Returns whether a subtask or an approval belongs to a task that may still replay it.
+pub(super) fn may_be_replayed(txn: &mut Transaction<'_>, origin: Option<Origin<'_>>) -> TransactionResult<bool> {
+    match origin {
         Some(origin) => may_run_again(txn, origin.task),
         None => Ok(false),
     }

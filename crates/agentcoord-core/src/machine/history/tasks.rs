@@ -3,15 +3,12 @@
 use super::cutoff::Cutoff;
 use super::pass::{Visit, may_be_replayed, may_run_again};
 use crate::history::PrunedImport;
-use crate::ids::Id;
-use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::{task, workflow};
-use crate::record::{DependencyRecord, FailedAttemptRecord, KeyRecord, TaskRecord};
+use crate::record::{DependencyRecord, FailedAttemptRecord, TaskRecord};
 use crate::table::{Entry, Range, index};
 use crate::task::TaskStatus;
-use crate::time::NEVER;
 use crate::workflow::steps_of;
 
 /// Returns whether a task has failed, and other tasks should go first. Its saved steps may have been paid for.
@@ -33,10 +30,13 @@ pub(super) fn visit(
         return Ok(Visit::Deleted);
     };
 
-    let dependents = txn.scan(&Range::under(&["dep", key]), limits::DEPENDENCIES + 1)?;
+    let dependents = match task.has_dependents {
+        Some(_) => txn.scan(&Range::under(&["dep", key]), limits::DEPENDENCIES + 1)?,
+        None => Vec::new(),
+    };
     *reads += dependents.len();
     if is_needed(txn, &dependents)?
-        || may_be_replayed(txn, task.key.as_deref())?
+        || may_be_replayed(txn, task.facts().origin())?
         || task::is_needed_by_cleanup(txn, key, &task)?
         || task::has_unfinished_predecessor(txn, &task)?
     {
@@ -55,13 +55,12 @@ pub(super) fn remember_import(txn: &mut Transaction<'_>, key: &str, task: TaskRe
     let pruned = PrunedImport {
         short_id: key.to_owned(),
         title: task.title,
-        key: task.key,
-        text: task.text,
         seq: task.seq,
         created_at: task.created_at,
         completed_at: task.completed_at,
+        fingerprint: task.fingerprint,
     };
-    txn.put_typed(task.id.as_str(), &pruned, NEVER)
+    txn.put(task.id.as_str(), &pruned)
 }
 
 /// Whether any of a task's dependents may still run.
@@ -94,9 +93,11 @@ fn delete_task(
         return Ok(Visit::Postponed);
     }
 
-    for entry in txn.scan(&index::needs(key), limits::WORK_PER_STEP)? {
-        txn.delete::<DependencyRecord>(entry.key())?;
-        *has_freed = true;
+    if task.has_dependencies.is_some() {
+        for entry in txn.scan(&index::needs(key), limits::WORK_PER_STEP)? {
+            txn.delete::<DependencyRecord>(entry.key())?;
+            *has_freed = true;
+        }
     }
 
     // Delete the newest failed attempt first, so that the ones that are left are still numbered from 1.
@@ -113,57 +114,27 @@ fn delete_task(
         return Ok(Visit::Postponed);
     }
 
-    if !txn.scan(&steps_of(&task.id), 1)?.is_empty() {
+    if task.has_history.is_some() {
         *has_freed = true;
-        // With 0 as its place in the list, a long task is the first that `delete_leftovers` looks at.
-        workflow::forget_steps(txn, key, &task.id, 0, &[])?;
+        workflow::delete_call_log(txn, &task.id)?;
+        if !workflow::forget_steps(txn, key, &task.id, &[])? {
+            // The tail sorts last, so it hides whatever is left.
+            for entry in txn.scan(&steps_of(&task.id), limits::PRUNE_READS)? {
+                workflow::delete_step(txn, &task.id, entry.key())?;
+            }
+            task.is_being_deleted = Some(true);
+            txn.put(key, &task)?;
+            return Ok(Visit::Postponed);
+        }
     }
-    workflow::delete_call_log(txn, &task.id)?;
-    workflow::delete_messages(txn, &task.id)?;
+    workflow::delete_messages(txn, &task)?;
     task::release_key(txn, key, &task)?;
-    if let Some(id) = task::get_extras(txn, &task)?.texts_id {
-        task::delete_texts(txn, &id)?;
-    }
-    task::delete_options(txn, &task)?;
-    *has_freed |= task.facts().cleanup_of().is_some();
-    task::delete_membership(txn, key, &task)?;
-    task::set_listed(txn, key, &task.tags, task.seq, false)?;
+    *has_freed |= task.ending.is_some();
 
-    let blobs = [
-        (task.has_description, task.description_name()),
-        (task.has_payload, "arguments"),
-        (task.has_payload, "payload"),
-        (task.has_result, "result"),
-    ];
-    for (_, field) in blobs.into_iter().filter(|(has, _)| *has == Some(true)) {
-        txn.delete_blob("task", &task.id, field);
+    task::delete_texts(txn, &task);
+    if task.has_result.is_some() {
+        txn.delete_blob("task", &task.id, "result");
     }
     txn.delete::<TaskRecord>(key)?;
     Ok(Visit::Deleted)
-}
-
-/// Deletes some of the steps of a long task that either release has deleted. Returns whether there may be more.
-pub(super) fn delete_leftovers(txn: &mut Transaction<'_>) -> TransactionResult<bool> {
-    for listed in txn.scan(&KeyKind::LongTask.all_entries(), limits::WORK_PER_STEP)? {
-        let [_, _, key, id] = listed.key().split('/').collect::<Vec<_>>()[..] else {
-            continue;
-        };
-        let id = id.parse::<Id>()?;
-        if txn.get::<TaskRecord>(key)?.is_some_and(|task| task.id == id) {
-            continue;
-        }
-        if txn.is_full() {
-            return Ok(true);
-        }
-
-        let steps = txn.scan(&steps_of(&id), limits::PRUNE_READS)?;
-        for entry in &steps {
-            workflow::delete_step(txn, &id, entry.key())?;
-        }
-        if steps.is_empty() {
-            txn.delete::<KeyRecord>(listed.key())?;
-        }
-        return Ok(true);
-    }
-    Ok(false)
 }

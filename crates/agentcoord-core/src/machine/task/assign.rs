@@ -44,7 +44,6 @@ pub(in crate::machine) fn assign(txn: &mut Transaction<'_>, request: AssignTask)
 
     let ticket = Ticket::of(&txn.call.client, txn.call.request);
     begin_claim(txn, &mut task, id, &session.agent, &session.name, ticket)?;
-    task.has_never_run = None;
     // The request's lease is only a fallback for tasks that don't have their own.
     task.deadline = task.lease.or(request.fallback).map(|lease| txn.now + lease);
     txn.put(&key, &task)?;

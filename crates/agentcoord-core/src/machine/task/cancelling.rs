@@ -64,9 +64,9 @@ pub(super) fn cancel_task(
     reason: String,
     task_reason: TaskReason,
 ) -> TransactionResult<()> {
-    leave_line(txn, key, &mut task)?;
+    leave_line(&mut task);
     task.error = Some(reason);
-    task.reason = Some(task_reason);
+    task.set_reason(task_reason);
 
     // Ending the claim clears both.
     let ticket = task.ticket.clone();

@@ -12,7 +12,6 @@ use std::collections::BTreeSet;
 use super::cancel_lists::is_being_cancelled;
 use super::line::sweep_later;
 use super::paused::{find_pause, set_aside};
-use super::untagged::{find_skipped, skip_past};
 use crate::agent::SessionKind;
 use crate::error::Policy;
 use crate::limits;
@@ -21,7 +20,6 @@ use crate::machine::lock;
 use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
 use crate::record::TaskRecord;
 use crate::table::{Entry, Range, split_words};
-use crate::task::TaskStatus;
 use crate::task::facts::cleanup::{CLEANUP_CAPABILITY, names_a_cleanup};
 
 /// The tasks that a claim may take. Each has at least one of the tags, and requires only these capabilities.
@@ -40,7 +38,7 @@ impl<'a> Wanted<'a> {
 /// The tasks that a claim takes.
 pub(super) struct Choice {
     pub(super) tasks: Vec<(String, TaskRecord)>,
-    /// Whether tasks that are paused, being cancelled or meant for a definition were in the way, so there may be more
+    /// Whether tasks that are paused or being cancelled were in the way, so there may be more
     /// to take once the next transactions have dealt with them.
     pub(super) is_partial: bool,
 }
@@ -69,7 +67,7 @@ pub(super) fn choose_tasks(
     let by_preference = uncontended.into_iter().chain(skipped).chain(not_compared);
     let mut choice = Choice {
         tasks: Vec::new(),
-        is_partial: txn.work.is_search_cut,
+        is_partial: false,
     };
     for position in by_preference.take(limit) {
         let key = &keys[position];
@@ -191,19 +189,11 @@ fn reserve_files(
 /// whereas a process may work on all of its tasks at once.
 fn paths_claimed_by_others(txn: &mut Transaction<'_>, actor: &SessionActor) -> TransactionResult<PathSet> {
     let mut others = PathSet::default();
-    let mut remaining = limits::CLAIMS_COMPARED;
-    for status in [TaskStatus::Claimed, TaskStatus::InProgress] {
-        let claimed = txn.scan(&Range::under(&["status", status.word()]), remaining)?;
-        remaining -= claimed.len();
-
-        for entry in claimed {
-            let Some(task) = txn.get::<TaskRecord>(entry.key())? else {
-                continue;
-            };
-            let is_own = task.session.as_ref() == Some(&actor.id) && actor.session.kind == SessionKind::Shell;
-            if !is_own && let Some(paths) = &task.touches {
-                others.add(paths);
-            }
+    for key in txn.list_keys(&["touch"], limits::CLAIMS_COMPARED)? {
+        let task = txn.get::<TaskRecord>(&key)?.unwrap_or_default();
+        let is_own = task.session.as_ref() == Some(&actor.id) && actor.session.kind == SessionKind::Shell;
+        if !is_own && let Some(paths) = &task.touches {
+            others.add(paths);
         }
     }
     Ok(others)
@@ -256,14 +246,13 @@ pub(super) fn has_capability(sorted: &[String], word: &str) -> bool {
 /// as a seek.
 fn find_best_tasks(txn: &mut Transaction<'_>, wanted: Wanted<'_>, limit: usize) -> TransactionResult<Vec<String>> {
     let Wanted { tags, capabilities } = wanted;
-    // The index lists every ready task under the empty tag.
+    // The index lists every ready task under the empty tag. There, a definition's task requires what nobody has.
     let any_tag = [String::new()];
     let tags = if tags.is_empty() { &any_tag } else { tags };
 
     // Sorted by order and key, so a task with several of the tags only appears once.
     let mut found = BTreeSet::new();
     let mut seeks_left = limits::SEEKS_PER_STEP;
-    let mut skips = 0;
 
     for tag in tags {
         let mut range = Range::under(&["ready", tag]);
@@ -279,15 +268,6 @@ fn find_best_tasks(txn: &mut Transaction<'_>, wanted: Wanted<'_>, limit: usize) 
                     break;
                 };
                 next
-            } else if tag.is_empty()
-                && let Some(task) = find_skipped(txn, &entry)?
-            {
-                range.from = skip_past(txn, task, &mut skips)?.0;
-                if skips > limits::SKIPPED_TASKS {
-                    txn.work.is_search_cut = true;
-                    return Ok(Vec::new());
-                }
-                continue;
             } else {
                 let rest = scan_rest_of_combination(txn, tag, required, &entry, limit)?;
                 seeks_left = seeks_left.checked_sub(rest.len()).ok_or(Policy::TooComplex)?;
@@ -320,15 +300,7 @@ fn scan_rest_of_combination(
     if limit <= 1 {
         return Ok(Vec::new());
     }
-    let mut rest = Vec::new();
-    for entry in txn.scan(&Range::under(&["ready", tag, required]).after(first), limit - 1)? {
-        // Whatever is behind a definition's task is left for the next claim.
-        if tag.is_empty() && find_skipped(txn, &entry)?.is_some() {
-            break;
-        }
-        rest.push(entry);
-    }
-    Ok(rest)
+    txn.scan(&Range::under(&["ready", tag, required]).after(first), limit - 1)
 }
 
 /// Returns a `ready` entry's place in the claim order, and its task's key.

@@ -1,50 +1,21 @@
 //! Cleanup tasks. Mirrors `lua/cleanups.lua`.
 //!
 //! Every ending passes through `finish_task`, so the same transaction creates its cleanup. A retry or a rerun waits for
-//! that as for a dependency, except that any ending will do. A group waits through its [`Roster::Cleanups`].
-//!
-//! [`Roster::Cleanups`]: crate::task::Roster::Cleanups
+//! that as for a dependency, except that any ending will do. A group waits for the cleanups that hold it.
 
 use super::claimed::stale_claim;
 use super::dependency::{add_dependency, wait_for_ending};
-use super::extras::get_extras;
 use super::group;
 use super::placement::enqueue;
 use super::stopping::wait_for_run;
-use super::tagging::set_listed;
 use crate::error::{Noun, Refusal};
 use crate::ids::{Id, SHORT_ID, Token};
-use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
-use crate::record::{DependencyRecord, KeyRecord, TaskRecord};
+use crate::record::{DependencyRecord, TaskRecord};
 use crate::table::index;
-use crate::task::facts::cleanup::{CLEANUP_CAPABILITY, cleanup_key};
-use crate::task::{
-    DependencyState, Membership, StoppingRun, TaskEnding, TaskExtras, TaskOptions, TaskReason, TaskStatus,
-};
-use crate::time::NEVER;
-
-/// Stores the options that a new task will need later, if it has any.
-pub(super) fn keep_options(txn: &mut Transaction<'_>, id: &Id, options: &TaskOptions) -> TransactionResult<()> {
-    let kept = TaskExtras {
-        cleanup: options.cleanup.clone(),
-        cleanup_attempts: options.cleanup_attempts,
-        is_unclaimed: options.queue_rerun.then_some(true),
-        trace_context: options.trace_context.clone(),
-        module: options.module.clone(),
-        parameters: options.parameters.clone(),
-        ..TaskExtras::default()
-    };
-    put_unless_empty(txn, id, &kept)
-}
-
-fn put_unless_empty(txn: &mut Transaction<'_>, id: &Id, extras: &TaskExtras) -> TransactionResult<()> {
-    if *extras == TaskExtras::default() {
-        return Ok(());
-    }
-    txn.put_typed(id.as_str(), extras, NEVER)
-}
+use crate::task::facts::cleanup::CLEANUP_CAPABILITY;
+use crate::task::{DependencyState, Membership, StoppingRun, TaskEnding, TaskOptions, TaskStatus};
 
 /// Creates the cleanup of a task that has just ended without completing, if it has asked for one. `stopping` is the
 /// token of a run that may still be going.
@@ -52,33 +23,28 @@ pub(super) fn follow_ending(
     txn: &mut Transaction<'_>,
     key: &str,
     task: &TaskRecord,
-    member: Option<&Membership>,
     stopping: Option<Token>,
 ) -> TransactionResult<()> {
-    let mut kept = txn.get_typed::<TaskExtras>(task.id.as_str())?.unwrap_or_default();
-    let Some(tag) = kept.cleanup.clone() else {
+    let Some(tag) = task.cleanup.clone() else {
         return Ok(());
     };
 
     let (id, seq) = choose_id(txn, &task.id)?;
     let new_key = id.as_str()[..SHORT_ID].to_owned();
-    kept.last_cleanup = Some(new_key.clone());
-    kept.stopping = stopping.map(|token| token.0);
-    txn.put_typed(task.id.as_str(), &kept, NEVER)?;
+    txn.update_task(key, |task| {
+        task.last_cleanup = Some(new_key.clone());
+        task.stopping = stopping;
+    })?;
 
+    let member = task.membership.as_ref();
+    let mut options = TaskOptions::default();
+    group::choose_companion(member, &mut options);
     let ending = TaskEnding {
-        id: task.id.to_string(),
+        task: key.to_owned(),
         status: task.status,
         reason: task.error.clone().unwrap_or_default(),
         group: member.map(|member| member.group.clone()),
     };
-    txn.put_typed(id.as_str(), &ending, NEVER)?;
-    let extras = TaskExtras {
-        trace_context: kept.trace_context,
-        is_unclaimed: stopping.map(|_| true),
-        ..TaskExtras::default()
-    };
-    put_unless_empty(txn, &id, &extras)?;
 
     let mut cleanup = TaskRecord {
         id,
@@ -87,37 +53,31 @@ pub(super) fn follow_ending(
         seq,
         tags: vec![tag],
         requires: vec![CLEANUP_CAPABILITY.to_owned()],
-        max_attempts: kept.cleanup_attempts.unwrap_or(limits::MAX_ATTEMPTS),
-        has_default_attempts: kept.cleanup_attempts.is_none().then_some(true),
+        max_attempts: task.cleanup_attempts.unwrap_or(limits::MAX_ATTEMPTS),
+        has_default_attempts: task.cleanup_attempts.is_none().then_some(true),
         created_by: task.created_by.clone(),
         created_at: txn.wall,
-        key: Some(cleanup_key(key)),
+        ending: Some(Box::new(ending)),
+        membership: group::enroll(&options, seq),
+        trace_context: task.trace_context.clone(),
+        is_unclaimed: stopping.map(|_| true),
         retry_at: stopping.map(|_| txn.now + limits::STOP_TIMEOUT),
-        reason: Some(TaskReason::Plain),
         ..TaskRecord::default()
     };
     wait_for_run(txn, key, &new_key, &mut cleanup)?;
 
-    let mut options = TaskOptions::default();
-    group::choose_companion(member, &mut cleanup.tags, &mut options);
-    group::enroll(txn, &new_key, &cleanup, &options)?;
-    set_listed(txn, &new_key, &cleanup.tags, seq, true)?;
-
     // What it cleans up may still be in use by the task that had the key before.
-    if let Some(earlier_key) = &kept.predecessor
+    if let Some(earlier_key) = &task.predecessor
         && let Some(earlier) = txn.get::<TaskRecord>(earlier_key)?
         && earlier.key == task.key
     {
         wait_for_ending(txn, earlier_key, &earlier, &new_key, &mut cleanup)?;
     }
     // That task may need the group's place first.
-    let is_waiting = cleanup.waits_for.is_some();
-    enqueue(txn, &new_key, cleanup)?;
-
-    match member {
-        Some(member) if member.is_ordered() && !is_waiting => group::wait_for_cleanup(txn, &member.group, &new_key),
-        _ => Ok(()),
+    if member.is_some_and(Membership::is_ordered) && cleanup.waits_for.is_none() {
+        group::wait_for_cleanup(txn, &mut cleanup)?;
     }
+    enqueue(txn, &new_key, cleanup).map(drop)
 }
 
 /// Derives a cleanup's ID from its task's, because the rules have no random numbers. Its short ID is free. Returns its
@@ -147,9 +107,8 @@ pub(in crate::machine) fn require_stopping_claim(
 ) -> TransactionResult<(String, TaskRecord)> {
     txn.require_actor()?;
     let (key, task) = txn.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
-    let kept = get_extras(txn, &task)?;
 
-    if kept.cleanup.is_none()
+    if task.cleanup.is_none()
         && let Some(run) = txn.get_typed::<StoppingRun>(&key)?
         && run.token == token.0
         && !run.is_outdated
@@ -159,29 +118,14 @@ pub(in crate::machine) fn require_stopping_claim(
 
     // A retry changes the status, and any later ending replaces the token.
     if task.status == TaskStatus::Cancelled
-        && kept.stopping == Some(token.0)
-        && let Some(last) = &kept.last_cleanup
+        && task.stopping == Some(token)
+        && let Some(last) = &task.last_cleanup
         && let Some(cleanup) = txn.get::<TaskRecord>(last)?
-        && get_extras(txn, &cleanup)?.is_unclaimed.is_some()
+        && cleanup.is_unclaimed.is_some()
     {
         return Ok((key, task));
     }
     Err(stale_claim(key, &task))
-}
-
-/// Lets the group that was waiting for a cleanup continue.
-pub(super) fn release_group(txn: &mut Transaction<'_>, key: &str, cleanup: &TaskRecord) -> TransactionResult<()> {
-    let ending = txn.get_typed::<TaskEnding>(cleanup.id.as_str())?;
-    match ending.and_then(|ending| ending.group) {
-        Some(name) => group::stop_waiting_for_cleanup(txn, &name, key),
-        None => Ok(()),
-    }
-}
-
-/// Returns the short ID of a task's latest cleanup.
-fn find_last(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<Option<String>> {
-    let kept = txn.get_typed::<TaskExtras>(task.id.as_str())?;
-    Ok(kept.and_then(|kept| kept.last_cleanup))
 }
 
 /// Lists the cleanups that whatever follows a finished task has to wait for: its latest, and any that it was still
@@ -191,7 +135,7 @@ pub(in crate::machine) fn list_unfinished(
     key: &str,
     task: &TaskRecord,
 ) -> TransactionResult<Vec<String>> {
-    let mut candidates = Vec::from_iter(find_last(txn, task)?);
+    let mut candidates = Vec::from_iter(task.last_cleanup.clone());
     if task.waits_for.is_some() {
         for entry in txn.scan(&index::needs(key), limits::DEPENDENCIES)? {
             // A dependency record's key is `<dependency>/<dependent>`.
@@ -232,7 +176,7 @@ pub(super) fn list_own_unfinished(
 pub(super) fn prepare_retry(txn: &mut Transaction<'_>, key: &str, task: &mut TaskRecord) -> TransactionResult<()> {
     if let Some(ended) = task.facts().cleanup_of() {
         return match txn.get::<TaskRecord>(ended)? {
-            Some(ended) if ended.status.is_retriable() && find_last(txn, &ended)?.as_deref() == Some(key) => Ok(()),
+            Some(ended) if ended.status.is_retriable() && ended.last_cleanup.as_deref() == Some(key) => Ok(()),
             _ => Err(Refusal::WrongState {
                 noun: Noun::Task,
                 id: key.to_owned(),
@@ -243,14 +187,13 @@ pub(super) fn prepare_retry(txn: &mut Transaction<'_>, key: &str, task: &mut Tas
         };
     }
 
-    if let Some(last) = find_last(txn, task)?
+    if let Some(last) = task.last_cleanup.clone()
         && !txn.has_finished(&last)?
         && txn
             .get::<DependencyRecord>(&DependencyRecord::key(&last, key))?
             .is_none()
     {
-        task.has_dependencies = Some(true);
-        add_dependency(txn, key, task, last, DependencyState::Open)?;
+        add_dependency(txn, key, task, last, DependencyState::Open, None)?;
     }
     Ok(())
 }
@@ -261,7 +204,7 @@ pub(in crate::machine) fn is_needed_by_cleanup(
     key: &str,
     task: &TaskRecord,
 ) -> TransactionResult<bool> {
-    let Some(last) = find_last(txn, task)? else {
+    let Some(last) = task.last_cleanup.clone() else {
         return Ok(false);
     };
 
@@ -273,13 +216,4 @@ pub(in crate::machine) fn is_needed_by_cleanup(
         return Ok(true);
     }
     Ok(!list_own_unfinished(txn, key, task)?.is_empty())
-}
-
-/// Deletes the records of this module that belong to a task.
-pub(in crate::machine) fn delete_options(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<()> {
-    if task.facts().cleanup_of().is_some() {
-        txn.delete::<KeyRecord>(&KeyKind::Ending.key(&task.id))?;
-    }
-    txn.delete_if_stored::<KeyRecord>(&KeyKind::Extras.key(&task.id))
-        .map(drop)
 }

@@ -109,6 +109,7 @@ fn complete_task(
     request: &CompleteTask,
 ) -> TransactionResult<TaskStatus> {
     task.has_result = request.has_result.then_some(true);
+    task.is_result_lost = request.is_result_lost.then_some(true);
     finish_task(txn, key, task, TaskStatus::Completed)?;
     Ok(TaskStatus::Completed)
 }
@@ -132,7 +133,7 @@ fn fail_task(
     if request.retry && attempts < task.max_attempts {
         let pause = task.backoff.unwrap_or_default().pause(attempts, request.chance);
         end_claim(txn, key, &mut task)?;
-        delay_task(txn, key, &mut task, pause)?;
+        delay_task(txn, &mut task, pause);
         return enqueue(txn, key, task);
     }
 

@@ -3,7 +3,6 @@
 //! Each dependency is a record whose state tracks the task being waited for. The dependent counts the ones that aren't
 //! done, and is unblocked when that reaches zero.
 
-use super::extras::get_extras;
 use super::group;
 use super::placement::enqueue;
 use super::stopping::wait_for_run;
@@ -14,7 +13,7 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::{DependencyRecord, TaskRecord};
 use crate::table::index;
-use crate::task::{DependencyState, TaskEnding, TaskStatus};
+use crate::task::{DependencyState, TaskStatus};
 
 /// Links a new task to the tasks that it depends on.
 pub(super) fn link_dependencies(
@@ -23,12 +22,19 @@ pub(super) fn link_dependencies(
     task: &mut TaskRecord,
     depends_on: &[String],
 ) -> TransactionResult<()> {
-    for id in depends_on {
+    for (position, id) in (1..).zip(depends_on) {
         let (dependency, found) = txn.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
         let edge = DependencyRecord::key(&dependency, key);
         // The list may name the same task by IDs of different lengths.
         if txn.get::<DependencyRecord>(&edge)?.is_none() {
-            add_dependency(txn, key, task, dependency, DependencyState::of(found.status))?;
+            add_dependency(
+                txn,
+                key,
+                task,
+                dependency,
+                DependencyState::of(found.status),
+                Some(position),
+            )?;
         }
     }
     Ok(())
@@ -41,12 +47,22 @@ pub(super) fn add_dependency(
     task: &mut TaskRecord,
     dependency: String,
     state: DependencyState,
+    position: Option<u32>,
 ) -> TransactionResult<()> {
+    if txn
+        .get::<TaskRecord>(&dependency)?
+        .is_some_and(|other| other.has_dependents.is_none())
+    {
+        txn.update_task(&dependency, |other| other.has_dependents = Some(true))?;
+    }
+    task.has_dependencies = Some(true);
+
     let edge = DependencyRecord::key(&dependency, key);
     let record = DependencyRecord {
         dependency,
         dependent: key.to_owned(),
         state,
+        position,
     };
     count_dependency(task, state, 1);
     txn.put(&edge, &record)
@@ -74,13 +90,9 @@ pub(super) fn remove_dependency(
 /// A task can have any number of dependents. If one transaction can't update them all, the task becomes due again
 /// immediately.
 pub(in crate::machine) fn update_dependents(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
-    let Some(mut task) = txn.get::<TaskRecord>(key)? else {
+    let Some(task) = txn.get::<TaskRecord>(key)?.filter(|task| task.has_dependents.is_some()) else {
         return Ok(());
     };
-    // This runs whenever a task finishes, so skip the search if no task is waiting for another.
-    if txn.state.counts.dependencies == 0 && task.dependents_due.is_none() {
-        return Ok(());
-    }
 
     // A cleanup frees what's waiting however it ends. It then stops being a dependency, since it has no result to
     // offer.
@@ -121,8 +133,7 @@ pub(in crate::machine) fn update_dependents(txn: &mut Transaction<'_>, key: &str
         txn.wake(LEADER);
     }
     if task.dependents_due != due {
-        task.dependents_due = due;
-        txn.put(key, &task)?;
+        txn.update_task(key, |task| task.dependents_due = due)?;
     }
     Ok(())
 }
@@ -138,15 +149,14 @@ pub(super) fn wait_for_ending(
 ) -> TransactionResult<()> {
     let awaited = if earlier.status.is_final() {
         wait_for_run(txn, earlier_key, key, cleanup)?;
-        get_extras(txn, earlier)?.last_cleanup
+        earlier.last_cleanup.clone()
     } else {
         Some(earlier_key.to_owned())
     };
     if let Some(awaited) = awaited
         && !txn.has_finished(&awaited)?
     {
-        cleanup.has_dependencies = Some(true);
-        add_dependency(txn, key, cleanup, awaited, DependencyState::Open)?;
+        add_dependency(txn, key, cleanup, awaited, DependencyState::Open, None)?;
     }
     Ok(())
 }
@@ -173,11 +183,8 @@ fn release_cleanup(
     }
 
     // It has a group of its own unless its task's runs in order.
-    let ending = txn.get_typed::<TaskEnding>(cleanup.id.as_str())?;
-    if let Some(name) = ending.and_then(|ending| ending.group)
-        && group::find_membership(txn, &cleanup)?.is_none()
-    {
-        group::wait_for_cleanup(txn, &name, key)?;
+    if cleanup.membership.is_none() {
+        group::wait_for_cleanup(txn, &mut cleanup)?;
     }
     enqueue(txn, key, cleanup)?;
     Ok(true)
@@ -198,7 +205,7 @@ fn change_dependency(txn: &mut Transaction<'_>, edge: &str, to: DependencyState)
     count_dependency(&mut task, from, -1);
     count_dependency(&mut task, to, 1);
     if to == DependencyState::Lost {
-        txn.work.cue_origin(task.key.as_deref());
+        txn.work.cue_origin(task.facts().origin());
     } else if from == DependencyState::Lost
         && let Some(origin) = task.facts().origin()
     {
@@ -214,7 +221,7 @@ fn change_dependency(txn: &mut Transaction<'_>, edge: &str, to: DependencyState)
 
 /// Stops a task from waiting for lost dependencies that have been deleted. Returns whether it had any.
 ///
-/// A cleanup drops any lost dependency, which it only has if the previous release has failed its predecessor.
+/// A cleanup drops any lost dependency, since any ending will do for it.
 pub(super) fn drop_deleted_dependencies(
     txn: &mut Transaction<'_>,
     key: &str,

@@ -13,9 +13,7 @@
 use super::cancel_lists::is_being_cancelled;
 use super::choice::{Choice, Wanted, capabilities_for, choose_tasks, has_capability};
 use super::claimed::{end_claim, holder_name, require_status, wrong_state};
-use super::extras::record_claim;
 use super::paused::{find_pause, set_aside};
-use super::untagged::rewind_to;
 use super::wait_queues::{Partition, find_matching_partitions, pop_oldest};
 use crate::error::{Noun, Policy, Refusal};
 use crate::ids::{Id, RequestNo, Ticket};
@@ -24,9 +22,7 @@ use crate::limits;
 use crate::machine::transaction::{SessionActor, Transaction, TransactionResult};
 use crate::op::{Answer, decode};
 use crate::record::{KeyRecord, TaskRecord, TaskTicketRecord};
-use crate::task::{
-    Claim, ClaimRef, ClaimTask, ConfirmTask, Hold, NextTasks, TaskExtras, TaskStatus, WithdrawTask, Withdrawn,
-};
+use crate::task::{Claim, ClaimRef, ClaimTask, ConfirmTask, Hold, NextTasks, TaskStatus, WithdrawTask, Withdrawn};
 use crate::time::NEVER;
 use crate::workflow::steps_of;
 
@@ -119,7 +115,7 @@ fn claim_next(txn: &mut Transaction<'_>, actor: SessionActor, request: ClaimTask
         return assign_to_actor(txn, &actor, key, task, Terms::from(&request)).map(Claim::Claimed);
     }
 
-    if request.wait == Some(0) && !txn.work.is_search_cut {
+    if request.wait == Some(0) {
         return Ok(Claim::Nothing {
             pending: u64::try_from(txn.state.counts.pending).unwrap_or(0),
         });
@@ -224,7 +220,8 @@ pub(super) fn begin_claim(
     task.percent = None;
     task.search = None;
     task.passed_over = None;
-    record_claim(txn, task)
+    task.is_unclaimed = None;
+    Ok(())
 }
 
 /// Stores a claimed task and returns its claim. The task is sent along with the reply.
@@ -243,10 +240,9 @@ fn store_claim(
     if task.has_default_attempts.is_some() {
         task.max_attempts = terms.default_attempts;
     }
-    let has_never_run = task.has_never_run.take().is_some();
     txn.put(&key, &task)?;
     txn.claimed_tasks.push(key.clone());
-    if has_never_run || !has_history(txn, &task.id)? {
+    if task.has_history.is_none() || !has_history(txn, &task.id)? {
         txn.new_claims.extend(task.token);
     }
 
@@ -287,13 +283,8 @@ pub(super) fn hand_over_task(
     if txn.state.counts.task_waiters > 0 {
         task.search = offer_to_oldest_waiter(txn, key, &mut task, from)?;
     }
-    if task.status == TaskStatus::Pending {
-        rewind_to(txn, &task)?;
-    }
     if task.status == TaskStatus::Pending && txn.wall > task.created_at {
-        let mut extras = txn.get_typed::<TaskExtras>(task.id.as_str())?.unwrap_or_default();
-        extras.ready_since = Some(txn.wall);
-        txn.put_typed(task.id.as_str(), &extras, NEVER)?;
+        task.ready_since = Some(txn.wall);
     }
     txn.put(key, &task)?;
     Ok(TaskStatus::Pending)

@@ -2,10 +2,10 @@
 
 use super::claimed::end_claim;
 use super::dependency::update_dependents;
-use super::{cleanup, group, parked, successor};
+use super::{cleanup, group, successor};
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
-use crate::task::{Roster, TaskStatus};
+use crate::task::TaskStatus;
 
 /// Moves a task to a terminal state. Its last holder's name is kept, but the claim ends and nothing more is due.
 pub(super) fn finish_task(
@@ -18,7 +18,6 @@ pub(super) fn finish_task(
     let needs_cleanup = status.is_retriable() && !task.status.is_final();
     let stopping = task.token.filter(|_| status == TaskStatus::Cancelled);
 
-    parked::unpark(txn, key, &task)?;
     let name = task.name.take();
     let agent = task.agent.take();
     end_claim(txn, key, &mut task)?;
@@ -27,38 +26,34 @@ pub(super) fn finish_task(
 
     task.search = None;
     task.retry_at = None;
+    task.retry_wall = None;
+    task.end_wait();
+    let held_group = task
+        .holds_group
+        .take()
+        .and(task.ending.as_ref())
+        .and_then(|ending| ending.group.clone());
     task.status = status;
     task.completed_at = Some(txn.wall);
-    txn.work.cue_origin(task.key.as_deref());
+    txn.work.cue_origin(task.facts().origin());
 
-    let member = group::find_membership(txn, &task)?;
-    if let Some(member) = &member {
-        // Finished tasks are listed in the order in which they were created.
-        task.seq = member.seq;
-    }
+    // Finished tasks are listed in the order in which they were created.
+    task.seq = task.created_seq();
 
     txn.put(key, &task)?;
     if needs_cleanup {
-        cleanup::follow_ending(txn, key, &task, member.as_ref(), stopping)?;
+        cleanup::follow_ending(txn, key, &task, stopping)?;
     }
     successor::release_successor(txn, key, &task)?;
 
     // This reads the stored task, so it has to come after the write. It also comes before the group moves on, because a
     // dependent may be next in that group.
     update_dependents(txn, key)?;
-    if task.facts().cleanup_of().is_some() {
-        cleanup::release_group(txn, key, &task)?;
+    if let Some(name) = &held_group {
+        group::fill_places(txn, name)?;
     }
 
-    let Some(member) = &member else { return Ok(()) };
-    if !member.is_listed {
-        Roster::Members.add(txn, &member.group, key)?;
-    }
-    if member.replaces && status.has_failed() {
-        Roster::Outside.add(txn, &member.group, key)?;
-    } else if group::may_wait_outside(&task, member) {
-        Roster::Outside.remove(txn, &member.group, key)?;
-    }
+    let Some(member) = &task.membership else { return Ok(()) };
     if status == TaskStatus::Cancelled && group::keep_place_while_stopping(txn, &member.group, key)? {
         return Ok(());
     }

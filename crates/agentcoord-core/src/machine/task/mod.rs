@@ -18,7 +18,6 @@ mod dependency;
 mod dispatch;
 mod edit;
 mod ending;
-mod extras;
 mod group;
 mod keys;
 mod line;
@@ -30,29 +29,23 @@ mod placement;
 mod replacing;
 mod rerun;
 mod retry;
-mod roster;
 mod stopping;
 mod successor;
-mod tagging;
 mod unsafe_retry;
-mod untagged;
 mod wait_queues;
 
 pub(super) use assign::assign;
 pub(super) use cancelling::{cancel, cancel_list, cancel_many, continue_cancelling};
 use claimed::{changed_reply, stale_claim};
 pub(super) use claimed::{end_claim, require_claim, wrong_state};
-pub(super) use cleanup::{
-    delete_options, is_needed_by_cleanup, list_unfinished as list_unfinished_cleanups, require_stopping_claim,
-};
+pub(super) use cleanup::{is_needed_by_cleanup, list_unfinished as list_unfinished_cleanups, require_stopping_claim};
 pub(super) use completion::{complete, fail, turn};
 pub(super) use dependency::update_dependents;
 pub(super) use dispatch::{claim, confirm, remove_waiter, time_out_waiter, withdraw};
 use dispatch::{hand_over_task, make_ready, suspend_waiter};
 pub(super) use edit::edit;
 use ending::finish_task;
-pub(super) use extras::get_extras;
-pub(super) use group::{choose_companion, delete_membership, find_membership};
+pub(super) use group::choose_companion;
 pub(super) use keys::{expire_key, release_key};
 pub(super) use pausing::{pause, resume, sweep, sweep_tag};
 pub(super) use placement::enqueue;
@@ -61,7 +54,6 @@ pub(super) use rerun::{delete_texts, supersede_if_failed};
 pub(super) use retry::{delay_task, handle_crash, may_be_to_blame, redrive, requeue};
 pub(super) use stopping::outdate_run;
 pub(super) use successor::has_unfinished_predecessor;
-pub(super) use tagging::set_listed;
 pub(super) use unsafe_retry::{find_undone, require_latest};
 
 use crate::error::Noun;
@@ -71,7 +63,8 @@ use crate::machine::lock;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::{KeyRecord, TaskRecord};
-use crate::task::facts::timeout::TIMED_OUT;
+use crate::task::TIMED_OUT;
+use crate::task::facts::Origin;
 use crate::task::{
     CreateTasks, Created, CreatedTask, DelegateTask, ExtendTask, NewTask, ProgressTask, ProlongTask, Prolonged,
     ReleaseTask, SettleTask, SnoozeTask, StartTask, StoppingRun, TaskChanged, TaskOptions, TaskStatus, VacateTask,
@@ -81,23 +74,35 @@ use crate::task::{
 pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTasks) -> TransactionResult<Created> {
     let created_by = txn.require_principal()?;
     let mut items = Vec::with_capacity(request.tasks.len());
-    for (index, task) in request.tasks.into_iter().enumerate() {
-        let options = request.options.get(index);
-        items.push(create_task(txn, task, options, &created_by, request.guards_old_keys)?);
+    let mut options = request.options.into_iter();
+    let mut blobs = 0..0;
+    for task in request.tasks {
+        blobs = blobs.end..blobs.end + usize::from(task.has_description) + usize::from(task.input_size.is_some());
+        let options = options.next().unwrap_or_default();
+        items.push(create_task(
+            txn,
+            task,
+            options,
+            &created_by,
+            request.guards_old_keys,
+            blobs.clone(),
+        )?);
     }
     Ok(Created { items })
 }
 
+/// `blobs` has the positions of the task's blobs among the call's.
 fn create_task(
     txn: &mut Transaction<'_>,
     mut new: NewTask,
-    options: Option<&TaskOptions>,
+    options: TaskOptions,
     created_by: &str,
     guards_old_keys: bool,
+    blobs: std::ops::Range<usize>,
 ) -> TransactionResult<CreatedTask> {
     new.resolve_delay(txn.wall);
-    let queues = options.is_some_and(|options| options.queue_rerun);
-    let reruns = queues || options.is_some_and(|options| options.rerun);
+    let queues = options.queue_rerun;
+    let reruns = queues || options.rerun;
     let holder = match &new.key {
         Some(name) if reruns => rerun::free_key(txn, name, queues, created_by)?,
         _ => None,
@@ -105,52 +110,68 @@ fn create_task(
 
     let idempotency_key = new.key.as_deref().map(|key| KeyKind::TaskKey.key(key));
     if let Some(existing) = keys::find_by_key(txn, &new, guards_old_keys)? {
+        txn.refused_blobs.extend(blobs);
         return Ok(CreatedTask::new(existing.key, true));
     }
 
     let digest = new.digest.clone();
     let (key, duplicate) = match holder {
-        Some(holder) if queues && rerun::merge(txn, &holder, &mut new, created_by)? => (holder, true),
-        holder => (insert(txn, new, options, created_by, holder.as_deref())?, false),
+        Some(holder) if queues && rerun::merge(txn, &holder, &mut new, &options, created_by)? => (holder, true),
+        Some(holder) => (insert(txn, new, options, created_by, Source::Rerun(&holder))?, false),
+        None => (insert(txn, new, options, created_by, Source::Request)?, false),
     };
     txn.put_key_record(idempotency_key, key.clone(), digest, limits::KEY_TTL)?;
     Ok(CreatedTask::new(key, duplicate))
 }
 
-/// Stores a new task, whether or not its idempotency key has been used before. Returns its short ID. If it's a
-/// rerun, `holder` is the task that had the key.
+/// Where a new task comes from.
+#[derive(Clone, Copy)]
+pub(super) enum Source<'a> {
+    Request,
+    /// It takes the key of the task with this short ID.
+    Rerun(&'a str),
+    Step(Origin<'a>),
+}
+
+/// Stores a new task, whether or not its idempotency key has been used before. Returns its short ID.
 pub(super) fn insert(
     txn: &mut Transaction<'_>,
     new: NewTask,
-    options: Option<&TaskOptions>,
+    options: TaskOptions,
     created_by: &str,
-    holder: Option<&str>,
+    source: Source<'_>,
 ) -> TransactionResult<String> {
     let key = txn.allocate_key::<TaskRecord>(&new.id, |record| &record.id)?;
-    if let Some(options) = options.filter(|options| options.replace)
+    if options.replace
         && let Some(name) = &options.group
     {
         replacing::replace_tasks(txn, name, &key, created_by)?;
     }
 
     let depends_on = new.depends_on.clone();
+    let seq = txn.next_seq();
     let mut task = TaskRecord {
-        seq: txn.next_seq(),
+        seq,
         created_by: created_by.to_owned(),
         created_at: txn.wall,
-        definition: options.and_then(|options| options.definition.clone()),
+        membership: group::enroll(&options, seq),
+        definition: options.definition,
+        cleanup: options.cleanup,
+        cleanup_attempts: options.cleanup_attempts,
+        trace_context: options.trace_context,
+        fingerprint: options.fingerprint,
+        is_key_generated: options.is_key_generated.then_some(true),
+        is_unclaimed: options.queue_rerun.then_some(true),
         ..new.into()
     };
-
-    set_listed(txn, &key, &task.tags, task.seq, true)?;
-    if let Some(options) = options {
-        group::enroll(txn, &key, &task, options)?;
-        cleanup::keep_options(txn, &task.id, options)?;
+    if let Source::Step(origin) = source {
+        task.parent = Some(origin.task.to_owned());
+        task.parent_step = Some(origin.step.to_owned());
     }
 
     // Link before storing the task, so that it can't depend on itself and dependencies never form a cycle.
     dependency::link_dependencies(txn, &key, &mut task, &depends_on)?;
-    if let Some(holder) = holder {
+    if let Source::Rerun(holder) = source {
         for failed in successor::follow(txn, holder, &key, &mut task)? {
             supersede_if_failed(txn, &failed, created_by)?;
         }
@@ -226,7 +247,7 @@ pub(super) fn settle(txn: &mut Transaction<'_>, request: SettleTask) -> Transact
         return Err(wrong_state(&key, task.status, "blocked, scheduled or pending"));
     }
 
-    leave_line(txn, &key, &mut task)?;
+    leave_line(&mut task);
     if request.note.is_some() {
         task.set_note(request.note);
     }
@@ -244,6 +265,7 @@ pub(super) fn wake(txn: &mut Transaction<'_>, request: WakeTask) -> TransactionR
 
     task.retry_at = None;
     task.set_note(None);
+    task.end_wait();
     let status = enqueue(txn, &key, task)?;
     Ok(changed_reply(key, status))
 }
@@ -272,9 +294,9 @@ pub(super) fn vacate(txn: &mut Transaction<'_>, request: VacateTask) -> Transact
 
     // If it has been retried, it needs the place itself.
     if task.status.is_final()
-        && let Some(member) = find_membership(txn, &task)?
+        && let Some(member) = &task.membership
     {
-        group::free_place(txn, &key, &member)?;
+        group::free_place(txn, &key, member)?;
     }
     let status = txn.get::<TaskRecord>(&key)?.unwrap_or(task).status;
     Ok(changed_reply(key, status))
@@ -290,13 +312,13 @@ pub(super) fn release(txn: &mut Transaction<'_>, request: ReleaseTask) -> Transa
     Ok(changed_reply(key, status))
 }
 
-/// Leaves the task in the same state as a backoff does, which earlier releases already understand.
+/// Leaves the task in the same state as a backoff does.
 pub(super) fn snooze(txn: &mut Transaction<'_>, request: SnoozeTask) -> TransactionResult<TaskChanged> {
     let (key, mut task) = require_claim(txn, &request.key, request.token)?;
     end_claim(txn, &key, &mut task)?;
 
     task.attempt = task.attempt.saturating_sub(1);
-    delay_task(txn, &key, &mut task, request.delay)?;
+    delay_task(txn, &mut task, request.delay);
     task.explain(request.reason, request.task_reason);
     task.percent = None;
 

@@ -1,11 +1,11 @@
 //! Finds out whether a task is paused, and moves it aside if so. Every claim and every offer checks.
 
-use super::line::Line;
+use super::line::hold_back;
 use crate::agent::ANY_TAG;
 use crate::key_table::KeyKind;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
-use crate::task::{Hold, Pause};
+use crate::task::Pause;
 
 /// Returns the tag of a pause that applies to a task.
 pub(super) fn find_pause(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<Option<String>> {
@@ -17,9 +17,9 @@ pub(super) fn find_pause(txn: &mut Transaction<'_>, task: &TaskRecord) -> Transa
         return Ok(None);
     }
 
-    for tag in pausable_tags(task) {
-        if is_paused(txn, tag)? {
-            return Ok(Some(tag.to_owned()));
+    for tag in std::iter::once(ANY_TAG.into()).chain(task.selectors()) {
+        if is_paused(txn, &tag)? {
+            return Ok(Some(tag.into_owned()));
         }
     }
     Ok(None)
@@ -30,14 +30,12 @@ pub(super) fn is_paused(txn: &mut Transaction<'_>, tag: &str) -> TransactionResu
 }
 
 /// Moves a ready task to a pause's line. It keeps its sequence number, and any place that it has in a group.
-pub(super) fn set_aside(txn: &mut Transaction<'_>, tag: &str, key: &str, task: TaskRecord) -> TransactionResult<()> {
-    Line::new(Hold::Pause, tag).add(txn, &task.order(), key, task)
-}
-
-pub(super) fn leave_line(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord) -> TransactionResult<()> {
-    pausable_tags(task).try_for_each(|tag| Line::new(Hold::Pause, tag).remove(txn, &task.order(), key))
-}
-
-fn pausable_tags(task: &TaskRecord) -> impl Iterator<Item = &str> {
-    std::iter::once(ANY_TAG).chain(task.tags.iter().map(String::as_str))
+pub(super) fn set_aside(
+    txn: &mut Transaction<'_>,
+    tag: &str,
+    key: &str,
+    mut task: TaskRecord,
+) -> TransactionResult<()> {
+    task.paused_by = Some(tag.to_owned());
+    hold_back(txn, key, task)
 }

@@ -2,7 +2,7 @@
 
 use super::dispatch::make_ready;
 use super::group;
-use super::line::{Line, sweep_later};
+use super::line::sweep_later;
 use super::paused::{is_paused, set_aside};
 use crate::key_table::KeyKind;
 use crate::limits;
@@ -10,7 +10,7 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::table::Range;
 use crate::task::facts::flow::parse_group_tag;
-use crate::task::{Hold, Pause, PauseTasks, ResumeTasks, SweepTasks, Swept};
+use crate::task::{Pause, PauseTasks, ResumeTasks, SweepTasks, Swept};
 use crate::time::NEVER;
 
 pub(in crate::machine) fn pause(txn: &mut Transaction<'_>, request: PauseTasks) -> TransactionResult<Swept> {
@@ -80,12 +80,12 @@ fn set_ready_tasks_aside(txn: &mut Transaction<'_>, tag: &str) -> TransactionRes
 }
 
 fn bring_tasks_back(txn: &mut Transaction<'_>, tag: &str) -> TransactionResult<()> {
-    let line = Line::new(Hold::Pause, tag);
-    for position in line.front(txn, limits::WORK_PER_STEP + 1)? {
+    for key in txn.list_keys(&["paused", tag], limits::WORK_PER_STEP + 1)? {
         if txn.is_full() {
             return sweep_later(txn, tag);
         }
-        if let Some((key, task)) = line.take(txn, &position)? {
+        if let Some(mut task) = txn.get::<TaskRecord>(&key)? {
+            task.paused_by = None;
             make_ready(txn, &key, task)?;
         }
     }

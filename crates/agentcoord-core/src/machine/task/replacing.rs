@@ -3,12 +3,11 @@
 use super::cancelling::{cancel_task, describe_cancellation};
 use super::cleanup;
 use super::group::{drain, wait_for_cleanup};
-use super::line::Line;
 use crate::error::{Noun, Refusal};
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
-use crate::task::{Group, Hold, Roster, TaskReason};
+use crate::task::{Group, TaskReason};
 
 /// Clears the way for the task `new_key`, which `by` is about to add to a group.
 pub(super) fn replace_tasks(txn: &mut Transaction<'_>, name: &str, new_key: &str, by: &str) -> TransactionResult<()> {
@@ -26,11 +25,14 @@ pub(super) fn replace_tasks(txn: &mut Transaction<'_>, name: &str, new_key: &str
     let reason = describe_cancellation(by, Some(format!("replaced by task {new_key}")));
     for key in keys {
         let task = txn.get::<TaskRecord>(&key)?.unwrap_or_default();
-        cancel_task(txn, &key, task.clone(), reason.clone(), TaskReason::Plain)?;
+        cancel_task(txn, &key, task, reason.clone(), TaskReason::Plain)?;
 
         // With a limit above 1, a group doesn't usually wait for cleanups.
-        for cleanup in cleanup::list_own_unfinished(txn, &key, &task)? {
-            wait_for_cleanup(txn, name, &cleanup)?;
+        let task = txn.get::<TaskRecord>(&key)?.unwrap_or_default();
+        for cleanup_key in cleanup::list_own_unfinished(txn, &key, &task)? {
+            let mut cleanup = txn.get::<TaskRecord>(&cleanup_key)?.unwrap_or_default();
+            wait_for_cleanup(txn, &mut cleanup)?;
+            txn.put(&cleanup_key, &cleanup)?;
         }
     }
 
@@ -38,25 +40,12 @@ pub(super) fn replace_tasks(txn: &mut Transaction<'_>, name: &str, new_key: &str
     drain(txn, name)
 }
 
-/// Lists a group's unfinished tasks, or at least more than can be replaced. Those in line come first, so that they
-/// don't get the places of the others. A replacement that has failed is listed too, or a bulk retry could revive it.
+/// Lists a group's unfinished tasks, or at least more than can be replaced. Those with a place come last, so that
+/// the others don't get it. A replacement that has failed is listed too, or a bulk retry could revive it.
 fn list_superseded(txn: &mut Transaction<'_>, name: &str) -> TransactionResult<Vec<String>> {
-    let limit = limits::REPLACED_TASKS + 1;
-    let in_line = Line::new(Hold::Group, name).front(txn, limit)?;
-
-    let mut candidates = Vec::from_iter(in_line.iter().map(Roster::parse_task));
-    candidates.extend(Roster::Outside.list(txn, name, limit)?);
-    candidates.extend(txn.get_typed::<Group>(name)?.unwrap_or_default().admitted);
-
-    let mut keys = Vec::new();
-    for key in candidates {
-        let status = txn.get::<TaskRecord>(&key)?.map(|task| task.status);
-        if status.is_none_or(|status| status.is_final() && !status.has_failed()) {
-            // An earlier release has finished it.
-            Roster::Outside.remove(txn, name, &key)?;
-        } else if !keys.contains(&key) {
-            keys.push(key);
-        }
-    }
+    let admitted = txn.get::<Group>(name)?.unwrap_or_default().admitted;
+    let open = txn.list_keys(&["open", name], limits::REPLACED_TASKS + 1)?;
+    let (with_place, mut keys): (Vec<_>, Vec<_>) = open.into_iter().partition(|key| admitted.contains(key));
+    keys.extend(with_place);
     Ok(keys)
 }

@@ -1,21 +1,18 @@
 //! Frees a key for a rerun, or merges the rerun into the key's task. Mirrors `lua/reruns.lua`.
 //!
-//! A long text never changes, so a merged task records the ID that its new payload is stored under. Read a payload
-//! through the store, never by its blob's name.
+//! A blob never changes, so a merged task records the ID that its new input is stored under.
 
 use std::collections::BTreeSet;
 
 use super::cancelling::{cancel_task, describe_cancellation};
-use super::edit::replace_description;
-use super::extras::{get_extras, put_extras};
 use super::placement::enqueue;
 use crate::error::Noun;
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
-use crate::record::{KeyRecord, TaskRecord};
+use crate::record::{DependencyRecord, KeyRecord, TaskRecord};
 use crate::table::index;
-use crate::task::{NewTask, TaskReason, TaskStatus};
+use crate::task::{NewTask, TaskOptions, TaskReason, TaskStatus};
 
 /// Frees a key, and returns the task that had it. Unless the request `queues`, a task that can still run keeps its key.
 pub(super) fn free_key(
@@ -60,11 +57,17 @@ pub(in crate::machine) fn supersede_if_failed(txn: &mut Transaction<'_>, key: &s
 }
 
 /// Merges a request into the task that had its key, if that has never been claimed. Returns whether it did.
-pub(super) fn merge(txn: &mut Transaction<'_>, key: &str, new: &mut NewTask, by: &str) -> TransactionResult<bool> {
+pub(super) fn merge(
+    txn: &mut Transaction<'_>,
+    key: &str,
+    new: &mut NewTask,
+    options: &TaskOptions,
+    by: &str,
+) -> TransactionResult<bool> {
     let mut task = txn.get::<TaskRecord>(key)?.unwrap_or_default();
-    let mut extras = get_extras(txn, &task)?;
-    // Other tags mean another handler or another group, so both tasks have to run.
-    if task.status.is_final() || extras.is_unclaimed.is_none() || task.tags != new.tags {
+    // Other tags mean another handler. Then both tasks have to run, as they do in different groups.
+    let is_same_work = task.tags == new.tags && task.facts().group() == options.group.as_deref();
+    if task.status.is_final() || task.is_unclaimed.is_none() || !is_same_work {
         return Ok(false);
     }
 
@@ -77,22 +80,20 @@ pub(super) fn merge(txn: &mut Transaction<'_>, key: &str, new: &mut NewTask, by:
         return Ok(false);
     }
 
-    // A blob never changes, and the request's own are stored under its ID. A Rust program may send that ID twice.
-    let old_id = extras
-        .texts_id
-        .replace(new.id.to_string())
-        .unwrap_or(task.id.to_string());
-    if old_id != new.id.as_str() {
-        delete_texts(txn, &old_id)?;
+    reorder_dependencies(txn, key, new)?;
+
+    // The request's blobs are stored under its ID. A Rust program may send that ID twice.
+    if *task.input_id.as_ref().unwrap_or(&task.id) != new.id {
+        delete_texts(txn, &task);
+    } else if task.text.is_some() {
+        txn.delete_named_blob(task.description_blob());
     }
-    if task.text.is_some() {
-        replace_description(txn, &mut task, None);
-    }
-    put_extras(txn, &task, &extras)?;
+    task.input_id = Some(new.id.clone());
+    task.text = None;
 
     task.title.clone_from(&new.title);
     task.has_description = new.has_description.then_some(true);
-    task.has_payload = new.has_payload.then_some(true);
+    task.input_size = new.input_size;
     task.not_before = new.not_before;
     if task.status == TaskStatus::Scheduled {
         enqueue(txn, key, task)?;
@@ -114,7 +115,7 @@ fn has_other_dependencies(txn: &mut Transaction<'_>, key: &str, new: &NewTask) -
         let (dependency, _) = entry.key().split_once('/').unwrap_or_default();
         let was_requested = match txn.get::<TaskRecord>(dependency)? {
             Some(other) if other.facts().cleanup_of().is_some() => false,
-            Some(other) => get_extras(txn, &other)?.successor.as_deref() != Some(key),
+            Some(other) => other.successor.as_deref() != Some(key),
             None => true,
         };
         if was_requested && !requested.remove(dependency) {
@@ -124,11 +125,26 @@ fn has_other_dependencies(txn: &mut Transaction<'_>, key: &str, new: &NewTask) -
     Ok(!requested.is_empty())
 }
 
-/// Deletes the payload, the arguments and the description that came with a request.
-pub(in crate::machine) fn delete_texts(txn: &mut Transaction<'_>, id: &str) -> TransactionResult<()> {
-    let id = id.parse()?;
-    txn.delete_blob("task", &id, "description");
-    txn.delete_blob("task", &id, "payload");
-    txn.delete_blob("task", &id, "arguments");
+/// Puts a task's dependencies in the order in which a merged request has named them.
+fn reorder_dependencies(txn: &mut Transaction<'_>, key: &str, new: &NewTask) -> TransactionResult<()> {
+    // Going backwards, the first mention of a task wins.
+    for (position, id) in Vec::from_iter((1..).zip(&new.depends_on)).into_iter().rev() {
+        let (dependency, _) = txn.resolve::<TaskRecord>(Noun::Task, id, |record| &record.id)?;
+        let edge = DependencyRecord::key(&dependency, key);
+        if let Some(mut record) = txn.get::<DependencyRecord>(&edge)? {
+            record.position = Some(position);
+            txn.put(&edge, &record)?;
+        }
+    }
     Ok(())
+}
+
+/// Deletes a task's input and its description.
+pub(in crate::machine) fn delete_texts(txn: &mut Transaction<'_>, task: &TaskRecord) {
+    if task.has_description.is_some() {
+        txn.delete_named_blob(task.description_blob());
+    }
+    if task.input_size.is_some() {
+        txn.delete_named_blob(task.input_blob());
+    }
 }

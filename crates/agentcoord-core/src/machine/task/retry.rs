@@ -5,7 +5,6 @@ use super::cleanup;
 use super::dependency::{drop_deleted_dependencies, update_dependents};
 use super::dispatch::make_ready;
 use super::ending::finish_task;
-use super::parked::unpark;
 use super::placement::enqueue;
 use super::stopping::wait_for_run;
 use super::unsafe_retry::{require_intact, require_latest};
@@ -15,25 +14,13 @@ use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::record::{FailedAttemptRecord, TaskRecord};
-use crate::task::facts::timeout::TIMED_OUT;
-use crate::task::{DelayRecord, RedriveTask, TaskChanged, TaskStatus};
+use crate::task::{RedriveTask, TIMED_OUT, TaskChanged, TaskStatus};
 
 /// Keeps a task out of the queue for a while. The caller then enqueues it.
-pub(in crate::machine) fn delay_task(
-    txn: &mut Transaction<'_>,
-    key: &str,
-    task: &mut TaskRecord,
-    delay: u64,
-) -> TransactionResult<()> {
-    let retry_at = txn.now + delay;
-    task.retry_at = Some(retry_at);
-
-    // A short one isn't worth a record, since a pause can't extend it by more than its own length.
-    if delay > limits::SHORT_DELAY {
-        let ends_at = txn.wall + delay;
-        txn.put_typed(key, &DelayRecord { retry_at, ends_at }, retry_at)?;
-    }
-    Ok(())
+pub(in crate::machine) fn delay_task(txn: &Transaction<'_>, task: &mut TaskRecord, delay: u64) {
+    task.retry_at = Some(txn.now + delay);
+    // A short one isn't worth correcting, since a pause can't extend it by more than its own length.
+    task.retry_wall = (delay > limits::SHORT_DELAY).then_some(txn.wall + delay);
 }
 
 /// Records why an attempt failed.
@@ -54,6 +41,7 @@ pub(super) fn record_failure(
         crashed: crashed.then_some(true),
         agent: task.agent.clone(),
         name: task.name.clone(),
+        is_timeout: (crashed && reason == TIMED_OUT).then_some(true),
     };
     txn.put(&FailedAttemptRecord::key(key, number), &failed_attempt)
 }
@@ -138,7 +126,6 @@ pub(in crate::machine) fn requeue(
     mut task: TaskRecord,
     resume: bool,
 ) -> TransactionResult<TaskStatus> {
-    unpark(txn, key, &task)?;
     cleanup::prepare_retry(txn, key, &mut task)?;
     wait_for_run(txn, key, key, &mut task)?;
 
@@ -150,8 +137,11 @@ pub(in crate::machine) fn requeue(
     task.error = None;
     task.set_note(None);
     task.percent = None;
-    // A retry may be noted in its call log.
-    task.has_never_run = None;
+    task.end_wait();
+    if resume {
+        // That is noted in its call log.
+        task.has_history = Some(true);
+    }
 
     let status = enqueue(txn, key, task)?;
     // Dependents that had lost this dependency can wait for it again.

@@ -1,7 +1,7 @@
 //! Makes other tasks wait for a cancelled run that may still be going. Mirrors `lua/stopping.lua`.
 //!
 //! Each of them is delayed until the run's time is up, and its worker ends that early. The task also keeps its place in
-//! its group. So every wait has a timer that the previous release understands.
+//! its group.
 
 use crate::agent::PulseRecord;
 use crate::limits;

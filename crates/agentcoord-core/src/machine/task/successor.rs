@@ -5,7 +5,6 @@
 
 use super::cleanup;
 use super::dependency::{add_dependency, remove_dependency};
-use super::extras::{get_extras, put_extras};
 use super::placement::enqueue;
 use super::stopping::wait_for_run;
 use crate::machine::transaction::{Transaction, TransactionResult};
@@ -22,8 +21,7 @@ pub(super) fn follow(
     task: &mut TaskRecord,
 ) -> TransactionResult<Vec<String>> {
     // If the holder was cancelled while it was waiting, its own predecessor may still be running.
-    let record = txn.get::<TaskRecord>(holder)?.unwrap_or_default();
-    let before_holder = get_extras(txn, &record)?.predecessor;
+    let before_holder = txn.get::<TaskRecord>(holder)?.and_then(|holder| holder.predecessor);
 
     let mut failed = Vec::new();
     for earlier_key in std::iter::once(holder).chain(before_holder.as_deref()) {
@@ -32,19 +30,19 @@ pub(super) fn follow(
             break;
         };
         if earlier.status != TaskStatus::Completed {
-            let mut extras = get_extras(txn, &earlier)?;
-            extras.superseded_by = Some(key.to_owned());
-            put_extras(txn, &earlier, &extras)?;
+            txn.update_task(earlier_key, |earlier| earlier.superseded_by = Some(key.to_owned()))?;
         }
         if !earlier.status.is_final() {
-            link(txn, earlier_key, &earlier, key, task)?;
+            task.predecessor = Some(earlier_key.to_owned());
+            // If the request itself depends on that task, it wants that to complete.
+            if wait_for(txn, earlier_key, key, task)? {
+                txn.update_task(earlier_key, |earlier| earlier.successor = Some(key.to_owned()))?;
+            }
             break;
         }
 
         if wait_for_run(txn, earlier_key, key, task)? {
-            // As with a dependency, this lets its group find it while it waits.
-            task.has_dependencies = Some(true);
-            set_predecessor(txn, task, earlier_key)?;
+            task.predecessor = Some(earlier_key.to_owned());
         }
         for cleanup in cleanup::list_unfinished(txn, earlier_key, &earlier)? {
             wait_for(txn, &cleanup, key, task)?;
@@ -56,30 +54,6 @@ pub(super) fn follow(
     Ok(failed)
 }
 
-fn link(
-    txn: &mut Transaction<'_>,
-    predecessor_key: &str,
-    predecessor: &TaskRecord,
-    key: &str,
-    task: &mut TaskRecord,
-) -> TransactionResult<()> {
-    set_predecessor(txn, task, predecessor_key)?;
-
-    // If the request itself depends on that task, it wants that to complete.
-    if wait_for(txn, predecessor_key, key, task)? {
-        let mut extras = get_extras(txn, predecessor)?;
-        extras.successor = Some(key.to_owned());
-        put_extras(txn, predecessor, &extras)?;
-    }
-    Ok(())
-}
-
-fn set_predecessor(txn: &mut Transaction<'_>, task: &TaskRecord, predecessor: &str) -> TransactionResult<()> {
-    let mut extras = get_extras(txn, task)?;
-    extras.predecessor = Some(predecessor.to_owned());
-    put_extras(txn, task, &extras)
-}
-
 /// Adds a dependency on an unfinished task. Returns `false` if there already is one.
 fn wait_for(txn: &mut Transaction<'_>, other: &str, key: &str, task: &mut TaskRecord) -> TransactionResult<bool> {
     if txn
@@ -88,19 +62,13 @@ fn wait_for(txn: &mut Transaction<'_>, other: &str, key: &str, task: &mut TaskRe
     {
         return Ok(false);
     }
-    task.has_dependencies = Some(true);
-    add_dependency(txn, key, task, other.to_owned(), DependencyState::Open)?;
+    add_dependency(txn, key, task, other.to_owned(), DependencyState::Open, None)?;
     Ok(true)
 }
 
 /// Lets the successor of a task that has just finished continue, once any cleanup has.
 pub(super) fn release_successor(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord) -> TransactionResult<()> {
-    // This runs whenever a task finishes, so avoid the read if there can't be one.
-    if task.key.is_none() || txn.state.counts.dependencies == 0 {
-        return Ok(());
-    }
-
-    if let Some(next_key) = get_extras(txn, task)?.successor
+    if let Some(next_key) = task.successor.clone()
         && let Some(mut next) = txn.get::<TaskRecord>(&next_key)?
         && remove_dependency(txn, &next_key, &mut next, key)?
     {
@@ -123,8 +91,8 @@ pub(in crate::machine) fn has_unfinished_predecessor(
     txn: &mut Transaction<'_>,
     task: &TaskRecord,
 ) -> TransactionResult<bool> {
-    match get_extras(txn, task)?.predecessor {
-        Some(predecessor) => Ok(!txn.has_finished(&predecessor)?),
+    match &task.predecessor {
+        Some(predecessor) => Ok(!txn.has_finished(predecessor)?),
         None => Ok(false),
     }
 }

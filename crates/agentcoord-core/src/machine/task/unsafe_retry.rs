@@ -1,15 +1,13 @@
 //! Refuses a retry that would build on undone or outdated work. Mirrors `lua/retries.lua`.
 
-use super::extras::get_extras;
 use super::lineage::list_ancestors;
-use crate::error::{Refusal, RetryObstacle, UnsafeRetry};
+use crate::error::{Noun, Refusal, RetryObstacle, UnsafeRetry};
 use crate::key_table::KeyKind;
 use crate::limits;
-use crate::machine::formats;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{KeyRecord, TaskRecord};
 use crate::task::TaskStatus;
-use crate::workflow::{CallLogRecord, Origin, StepRecord, StoredKind, steps_of_kind};
+use crate::workflow::{CallLogRecord, Origin, StepRecord, StoredKind, split_step_key, steps_of_kind};
 
 /// A task whose saved steps may have been undone.
 pub(in crate::machine) struct Undone {
@@ -29,17 +27,22 @@ fn refuse(id: &str, obstacle: RetryObstacle, other: String, reaction: Option<Str
 }
 
 /// Refuses any retry of a finished task whose key has passed to a newer one, since it could overwrite that one's work.
+/// A task that has lost some of its steps to pruning counts as deleted.
 pub(in crate::machine) fn require_latest(
     txn: &mut Transaction<'_>,
     key: &str,
     task: &TaskRecord,
 ) -> TransactionResult<()> {
+    if task.is_being_deleted.is_some() {
+        let (noun, id) = (Noun::Task, key.to_owned());
+        return Err(Refusal::NotFound { noun, id }.into());
+    }
     let Some(name) = task.key.as_ref().filter(|_| task.status.is_final()) else {
         return Ok(());
     };
 
     // A key expires, and can also change hands without a rerun.
-    let mut holder = get_extras(txn, task)?.superseded_by;
+    let mut holder = task.superseded_by.clone();
     for kind in [KeyKind::KeptTaskKey, KeyKind::TaskKey] {
         holder = txn.get::<KeyRecord>(&kind.key(name))?.map(|used| used.key).or(holder);
     }
@@ -50,11 +53,10 @@ pub(in crate::machine) fn require_latest(
     // A successor that was cancelled before it could run supersedes nothing.
     if let Some(record) = txn.get::<TaskRecord>(&newer)?
         && record.status == TaskStatus::Cancelled
+        && record.is_unclaimed.is_some()
+        && record.predecessor.as_deref() == Some(key)
     {
-        let extras = get_extras(txn, &record)?;
-        if extras.is_unclaimed.is_some() && extras.predecessor.as_deref() == Some(key) {
-            return Ok(());
-        }
+        return Ok(());
     }
     refuse(key, RetryObstacle::NewerTask, newer, None)
 }
@@ -93,10 +95,10 @@ pub(in crate::machine) fn find_undone(
     }
 
     for (name, step) in list_repeated_subtasks(txn, task, &log)? {
-        let origin = Origin { task: key, step: &name }.to_key();
+        let origin = Origin { task: key, step: &name };
         for subtask_key in step.targets() {
             if let Some(subtask) = txn.get::<TaskRecord>(subtask_key)?
-                && subtask.key.as_ref() == Some(&origin)
+                && subtask.facts().origin() == Some(origin)
                 && subtask.status.is_retriable()
                 && let Some(undone) = find_undone(txn, subtask_key, &subtask)?
             {
@@ -114,8 +116,8 @@ fn check_own_steps(
     log: &CallLogRecord,
 ) -> TransactionResult<Option<Undone>> {
     // A parked task's last cleanup belongs to an earlier ending.
-    let has_cleanup = task.status.is_final() && get_extras(txn, task)?.last_cleanup.is_some();
-    if !has_cleanup && log.reaction.is_none() && !formats::has_reacted_to_rejection(log) {
+    let has_cleanup = task.status.is_final() && task.last_cleanup.is_some();
+    if !has_cleanup && log.reaction.is_none() && !log.has_unnamed_reaction {
         return Ok(None);
     }
 
@@ -146,13 +148,12 @@ fn list_repeated_subtasks(
     // A long task's last step may not be among these, so a wait that came before it may be checked too.
     for kind in StoredKind::ALL {
         for entry in txn.scan(&steps_of_kind(&task.id, kind), limits::STEPS_AT_ONCE)? {
-            let Some(stored) = txn.get::<KeyRecord>(entry.key())? else {
+            let Some(step) = txn.get::<StepRecord>(entry.key())? else {
                 continue;
             };
-            let step = StepRecord::decode(entry.key(), stored)?;
             last_seq = last_seq.max(step.seq);
             if kind == StoredKind::Subtasks {
-                waits.push((entry.key().splitn(4, '/').last().unwrap_or_default().to_owned(), step));
+                waits.push((split_step_key(entry.key())[2].to_owned(), step));
             }
         }
     }

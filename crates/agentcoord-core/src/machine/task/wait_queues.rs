@@ -46,9 +46,9 @@ pub(super) fn find_matching_partitions(
 ) -> TransactionResult<(Vec<Partition>, Option<String>)> {
     let mut partitions = Vec::new();
     // The empty tag stands for the queue of claims that accept any task.
-    let any_tag = (!task.needs_tag()).then_some("");
-    for tag in any_tag.into_iter().chain(task.tags.iter().map(String::as_str)) {
-        if let Some(resume_at) = scan_queue(txn, task, tag, from, &mut partitions)? {
+    let any_tag = (!task.needs_tag()).then_some("".into());
+    for tag in any_tag.into_iter().chain(task.selectors()) {
+        if let Some(resume_at) = scan_queue(txn, task, &tag, from, &mut partitions)? {
             return Ok((partitions, Some(resume_at)));
         }
     }

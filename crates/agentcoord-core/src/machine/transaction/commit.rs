@@ -1,11 +1,14 @@
 //! The end of a transaction, which writes all of its changes at once.
 
+use serde_bytes::ByteBuf;
+
 use super::{Transaction, TransactionResult};
 use crate::error::Result;
 use crate::ids::Csn;
+use crate::limits;
 use crate::op::{encode, with_attachment};
-use crate::record::{Event, Image};
-use crate::table::{Table, array_header};
+use crate::record::{Event, Image, TaskRecord};
+use crate::table::{Shape, Table, array_header};
 
 /// The outcome of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,16 +58,23 @@ impl Transaction<'_> {
         })
     }
 
-    /// Returns the reply with the records of the tasks that the caller has claimed.
+    /// Returns the reply with the records and the inputs of the tasks that the caller has claimed.
     fn attach_claimed_tasks(&mut self, answer: &[u8]) -> TransactionResult<Vec<u8>> {
-        let keys = std::mem::take(&mut self.claimed_tasks);
-        let tasks: Vec<&[u8]> = keys
-            .into_iter()
-            .filter_map(|key| self.cache.get(&(Table::Task, key))?.bytes.as_deref())
-            .collect();
-        let tasks = [array_header(tasks.len()), tasks.concat()].concat();
-        let new_claims = encode(&self.new_claims)?;
-        Ok(with_attachment(answer, [&encode(&self.now)?, &tasks, &new_claims]))
+        let mut tasks = array_header(self.claimed_tasks.len());
+        let mut inputs = Vec::new();
+        for key in std::mem::take(&mut self.claimed_tasks) {
+            let task = self.get::<TaskRecord>(&key)?.unwrap_or_default();
+            tasks.extend(task.stored()?);
+
+            let input = match task.input_size {
+                Some(..=limits::CLAIMED_INPUT_BYTES) => self.rows.blob(&task.input_blob())?,
+                _ => None,
+            };
+            inputs.push(ByteBuf::from(input.unwrap_or_default()));
+        }
+
+        let (now, inputs, new_claims) = (encode(&self.now)?, encode(&inputs)?, encode(&self.new_claims)?);
+        Ok(with_attachment(answer, [&now, &tasks, &inputs, &new_claims]))
     }
 
     /// Writes the changed records, which empties the cache. Returns the copies of them that go into the event, where a

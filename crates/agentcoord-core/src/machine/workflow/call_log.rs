@@ -1,6 +1,6 @@
 //! Stores and deletes a task's call log.
 
-use super::steps::mark_long;
+use super::steps::record_history;
 use crate::error::Policy;
 use crate::ids::Id;
 use crate::key_table::KeyKind;
@@ -22,9 +22,7 @@ pub(in crate::machine) fn log(txn: &mut Transaction<'_>, request: SaveCallLog) -
         }
         txn.delete_blob("task", &task.id, &earlier.blob);
     }
-    if request.log.is_long && !earlier.is_some_and(|earlier| earlier.is_long) {
-        mark_long(txn, &key, &task.id, task.seq, &[])?;
-    }
+    record_history(txn, &key, &task)?;
     txn.put_typed(task.id.as_str(), &request.log, NEVER)?;
     Ok(TaskChanged {
         key,
@@ -42,6 +40,7 @@ pub(super) fn reopen_calls(txn: &mut Transaction<'_>, task: &Id, resume: bool) -
     log.continued_call = log.refused_call.take();
     log.is_resumed = resume;
     log.reaction = None;
+    log.has_unnamed_reaction = false;
     log.refunded_attempts = 0;
     txn.put_typed(task.as_str(), &log, NEVER)
 }

@@ -1,13 +1,13 @@
 //! Cancels the pending requests and unfinished subtasks of a task that doesn't need them any more.
 
-use super::steps::{get_step, list_except};
+use super::steps::list_except;
 use crate::approval::ApprovalStatus;
 use crate::ids::Id;
 use crate::key_table::KeyKind;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::{approval, task};
 use crate::record::{ApprovalRecord, KeyRecord};
-use crate::workflow::{StoredKind, steps_of_kind};
+use crate::workflow::{StepRecord, StoredKind, steps_of_kind};
 
 /// Cancels what a task has started, except in the steps named in `keep`. `fate` says what happened to the task.
 pub(super) fn cancel_outstanding(
@@ -27,7 +27,7 @@ pub(super) fn cancel_outstanding(
         .map(|list| list.key)
         .unwrap_or_default();
     for entry in list_except(txn, &steps_of_kind(id, StoredKind::Subtasks), keep)? {
-        subtasks += &get_step(txn, entry.key())?.unwrap_or_default().targets;
+        subtasks += &txn.get::<StepRecord>(entry.key())?.unwrap_or_default().targets;
     }
 
     let reason = format!("cancelled because its parent task {key} was {fate}");
@@ -36,7 +36,7 @@ pub(super) fn cancel_outstanding(
 
 /// Cancels the request of an approval step, if it's pending.
 pub(super) fn cancel_request(txn: &mut Transaction<'_>, step_key: &str) -> TransactionResult<()> {
-    for key in get_step(txn, step_key)?.unwrap_or_default().targets() {
+    for key in txn.get::<StepRecord>(step_key)?.unwrap_or_default().targets() {
         if let Some(mut approval) = txn.get::<ApprovalRecord>(key)?
             && approval.status == ApprovalStatus::Pending
         {

@@ -2,22 +2,19 @@
 
 use super::waits::recheck;
 use crate::error::{Noun, Refusal};
-use crate::ids::Id;
-use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::task;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::TaskRecord;
-use crate::request::KeyRecord;
-use crate::time::NEVER;
-use crate::workflow::{LetterRecord, MailboxRecord, SendToTask, Sent, letter_name};
+use crate::workflow::{LetterRecord, SendToTask, Sent, letter_name};
 
 pub(in crate::machine) fn send(txn: &mut Transaction<'_>, request: SendToTask) -> TransactionResult<Sent> {
     let by = txn.require_principal()?;
-    let (key, task) = txn.resolve::<TaskRecord>(Noun::Task, request.id.as_str(), |record| &record.id)?;
+    let (key, mut task) = txn.resolve::<TaskRecord>(Noun::Task, request.id.as_str(), |record| &record.id)?;
 
-    let used_key = request.key.as_ref().map(|key| letter_key(&task.id, key));
-    if txn.check_idempotency_key(used_key.as_deref(), "")?.is_some() {
+    if let Some(used) = &request.key
+        && !txn.list_keys(&["letter", task.id.as_str(), used], 1)?.is_empty()
+    {
         txn.refused_blobs.insert(0);
         return Ok(Sent { key, duplicate: true });
     }
@@ -25,8 +22,7 @@ pub(in crate::machine) fn send(txn: &mut Transaction<'_>, request: SendToTask) -
         return Err(task::wrong_state(&key, task.status, "unfinished"));
     }
 
-    let mailbox = txn.get_typed::<MailboxRecord>(task.id.as_str())?.unwrap_or_default();
-    let sent = mailbox.sent + 1;
+    let sent = task.messages_sent.unwrap_or(0) + 1;
     if sent as usize > limits::TASK_MESSAGES {
         return Err(Refusal::WrongState {
             noun: Noun::Task,
@@ -45,32 +41,20 @@ pub(in crate::machine) fn send(txn: &mut Transaction<'_>, request: SendToTask) -
         arrived: txn.now,
         trace_context: request.trace_context,
     };
-    txn.put_typed(&letter_name(&task.id, sent), &letter, NEVER)?;
-    txn.put_typed(task.id.as_str(), &MailboxRecord { sent, ..mailbox }, NEVER)?;
-    txn.put_key_record(used_key, String::new(), String::new(), NEVER - txn.now)?;
+    txn.put(&letter_name(&task.id, sent), &letter)?;
+    task.messages_sent = Some(sent);
+    txn.put(&key, &task)?;
 
     recheck(txn, &key)?;
     Ok(Sent { key, duplicate: false })
 }
 
-pub(in crate::machine) fn delete_messages(txn: &mut Transaction<'_>, task: &Id) -> TransactionResult<()> {
-    let Some(mailbox) = txn.get_typed::<MailboxRecord>(task.as_str())? else {
-        return Ok(());
-    };
-
-    for name in (1..=mailbox.sent).map(|number| letter_name(task, number)) {
-        let Some(letter) = txn.get_typed::<LetterRecord>(&name)? else {
-            continue;
-        };
-        if let Some(key) = &letter.key {
-            txn.delete::<KeyRecord>(&letter_key(task, key))?;
+pub(in crate::machine) fn delete_messages(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<()> {
+    for name in (1..=task.messages_sent.unwrap_or(0)).map(|number| letter_name(&task.id, number)) {
+        if let Some(letter) = txn.get::<LetterRecord>(&name)? {
+            txn.delete_blob("task", &task.id, &letter.blob);
+            txn.delete::<LetterRecord>(&name)?;
         }
-        txn.delete_blob("task", task, &letter.blob);
-        txn.delete::<KeyRecord>(&KeyKind::Letter.key(name))?;
     }
-    txn.delete::<KeyRecord>(&KeyKind::Mailbox.key(task))
-}
-
-fn letter_key(task: &Id, key: &str) -> String {
-    KeyKind::LetterKey.key(format_args!("{task}/{key}"))
+    Ok(())
 }

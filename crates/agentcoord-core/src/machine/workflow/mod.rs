@@ -18,11 +18,12 @@ pub(super) use waits::{find_deadline, park, recheck};
 use crate::approval::ApprovalRef;
 use crate::error::{Noun, Refusal};
 use crate::ids::Id;
+use crate::machine::task::Source;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::machine::{approval, task};
 use crate::record::TaskRecord;
-use crate::task::{Created, CreatedTask, TaskChanged, TaskExtras};
+use crate::task::{Created, CreatedTask, TaskChanged};
 use crate::time::NEVER;
 use crate::workflow::{
     AskApproval, CallLogRecord, Origin, RETRY_KIND, RedoStep, RestartTask, SpawnSubtasks, StepRecord, StoredKind,
@@ -31,41 +32,34 @@ use crate::workflow::{
 
 pub(super) fn ask(txn: &mut Transaction<'_>, request: AskApproval) -> TransactionResult<ApprovalRef> {
     let (key, task) = task::require_claim(txn, &request.key, request.token)?;
+    steps::record_history(txn, &key, &task)?;
     let requested_by = txn.require_principal()?;
     let mut request = request.approval;
 
     let record_key = step_key(&task.id, StoredKind::Approval.word(), &request.action_type);
     cancellation::cancel_request(txn, &record_key)?;
 
-    let origin = Origin {
-        task: &key,
-        step: &request.action_type,
-    };
-    request.key = Some(origin.to_key());
-    let reply = approval::insert(txn, request, requested_by)?;
+    request.key = None;
+    let reply = approval::insert(txn, request, requested_by, Some(key.clone()))?;
 
     let record = StepRecord {
         targets: format!("{},", reply.key),
-        until: NEVER,
         ..StepRecord::default()
     };
-    steps::put_step(txn, &task.id, &record_key, record)?;
+    steps::put_step(txn, &key, &task.id, &record_key, record)?;
     Ok(reply)
 }
 
 pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnSubtasks) -> TransactionResult<Created> {
     let (key, task) = task::require_claim(txn, &request.key, request.token)?;
     let created_by = txn.require_principal()?;
-    let origin = Some(
-        Origin {
-            task: &key,
-            step: &request.name,
-        }
-        .to_key(),
-    );
+    let origin = Origin {
+        task: &key,
+        step: &request.name,
+    };
 
     let record_key = step_key(&task.id, StoredKind::Subtasks.word(), &request.name);
-    let record = steps::get_step(txn, &record_key)?;
+    let record = txn.get::<StepRecord>(&record_key)?;
     let Some(mut record) = record.filter(|record| record.targets().next_back() == request.after.as_deref()) else {
         return Err(Refusal::WrongState {
             noun: Noun::Task,
@@ -81,7 +75,7 @@ pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnSubtasks) -> Transa
     let resume = log.is_some_and(|log| log.is_resumed);
     for key in &request.retry {
         if let Some(subtask) = txn.get::<TaskRecord>(key)?
-            && subtask.key == origin
+            && subtask.facts().origin() == Some(origin)
             && subtask.status.is_retriable()
             && (resume || task::find_undone(txn, key, &subtask)?.is_none())
         {
@@ -89,22 +83,20 @@ pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnSubtasks) -> Transa
         }
     }
 
-    let kept = txn.get_typed::<TaskExtras>(task.id.as_str())?.unwrap_or_default();
-    let member = task::find_membership(txn, &task)?;
+    let mut all_options = request.options.into_iter();
     let mut items = Vec::with_capacity(request.tasks.len());
-    for (index, mut new) in request.tasks.into_iter().enumerate() {
-        new.key.clone_from(&origin);
+    for mut new in request.tasks {
         new.resolve_delay(txn.wall);
-        let mut options = request.options.get(index).cloned().unwrap_or_default();
-        options.trace_context = options.trace_context.or(kept.trace_context.clone());
-        task::choose_companion(member.as_ref(), &mut new.tags, &mut options);
+        let mut options = all_options.next().unwrap_or_default();
+        options.trace_context = options.trace_context.or(task.trace_context.clone());
+        task::choose_companion(task.membership.as_ref(), &mut options);
 
-        let key = task::insert(txn, new, Some(&options), &created_by, None)?;
+        let key = task::insert(txn, new, options, &created_by, Source::Step(origin))?;
         record.targets += &format!("{key},");
         items.push(CreatedTask::new(key, false));
     }
 
-    txn.put(&record_key, &record.encode())?;
+    txn.put(&record_key, &record)?;
     Ok(Created { items })
 }
 
@@ -130,7 +122,7 @@ pub(super) fn redo(txn: &mut Transaction<'_>, request: RedoStep) -> TransactionR
 fn start_over(txn: &mut Transaction<'_>, typed_id: &str, keep: &[String]) -> TransactionResult<(Id, TaskChanged)> {
     txn.require_principal()?;
     let (key, mut task) = txn.resolve::<TaskRecord>(Noun::Task, typed_id, |record| &record.id)?;
-    if !task.status.is_retriable() && !task.facts().is_parked() && !waits::is_waiting(txn, &key, &task)? {
+    if !task.status.is_retriable() && !task.facts().is_parked() && task.wait.is_none() {
         return Err(task::wrong_state(
             &key,
             task.status,
@@ -139,15 +131,16 @@ fn start_over(txn: &mut Transaction<'_>, typed_id: &str, keep: &[String]) -> Tra
     }
     task::require_latest(txn, &key, &task)?;
 
-    waits::forget_wait(txn, &key)?;
     cancellation::cancel_outstanding(txn, &key, &task.id, "restarted", keep)?;
-    forget_steps(txn, &key, &task.id, task.seq, keep)?;
+    forget_steps(txn, &key, &task.id, keep)?;
     delete_call_log(txn, &task.id)?;
-    steps::record_reading(txn, &task.id, None)?;
     task::outdate_run(txn, &key)?;
 
     let id = task.id.clone();
     task.retry_at = None;
+    task.messages_read = None;
+    // A retry from a step gets a new call log.
+    task.has_history = Some(true);
     let status = task::requeue(txn, &key, task, false)?;
     Ok((id, TaskChanged { key, status }))
 }
@@ -164,21 +157,13 @@ pub(super) fn follow_cues(txn: &mut Transaction<'_>) -> TransactionResult<()> {
         match cue {
             Cue::TargetEnded => recheck(txn, &key).map(drop)?,
             Cue::TargetRevived => waits::rewind(txn, &key)?,
-            Cue::Abandoned => abandon(txn, &key, task)?,
+            Cue::Abandoned if task.has_history.is_none() => {}
+            Cue::Abandoned => cancellation::cancel_outstanding(txn, &key, &task.id, task.status.word(), &[])?,
             Cue::Retried { resume } => record_retry(txn, &key, &task, resume)?,
             Cue::Superseded => task::supersede_if_failed(txn, &key, "system")?,
         }
     }
     Ok(())
-}
-
-fn abandon(txn: &mut Transaction<'_>, key: &str, mut task: TaskRecord) -> TransactionResult<()> {
-    // The note says what it was waiting for. A task that was completed by hand may have been given another.
-    if waits::forget_wait(txn, key)? && task.status.is_retriable() {
-        task.note = None;
-        txn.put(key, &task)?;
-    }
-    cancellation::cancel_outstanding(txn, key, &task.id, task.status.word(), &[])
 }
 
 /// Records a manual retry among a task's steps, so that its handler repeats a wait that went badly.
@@ -195,6 +180,7 @@ fn record_retry(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord, resume:
     cancellation::stop_cancelling(txn, key)?;
     steps::put_step(
         txn,
+        key,
         &task.id,
         &step_key(&task.id, RETRY_KIND, ""),
         StepRecord::default(),

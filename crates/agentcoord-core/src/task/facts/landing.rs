@@ -4,8 +4,6 @@ use super::TaskFacts;
 use crate::task::TaskReason;
 
 const TARGET_PREFIX: &str = "onto:";
-/// What stands between the branch and its target in the note.
-pub(crate) const NOTE_MIDDLE: &str = " is in the merge queue for ";
 
 /// Returns the tag that makes a task land on a branch, whoever works on it.
 #[must_use]
@@ -22,7 +20,7 @@ pub fn is_target_tag(tag: &str) -> bool {
 /// Writes the note of a task that the merge queue holds.
 #[must_use]
 pub fn write_landing_note(branch: &str, target: &str) -> String {
-    format!("{branch}{NOTE_MIDDLE}{target}")
+    format!("{branch} is in the merge queue for {target}")
 }
 
 #[doc(hidden)]

@@ -1,22 +1,15 @@
 //! What a task is, beyond its status: where it came from, what it's waiting for, where it lands and which run it's in.
 //!
-//! Most of these come from the task's [`TaskReason`]. Its parent, group, target and run are in its key and tags, which the
-//! rules and the index use. Each submodule defines the texts for one subject. The previous release reads those, so they
-//! can't be reworded.
-//!
-//! Always read these through `task.facts()`, and never parse them out of a note or an error.
+//! Each has a field of its own, apart from a task's target and its part in a run, which are tags that people can set and
+//! filter by.
 
 pub mod cleanup;
 pub mod dropped;
 pub(crate) mod flow;
 pub mod import;
-pub(crate) mod key;
 pub mod landing;
 mod origin;
 pub mod run;
-#[cfg(test)]
-mod tests;
-pub(crate) mod timeout;
 
 pub use self::flow::Hold;
 pub use self::origin::Origin;
@@ -42,22 +35,38 @@ impl<'a> TaskFacts<'a> {
     /// Returns the wait at which the task's handler has stopped, if any. Its status is then `Scheduled`.
     #[must_use]
     pub fn wait(self) -> Option<Wait> {
-        match self.reason() {
-            TaskReason::Wait(wait) => Some(wait),
-            _ => None,
+        self.task.wait.clone()
+    }
+
+    /// Returns the note to show: what the task is waiting for, or else its progress.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn note(self) -> Option<String> {
+        match (&self.task.wait, self.hold()) {
+            (Some(wait), _) => Some(wait.to_string()),
+            (None, Some(hold)) => Some(hold.note().to_owned()),
+            (None, None) => self.task.note.clone(),
         }
+    }
+
+    /// Returns the idempotency key that the task's creator chose. A plan's tasks have none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn own_key(self) -> Option<&'a str> {
+        let is_ours = self.task.is_key_generated.is_some() || self.is_part_of_run();
+        self.task.key.as_deref().filter(|_| !is_ours)
     }
 
     /// Returns the task's reason, unless the task has since left the status that it was for.
     fn reason(self) -> TaskReason {
         let Some(reason) = &self.task.reason else {
-            return self.task.recover_reason();
+            return TaskReason::Plain;
         };
 
         let status = self.task.status;
         let is_current = match reason {
             TaskReason::Plain => true,
-            TaskReason::Wait(_) | TaskReason::AwaitingAnswer | TaskReason::AwaitingTasks | TaskReason::Withheld => {
+            TaskReason::AwaitingAnswer | TaskReason::AwaitingTasks | TaskReason::Withheld => {
                 status == TaskStatus::Scheduled
             }
             TaskReason::Landing => matches!(status, TaskStatus::Claimed | TaskStatus::InProgress),

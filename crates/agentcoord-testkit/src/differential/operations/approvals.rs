@@ -71,7 +71,14 @@ impl Generator {
                 };
                 let key = format!("key {}", self.random.below(6));
                 let key = self.maybe(3, key);
-                self.encode(actor, ConsumeApproval { approval, key })
+                self.encode(
+                    actor,
+                    ConsumeApproval {
+                        approval,
+                        key,
+                        task: None,
+                    },
+                )
             }
         }
     }

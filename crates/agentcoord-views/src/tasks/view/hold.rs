@@ -56,13 +56,13 @@ impl HoldView {
 
         if hold.is_some() {
             let mut pauses = store.pauses().await?;
-            pauses.retain(|pause| pause.applies_to(&task.tags));
+            pauses.retain(|pause| pause.applies_to(task));
             view.pauses = pauses.into_iter().map(PauseView::from).collect();
         }
 
         let since = if task.status == TaskStatus::Pending {
             view.missing_workers = find_missing_workers(store, &task.record).await?;
-            store.ready_times(&[&task.record]).await?.pop()
+            Some(task.ready_time())
         } else if let Some((limiter, since)) = store.awaited_limiter(task).await? {
             view.limiter = Some(limiter);
             Some(since)

@@ -205,7 +205,7 @@ impl From<Task> for TaskView {
             payload_start: None,
             parent: task.facts().origin().map(OriginView::from),
             cleanup_of: task.facts().cleanup_of().map(str::to_owned),
-            tags: task.facts().own_tags(),
+            tags: task.tags.clone(),
             group: task.facts().group().map(str::to_owned),
             key: task.facts().own_key().map(str::to_owned),
             hold: task.facts().hold(),

@@ -130,7 +130,7 @@ async fn describe_handler_waits(store: &Store, tasks: &[Task]) -> Result<Vec<Str
 
 /// Returns a waiting task's group, if the task keeps its place there while others are in line.
 async fn find_held_up_group(store: &Store, task: &TaskRecord) -> Result<Option<String>> {
-    match store.membership(task).await? {
+    match task.membership.clone() {
         Some(member) if member.is_ordered() && store.has_line(&member.group).await? => Ok(Some(member.group)),
         _ => Ok(None),
     }

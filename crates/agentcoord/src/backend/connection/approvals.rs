@@ -69,6 +69,8 @@ impl Ballot {
 pub struct Asked {
     key: String,
     idempotency_key: Option<String>,
+    /// The short ID of the task that has requested it.
+    task: Option<String>,
     /// The request's digest, if the requester knows it.
     digest: Option<String>,
     /// The request's terms. If `None`, they're read from the backend and checked against the digest.
@@ -89,16 +91,17 @@ impl Asked {
         Self {
             key: id.into(),
             idempotency_key: None,
+            task: None,
             digest: None,
             terms: None,
             consumer: Consumer::default(),
         }
     }
 
-    /// Refers to an approval that any agent may have requested with this idempotency key and digest.
-    pub(crate) fn with_key(id: String, idempotency_key: String, digest: String) -> Self {
+    /// Refers to an approval that a task has requested, on any worker.
+    pub(crate) fn by_task(id: String, task: &str, digest: String) -> Self {
         Self {
-            idempotency_key: Some(idempotency_key),
+            task: Some(task.to_owned()),
             digest: Some(digest),
             ..Self::known_as(id)
         }
@@ -110,6 +113,7 @@ impl Asked {
         Self {
             key: reply.key,
             idempotency_key: request.key,
+            task: None,
             digest: Some(request.digest),
             terms,
             consumer: Consumer::default(),
@@ -221,7 +225,7 @@ impl Connection {
         if needs_more {
             details["needs_more_votes"] = true.into();
         }
-        if let Some(Origin { task: id, .. }) = Origin::from_key(approval.record.key.as_deref()) {
+        if let Some(Origin { task: id, .. }) = approval.origin() {
             let task = self
                 .store()
                 .await?
@@ -445,6 +449,7 @@ impl Connection {
             let body = ConsumeApproval {
                 approval: asked.key.clone(),
                 key: asked.idempotency_key.clone(),
+                task: asked.task.clone(),
             };
             let decision = asked.consumer.try_consume(self, actor, body, deadline).await?;
 

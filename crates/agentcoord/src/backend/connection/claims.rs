@@ -1,4 +1,4 @@
-//! Requests for tasks whose replies also say which tasks have no history. The released replies have no room for that.
+//! Requests for tasks whose replies also say which tasks have no history.
 
 use agentcoord_core::Result;
 use agentcoord_core::ids::{Csn, Token};

@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 
 use agentcoord_core::approval::Approval;
-use agentcoord_core::workflow::Origin;
 use agentcoord_core::{Result, Store};
 
 use super::need::{BlockedTask, Need};
@@ -48,5 +47,5 @@ async fn read_needs(store: &Store, keys: Vec<String>) -> Result<Vec<Need>> {
 }
 
 fn find_task_key(approval: &Approval) -> Option<String> {
-    Origin::from_key(approval.record.key.as_deref()).map(|origin| origin.task.to_owned())
+    approval.origin().map(|origin| origin.task.to_owned())
 }

@@ -105,7 +105,7 @@ impl RecentFailures {
                     .map(|(task, _)| (task.key.clone(), task.completed_at.unwrap_or(0)))
                     .collect(),
                 site,
-                tag: members[0].0.facts().own_tags().into_iter().find(is_shared),
+                tag: members[0].0.tags.clone().into_iter().find(is_shared),
             });
         }
         groups

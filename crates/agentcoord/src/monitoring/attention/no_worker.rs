@@ -24,7 +24,7 @@ pub struct MissingWorker {
 
 impl MissingWorker {
     fn for_task(task: &TaskRecord) -> Vec<Self> {
-        let mut tags = task.facts().own_tags();
+        let mut tags = task.tags.clone();
         if tags.is_empty() {
             tags.push(ANY_TAG.to_owned());
         }
@@ -83,7 +83,7 @@ impl Roster {
 
         // Any other task only needs a worker if one has asked for its tag before.
         let doubtful = tasks.iter().filter(|task| !self.expects_worker(task));
-        let tags = Vec::from_iter(BTreeSet::from_iter(doubtful.flat_map(|task| task.facts().own_tags())));
+        let tags = Vec::from_iter(BTreeSet::from_iter(doubtful.flat_map(|task| task.tags.clone())));
         let exited = store.last_workers(&tags).await?;
         let known = Vec::from_iter(tags.iter().zip(exited).filter_map(|(tag, last)| last.map(|_| tag)));
         tasks.retain(|task| self.expects_worker(task) || task.tags.iter().any(|tag| known.contains(&tag)));
@@ -94,7 +94,7 @@ impl Roster {
 
     /// Returns whether a task is meant for a worker, rather than for whoever picks it up.
     fn expects_worker(&self, task: &TaskRecord) -> bool {
-        let tags = task.facts().own_tags();
+        let tags = task.tags.clone();
         if self.unserved.iter().any(|lost| tags.contains(&lost.vacancy.tag)) {
             return true;
         }

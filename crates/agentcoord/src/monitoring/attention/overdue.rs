@@ -158,7 +158,7 @@ fn summarize(queue: &ReadyQueue, held_up: Vec<(WallMs, Holdup, &ReadyTask)>) -> 
     let (since, cause, task) = held_up.into_iter().min_by_key(|(since, ..)| *since)?;
     let facts = task.record.facts();
     // Its own queue may have been among too many to read.
-    let own_tag = facts.own_tags().into_iter().next().filter(|_| queue.tag == ANY_TAG);
+    let own_tag = task.record.tags.first().cloned().filter(|_| queue.tag == ANY_TAG);
     Some(OverdueTasks {
         tag: own_tag.unwrap_or_else(|| queue.tag.clone()),
         tags: task.record.tags.clone(),
@@ -193,7 +193,7 @@ impl<'a> Staff<'a> {
         threshold: u64,
     ) -> Result<Self> {
         let tasks = queues.iter().flat_map(|queue| &queue.first);
-        let mut tags = BTreeSet::from_iter(tasks.flat_map(|task| task.record.facts().own_tags()));
+        let mut tags = BTreeSet::from_iter(tasks.flat_map(|task| task.record.tags.clone()));
         tags.insert(ANY_TAG.to_owned());
         let tags = Vec::from_iter(tags);
 
@@ -278,7 +278,7 @@ impl<'a> Staff<'a> {
     /// Explains a task that no live worker can take.
     fn explain_absence(&self, task: &ReadyTask) -> Option<(WallMs, Holdup)> {
         let record = &task.record;
-        let tags = record.facts().own_tags();
+        let tags = record.tags.clone();
         let is_cleanup = record.facts().cleanup_of().is_some();
         let left_behind = |last: &LastWorker| {
             // A worker that stops by itself will be back, as a nightly batch is.
@@ -334,7 +334,7 @@ impl<'a> Staff<'a> {
 /// Judges a task whose tags no worker has ever named. A service's tasks come with data, or from a program.
 pub(super) fn is_for_coding_agents(task: &TaskRecord, workforce: Workforce) -> bool {
     let facts = task.facts();
-    let is_from_program = task.has_payload == Some(true)
+    let is_from_program = task.input_size.is_some()
         || task.needs_tag()
         || facts.cleanup_of().is_some()
         || facts.origin().is_some()

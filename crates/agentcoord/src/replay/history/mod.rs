@@ -238,11 +238,6 @@ impl History {
         self.record.has_stream = true;
     }
 
-    pub(super) fn record_long(&mut self) {
-        self.changes += u64::from(!self.record.is_long);
-        self.record.is_long = true;
-    }
-
     /// Returns the first call that was saved after the handler had learned how a wait went.
     pub(super) fn saved_after_outcome(&self, name: &str) -> Option<String> {
         let learned_at = match self.earlier.get(name) {

@@ -189,7 +189,7 @@ impl Simulation {
             let is_paused = self
                 .pauses
                 .iter()
-                .any(|scope| *scope == TaskScope::All || task.tags.contains(&scope.to_tag().unwrap()));
+                .any(|scope| *scope == TaskScope::All || task.is_selected_by(&scope.to_tag().unwrap()));
             if is_paused {
                 assert_ne!(task.status, TaskStatus::Pending, "{task:?}");
             } else {

@@ -59,6 +59,7 @@ fn run_in_rust(text: &str, expires: LeaseMs) -> TransactionResult<String> {
 fn run_in_lua(server: &RedisServer, rule: &str, text: &str, expires: LeaseMs) -> String {
     let script = format!(
         "{}
+        cmsgpack, ipairs, math, pairs, string, table, tonumber, type, unpack = list_builtins()
         reset_transaction()
         ROOT, now, sorts_before = 'test', 0, sorts_before_bytewise
         put('key', '{KEY}', {{key = ARGV[1], digest = '', expires = {expires}}})

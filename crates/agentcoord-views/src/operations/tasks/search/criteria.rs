@@ -104,8 +104,8 @@ impl Criteria {
             None => task.record.key.as_deref() == Some(pattern),
         };
 
-        (self.tags.is_empty() || self.tags.iter().any(|tag| task.tags.contains(tag)))
-            && (!self.is_untagged || facts.own_tags().is_empty())
+        (self.tags.is_empty() || self.tags.iter().any(|tag| task.is_selected_by(tag)))
+            && (!self.is_untagged || task.tags.is_empty())
             && (self.group.is_none() || facts.group() == self.group.as_deref())
             && (self.claimed_by.is_none() || task.name == self.claimed_by)
             && self.key.as_deref().is_none_or(has_key)
@@ -127,7 +127,7 @@ impl Criteria {
         }
 
         let facts = task.facts();
-        let tags = facts.own_tags();
+        let tags = &task.tags;
         let mut texts = vec![task.title.as_str(), TaskState::of(task).word()];
         texts.extend(tags.iter().map(String::as_str));
         texts.extend(

@@ -7,7 +7,7 @@ use agentcoord::backend::{Csn, Store};
 use agentcoord::core::op::decode;
 use agentcoord::core::record::{ApprovalRecord, Image, TaskRecord};
 use agentcoord::core::table::Table;
-use agentcoord::core::workflow::{Origin, StoredKind};
+use agentcoord::core::workflow::StoredKind;
 use agentcoord::lock::Token;
 use agentcoord::messaging::Event;
 use agentcoord::task::TaskStatus;
@@ -48,7 +48,7 @@ pub(super) struct Ledger {
 }
 
 pub(super) fn is_report(task: &TaskRecord) -> bool {
-    task.key.is_none()
+    task.parent.is_none()
 }
 
 pub(super) fn waits_for(task: &TaskRecord, kind: StoredKind) -> bool {
@@ -98,7 +98,7 @@ impl Ledger {
             match image.table {
                 Table::Task => changed.push((&image.key, self.store_task(image))),
                 Table::Approval => self.store_approval(image),
-                Table::Key => self.store_step(&event.verb, image),
+                Table::Step => self.store_step(&event.verb, image),
                 _ => {}
             }
         }
@@ -135,7 +135,7 @@ impl Ledger {
         let task: TaskRecord = decode(&image.record, "task").unwrap();
         if !self.tasks.contains_key(&image.key) {
             self.progress.insert(image.key.clone(), Progress::default());
-            if let Some(origin) = Origin::from_key(task.key.as_deref()) {
+            if let Some(origin) = task.facts().origin() {
                 let subtasks = &mut self.progress.get_mut(origin.task).unwrap().subtasks;
                 subtasks.push(image.key.clone());
                 assert!(subtasks.len() <= TOPICS, "{origin:?} created its subtasks twice");
@@ -152,7 +152,7 @@ impl Ledger {
 
         let approval: ApprovalRecord = decode(&image.record, "approval").unwrap();
         if !self.approvals.contains_key(&image.key) {
-            let origin = Origin::from_key(approval.key.as_deref()).unwrap();
+            let origin = approval.origin().unwrap();
             let progress = self.progress.get_mut(origin.task).unwrap();
             if progress.request.replace(image.key.clone()).is_some() {
                 assert!(progress.may_ask_again, "{origin:?} asked twice");
@@ -164,7 +164,7 @@ impl Ledger {
     }
 
     fn store_step(&mut self, verb: &str, image: &Image) {
-        let ["saved", id, "step", name] = image.key.split('/').collect::<Vec<_>>()[..] else {
+        let [id, "step", name] = image.key.split('/').collect::<Vec<_>>()[..] else {
             return;
         };
         let Some(key) = self.find(|task| task.id.as_str() == id).pop() else {
@@ -263,7 +263,7 @@ impl Ledger {
                 self.count("cancelled");
             }
             TaskStatus::Cancelled => {
-                let parent = Origin::from_key(task.key.as_deref()).and_then(|origin| self.tasks.get(origin.task));
+                let parent = task.facts().origin().and_then(|origin| self.tasks.get(origin.task));
                 if parent.is_some_and(|parent| parent.status == TaskStatus::Cancelled) {
                     self.count("cancelled with parent");
                 }

@@ -1,22 +1,14 @@
 //! The texts here are spelled out, because they're what releases have stored. Unless a test sets one, a task has no
-//! reason, as if an earlier release had written it.
+//! reason, as if a release up to 6d425f0a had written it.
 
-use super::*;
-use crate::task::WaitCause;
-use crate::task::status::TaskStatus::{self, Cancelled, Claimed, Completed, Pending, Scheduled};
-
-const ID: &str = "d9844fc5973eef340997d1b22446a9ad";
-
-fn task(status: TaskStatus) -> TaskRecord {
-    TaskRecord {
-        id: ID.parse().expect("an ID"),
-        status,
-        ..TaskRecord::default()
-    }
-}
+use super::OldTask;
+use super::tests::{ID, convert, old_task as task};
+use crate::task::TaskStatus::{Cancelled, Claimed, Completed, Pending, Scheduled};
+use crate::task::{TaskReason, Wait, WaitCause};
 
 /// Names everything that's true of a task.
-fn list_facts(task: &TaskRecord) -> String {
+fn list_facts(task: &OldTask) -> String {
+    let task = convert(task);
     let facts = task.facts();
     let all = [
         ("subtask", facts.origin().is_some()),
@@ -45,7 +37,8 @@ fn only_a_teams_titles_and_tags_count() {
         ("Calls", "item:13decfa3 onto:main waits-for:0badcafe", "run awaits"),
         ("Dropped: calls", "item:13decfa3", "run dropped"),
         ("Dropped: calls", "item:13decfa3 onto:team/plan", "run"),
-        ("Calls", "in-group:acme", "group"),
+        // Without a membership, it was a user's tag.
+        ("Calls", "in-group:acme", ""),
         ("Calls", "group:admins", ""),
         ("Dropped: calls", "", ""),
         ("Dropped: calls", "item:42", ""),
@@ -53,7 +46,7 @@ fn only_a_teams_titles_and_tags_count() {
         ("Calls", "item:20270101 plan:pro", ""),
         ("Calls", "follow-up waits-for:legal", ""),
     ] {
-        let task = TaskRecord {
+        let task = OldTask {
             title: title.to_owned(),
             tags: tags.split_whitespace().map(str::to_owned).collect(),
             ..task(Completed)
@@ -83,23 +76,14 @@ fn notes_and_errors_count_in_the_status_that_they_were_written_for() {
         }
         assert_eq!(list_facts(&task), expected, "{text}");
 
-        let from_a_user = TaskRecord {
-            reason: Some(TaskReason::Plain),
+        let from_a_user = OldTask {
+            reason: Some("plain".to_owned()),
             ..task.clone()
         };
         assert_eq!(list_facts(&from_a_user), "", "{text}");
 
-        // With its reason stored, the task needs no text.
-        let stored = String::from(task.facts().reason());
-        let mut explained = TaskRecord {
-            reason: Some(stored.into()),
-            ..self::task(status)
-        };
-        assert_eq!(list_facts(&explained), expected, "{text}");
-
         task.status = Pending;
-        explained.status = Pending;
-        assert_eq!(list_facts(&task) + &list_facts(&explained), "", "{text}");
+        assert_eq!(list_facts(&task), "", "{text}");
     }
 }
 
@@ -120,12 +104,12 @@ fn a_key_says_where_a_task_came_from() {
 
 #[test]
 fn an_imported_task_keeps_its_mark_after_it_is_dropped_and_renamed() {
-    let task = TaskRecord {
+    let task = OldTask {
         key: Some(format!("import/{ID}/d00aae6b")),
         tags: vec!["item:13decfa3".to_owned()],
         ..task(Completed)
     };
-    assert_eq!(task.facts().mark(), Some("13decfa3"));
+    assert_eq!(convert(&task).facts().mark(), Some("13decfa3"));
 }
 
 #[test]
@@ -143,33 +127,54 @@ fn waits_are_read_back_from_their_notes() {
         let mut task = task(Scheduled);
         task.note = Some(format!("{start} (step: {step})"));
 
-        assert_eq!(task.facts().wait(), Some(Wait::new(step, cause)));
-        assert_eq!(task.facts().wait().map(|wait| wait.to_string()), task.note);
+        let converted = convert(&task);
+        assert_eq!(converted.wait, Some(Wait::new(step, cause)));
+        assert_eq!((converted.facts().note(), converted.note), (task.note, None));
     }
 }
 
 #[test]
-fn reasons_are_stored_as_these_strings() {
-    let wait = |cause| TaskReason::Wait(Wait::new("chat/turn 1", cause));
-    for (reason, stored) in [
-        (TaskReason::Plain, "plain"),
-        (
-            wait(WaitCause::Approval("13decfa3".into())),
-            "approval/13decfa3/chat/turn 1",
-        ),
-        (wait(WaitCause::Subtasks(8)), "subtasks/8/chat/turn 1"),
-        (wait(WaitCause::Sleep), "sleep//chat/turn 1"),
-        (wait(WaitCause::Message), "receive//chat/turn 1"),
-        (TaskReason::Landing, "landing"),
-        (TaskReason::AwaitingAnswer, "awaiting_answer"),
-        (TaskReason::AwaitingTasks, "awaiting_tasks"),
-        (TaskReason::Withheld, "withheld"),
-        (TaskReason::Suspended, "suspended"),
-        (TaskReason::Dropped, "dropped"),
-        (TaskReason::StandsInFor("13decfa3".into()), "stands_in_for/13decfa3"),
+fn a_stored_reason_needs_no_text_but_only_counts_in_its_status() {
+    let convert_with = |status, stored: &str| {
+        let reason = Some(stored.to_owned());
+        convert(&OldTask { reason, ..task(status) })
+    };
+
+    for (stored, cause) in [
+        ("approval/13decfa3/chat/turn 1", WaitCause::Approval("13decfa3".into())),
+        ("subtasks/8/chat/turn 1", WaitCause::Subtasks(8)),
+        ("sleep//chat/turn 1", WaitCause::Sleep),
+        ("receive//chat/turn 1", WaitCause::Message),
     ] {
-        assert_eq!(String::from(reason.clone()), stored);
-        assert_eq!(TaskReason::from(stored.to_owned()), reason);
+        assert_eq!(
+            convert_with(Scheduled, stored).wait,
+            Some(Wait::new("chat/turn 1", cause))
+        );
+        assert_eq!(convert_with(Pending, stored).wait, None);
     }
-    assert_eq!(TaskReason::from("from/a/later release".to_owned()), TaskReason::Plain);
+
+    for (stored, reason) in [
+        ("plain", None),
+        ("landing", Some(TaskReason::Landing)),
+        ("awaiting_answer", Some(TaskReason::AwaitingAnswer)),
+        ("awaiting_tasks", Some(TaskReason::AwaitingTasks)),
+        ("withheld", Some(TaskReason::Withheld)),
+        ("suspended", Some(TaskReason::Suspended)),
+        ("dropped", Some(TaskReason::Dropped)),
+        (
+            "stands_in_for/13decfa3",
+            Some(TaskReason::StandsInFor("13decfa3".into())),
+        ),
+    ] {
+        assert_eq!(convert_with(Scheduled, stored).reason, reason);
+        let reason = Some(stored.to_owned());
+        assert_eq!(
+            list_facts(&OldTask {
+                reason,
+                ..task(Pending)
+            }),
+            "",
+            "{stored}"
+        );
+    }
 }
