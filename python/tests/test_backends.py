@@ -14,9 +14,3 @@ def test_sqlite_has_one_name(home, agentcoord):
 
     with pytest.raises(ValueError, match="one of auto, sqlite, redis, fallback"):
         CoordinationClient.session(name="Agent-1", backend="files")
-
-
-def test_child_of_the_previous_release_gets_sqlite(home, agentcoord, monkeypatch):
-    monkeypatch.setenv("AGENTCOORD_BACKEND", "files")
-    with CoordinationClient.session(name="Agent-1"):
-        assert json.loads(agentcoord("--json", "store"))["data"]["engine"] == "sqlite"

@@ -29,10 +29,12 @@ function task.may_be_to_blame(record)
         return false
     end
     local pulse = record.session and get('pulse', record.session)
-    local report = pulse and pulse.worker and pulse.worker.report or {}
+    if not (pulse and pulse.worker) then
+        return true
+    end
 
-    local is_unstarted = report.marks_restarts and record.crashes > 0 and record.status == 'claimed'
-    return not is_unstarted and not report.is_stopping
+    local is_unstarted = record.crashes > 0 and record.status == 'claimed'
+    return not is_unstarted and not pulse.worker.report.is_stopping
 end
 
 -- Handles a task that has lost its worker. It returns to its place in the queue immediately, or is dead if this has

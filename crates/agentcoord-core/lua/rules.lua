@@ -105,7 +105,6 @@ end
 
 function schedules.adopt_times(schedule, times)
     schedule.cron, schedule.zone = times.cron, times.zone
-    schedule.contestable_times = times.zone .. ' ' .. times.cron
     schedule.bidder, schedule.bid_at = nil, nil
 end
 

@@ -33,15 +33,6 @@ function workers.add_to_workforce(member)
     end
 end
 
--- Records a new session. The previous release would take a process without a record for an outdated one.
-function workers.register(key, kind)
-    if kind == 'process' then
-        key_table.put(key_kinds.Worker, key, {}, limits.NEVER)
-    else
-        workers.add_to_workforce('has_had_shell_agent')
-    end
-end
-
 -- Adds to the tags that a session claims tasks by.
 function workers.enlist(key, session, request)
     local tags = request.tags or {}

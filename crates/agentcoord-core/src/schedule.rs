@@ -45,9 +45,6 @@ pub struct Schedule {
     pub bidder: Option<WallMs>,
     /// When it made that bid.
     pub(crate) bid_at: Option<LeaseMs>,
-    /// The zone and the expression again. It's only written for the previous release, which would otherwise run its own
-    /// task at another process's times.
-    pub(crate) contestable_times: Option<String>,
 }
 
 impl Schedule {

@@ -303,7 +303,7 @@ fn as_flag_is_accepted_after_the_subcommand() {
 }
 
 #[test]
-fn sqlite_has_one_name_except_in_the_variable_that_the_previous_release_sets() {
+fn sqlite_has_one_name() {
     let repository = Repository::new();
     let terminal = repository
         .bare()
@@ -312,7 +312,6 @@ fn sqlite_has_one_name_except_in_the_variable_that_the_previous_release_sets() {
     for terminal in [
         terminal.clone().flag("--backend").flag("sqlite"),
         terminal.clone().variable("AGENTCOORD_BACKEND", "sqlite"),
-        terminal.clone().variable("AGENTCOORD_BACKEND", "files"),
     ] {
         let settings = terminal.data(&["config"]);
         let items = settings["items"].as_array().unwrap();

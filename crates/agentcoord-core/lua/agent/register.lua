@@ -167,7 +167,9 @@ return run_transaction(function(request)
         capabilities = #capabilities > 0 and capabilities or nil, role = record.role,
     })
 
-    workers.register(request.session, request.kind)
+    if request.kind ~= 'process' then
+        workers.add_to_workforce('has_had_shell_agent')
+    end
 
     record_heartbeat(request.session, true)
     announce_process(request.process)

@@ -70,8 +70,6 @@ local function delete_session(key, pruned)
         return true
     end
     delete('session', key)
-    -- This is left behind if an earlier release has ended the session.
-    key_table.delete_if_stored(key_kinds.Worker.prefix .. key)
 
     local record = get('agent', session.agent)
     local is_last = record and record.session == key and not scan_under(1, 'live', session.agent)[1]

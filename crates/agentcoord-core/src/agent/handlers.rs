@@ -152,12 +152,6 @@ impl HandlerReport {
 pub struct WorkerReport {
     /// Milliseconds since any handler started, ended or made progress.
     pub quiet_for: u64,
-    /// Always empty. The previous release can't read a report without it.
-    #[serde(skip_deserializing)]
-    backoffs: [(); 0],
-    /// Whether the session marks a task that has lost a worker as started before it runs that task again.
-    #[serde(default)]
-    pub marks_restarts: bool,
     /// Whether a worker has been told to stop, so that the process may be killed through no fault of its tasks.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_stopping: bool,
@@ -230,21 +224,4 @@ pub struct HungTask {
     pub last_progress: WallMs,
     /// The step that its handler is in.
     pub step: Option<String>,
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::{Value, json};
-
-    use super::*;
-    use crate::op::{decode, encode};
-
-    #[test]
-    fn reports_are_readable_by_and_from_a_release_whose_workers_back_off() {
-        let theirs = json!({"quiet_for": 7, "backoffs": [{"tag": "mail", "lasted": 9}], "marks_restarts": true});
-        let report: WorkerReport = decode(&encode(&theirs).expect("encodable"), "a report").expect("readable");
-
-        let ours: Value = decode(&encode(&report).expect("encodable"), "a report").expect("readable");
-        assert_eq!(ours, json!({"quiet_for": 7, "backoffs": [], "marks_restarts": true}));
-    }
 }

@@ -72,7 +72,7 @@ pub(super) fn register(txn: &mut Transaction<'_>, request: Register) -> Transact
     };
 
     txn.put(request.session.as_str(), &session)?;
-    workers::register(txn, request.session.as_str(), &session)?;
+    workers::register(txn, &session)?;
     txn.record_heartbeat(&request.session, true)?;
     announce_process(txn, &session);
 

@@ -81,7 +81,6 @@ fn bring_forward(schedule: &mut Schedule, times: &SetSchedule, wall: WallMs) {
 fn adopt_times(schedule: &mut Schedule, times: &SetSchedule) {
     schedule.cron.clone_from(&times.cron);
     schedule.zone.clone_from(&times.zone);
-    schedule.contestable_times = Some(format!("{} {}", times.zone, times.cron));
     schedule.bidder = None;
     schedule.bid_at = None;
 }

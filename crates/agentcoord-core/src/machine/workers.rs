@@ -13,14 +13,12 @@ use crate::table::{Table, index};
 use crate::task::BacklogSamples;
 use crate::time::NEVER;
 
-/// Records a new session. The previous release would take a process without a record for an outdated one, and stop
-/// reporting overdue tasks.
-pub(super) fn register(txn: &mut Transaction<'_>, key: &str, session: &SessionRecord) -> TransactionResult<()> {
+/// Notes that the workspace has had a shell agent, if a new session is one.
+pub(super) fn register(txn: &mut Transaction<'_>, session: &SessionRecord) -> TransactionResult<()> {
     if session.kind == SessionKind::Process {
-        txn.put_typed(key, &WorkerRecord::default(), NEVER)
-    } else {
-        add_to_workforce(txn, |workforce| &mut workforce.has_had_shell_agent)
+        return Ok(());
     }
+    add_to_workforce(txn, |workforce| &mut workforce.has_had_shell_agent)
 }
 
 fn add_to_workforce(txn: &mut Transaction<'_>, member: fn(&mut Workforce) -> &mut bool) -> TransactionResult<()> {

@@ -130,7 +130,7 @@ impl Store {
         Ok(Some((name, self.state().await?.clock.wall_at(since))))
     }
 
-    /// Returns when the [running step](Self::running_step) began. Workers of earlier releases don't report that.
+    /// Returns when the [running step](Self::running_step) began.
     #[boxed]
     pub async fn running_step_start(&self, task: &TaskRecord) -> Result<Option<WallMs>> {
         let Some(since) = self.read_handler(task).await?.and_then(|handler| handler.step_since) else {

@@ -157,7 +157,7 @@ impl Verb for ResumeTasks {
 
 /// Moves the next batch of tasks that have been paused or resumed.
 ///
-/// Any transaction would, but an earlier release's transactions discard the reminder. So the caller sees it through.
+/// Any transaction would, but this lets the caller see it through.
 ///
 /// # Behavior
 /// - `resuming_keeps_the_order`.

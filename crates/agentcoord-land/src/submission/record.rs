@@ -172,9 +172,6 @@ pub struct Submission {
     pub(crate) slot_tokens: Vec<Token>,
     /// The checks that failed with this submission at the top of the batch.
     pub failures: Vec<FailedCheck>,
-    /// Only written for the previous release, which can't read the queue without it.
-    #[serde(default)]
-    pub(crate) was_target_broken: bool,
     /// How many times it and the submissions that it replaces have conflicted.
     pub(crate) conflicts: u32,
     pub(crate) reservation: Option<Reservation>,
@@ -295,7 +292,6 @@ impl Submission {
             batch_key: String::new(),
             slot_tokens: Vec::new(),
             failures: Vec::new(),
-            was_target_broken: false,
             conflicts: 0,
             reservation: None,
             thread: None,

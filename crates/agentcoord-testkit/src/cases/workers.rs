@@ -198,7 +198,7 @@ pub async fn worker_says_what_holds_it_back(scene: Scene) {
 pub async fn another_crash_only_counts_once_a_worker_has_restarted_the_task(scene: Scene) {
     let key = scene.agent("ada").await.create_titled("suspect").await;
 
-    // Whether the agent marks restarts, whether it starts the task, and the crashes after it has died.
+    // Whether the agent reports as a worker, whether it starts the task, and the crashes after it has died.
     let rows = [
         (true, false, 1),
         (true, false, 1),
@@ -206,12 +206,10 @@ pub async fn another_crash_only_counts_once_a_worker_has_restarted_the_task(scen
         (true, false, 2),
         (false, false, 3),
     ];
-    for (marks_restarts, starts, crashes) in rows {
+    for (is_worker, starts, crashes) in rows {
         let worker = scene.agent("worker").await;
-        let mut report = WorkerReport::default();
-        report.marks_restarts = marks_restarts;
         let mut heartbeat = Heartbeat::default();
-        heartbeat.worker = Some(report);
+        heartbeat.worker = is_worker.then(WorkerReport::default);
         worker.run(heartbeat).await.expect("live");
 
         let token = worker.claim().await.token;

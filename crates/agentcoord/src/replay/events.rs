@@ -72,7 +72,6 @@ impl Replay {
             count: 1,
             saved_before: 0,
             is_concurrent: !self.open.concurrent_scopes.is_empty(),
-            is_side_branch: false,
             fault,
             number: None,
             calls: vec![call.id.clone()],

@@ -121,9 +121,6 @@ pub(super) struct FailedTry {
     pub(super) saved_before: usize,
     /// Whether the handler had been making calls side by side.
     pub(super) is_concurrent: bool,
-    /// Only written for the previous release, which can't read an entry without it.
-    #[serde(default)]
-    pub(super) is_side_branch: bool,
     pub(super) fault: Fault,
     /// Identifies it in the order of outcomes, if it was concurrent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -242,12 +239,14 @@ mod tests {
 
     use super::*;
 
-    /// Checks that reading a log and storing it again keeps every member. The log may gain others.
+    /// Checks that reading a log and storing it again keeps every member that's in use. The log may gain others.
     fn assert_survives(stored: &Value) {
         let log = CallLog::deserialize(stored).expect("a readable log");
         let written = serde_json::to_value(log).expect("an encodable log");
 
         let expected = stored.to_string().replace(r#""role":"side_step""#, r#""role":"step""#);
+        let expected = expected.replace(r#""is_side_branch":false,"#, "");
+        let expected = expected.replace(r#""is_side_branch":true,"#, "");
         let expected: Value = serde_json::from_str(&expected).expect("JSON");
         for (member, value) in expected.as_object().expect("an object") {
             assert_eq!(&written[member], value, "`{member}` of {stored}");
@@ -264,15 +263,6 @@ mod tests {
             assert!(!logs.is_empty());
             logs.iter().for_each(assert_survives);
         }
-    }
-
-    #[test]
-    fn is_side_branch_is_optional_but_still_written() {
-        let fault = json!({"error": {"reason": "busy", "policy": "retry"}});
-        let stored = json!({"step": "pay", "count": 1, "saved_before": 0, "is_concurrent": false, "fault": fault});
-
-        let tried = FailedTry::deserialize(&stored).expect("a readable try");
-        assert_eq!(json!(tried)["is_side_branch"], false);
     }
 
     /// The sample was recorded from Python, which stores exceptions instead.

@@ -209,7 +209,6 @@ impl Handlers {
         let last_change = (*self.last_change.lock())?;
 
         let mut report = WorkerReport::default();
-        report.marks_restarts = true;
         report.is_stopping = Arc::strong_count(&self.stopping) > 1;
         let quiet_times = handlers.iter().map(|handler| handler.quiet_for);
         report.quiet_for = quiet_times.fold(millis(now - last_change), u64::min);

@@ -7,10 +7,9 @@ use agentcoord_util::environment::Environment;
 use super::adopted_redis::GENERIC_REDIS_VARIABLE;
 use super::error::SettingsError;
 use super::file::SettingsFile;
-use super::keys::{APPROVERS, BACKEND, COLOR, HOOKS_PROMPTS, Key, REDIS_URL, REVOKED_APPROVERS, Scope};
+use super::keys::{APPROVERS, COLOR, HOOKS_PROMPTS, Key, REDIS_URL, REVOKED_APPROVERS, Scope};
 use super::setting::{Origin, Setting};
 use super::trust::Trust;
-use crate::backend::config::BackendChoice;
 use crate::paths::workspace::Workspace;
 
 /// Values that a caller gives explicitly. They take precedence over variables and files.
@@ -193,16 +192,10 @@ impl<'a> Sources<'a> {
     }
 }
 
-fn validate(mut setting: Setting) -> Result<Setting, SettingsError> {
+fn validate(setting: Setting) -> Result<Setting, SettingsError> {
     let Some(value) = &setting.value else {
         return Ok(setting);
     };
-
-    // A running process of the previous release passes SQLite's stored word to its children.
-    if setting.key == BACKEND && value == "files" && matches!(setting.origin, Origin::Environment(_)) {
-        setting.value = Some(BackendChoice::Sqlite.word().to_owned());
-        return Ok(setting);
-    }
 
     if !setting.key.kind.accepts(value) {
         return Err(SettingsError::InvalidValue {

@@ -203,8 +203,6 @@ fn delete_session(txn: &mut Transaction<'_>, key: &str, deleted_agents: &mut u64
         return Ok(true);
     };
     txn.delete::<SessionRecord>(key)?;
-    // This is left behind if an earlier release has ended the session.
-    txn.delete_if_stored::<KeyRecord>(&KeyKind::Worker.key(key))?;
 
     let Some(agent) = txn.get::<AgentRecord>(&session.agent)? else {
         return Ok(true);

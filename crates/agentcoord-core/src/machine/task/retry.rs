@@ -95,7 +95,7 @@ pub(in crate::machine) fn may_be_to_blame(txn: &mut Transaction<'_>, task: &Task
         return Ok(true);
     };
 
-    let is_unstarted = worker.report.marks_restarts && task.crashes > 0 && task.status == TaskStatus::Claimed;
+    let is_unstarted = task.crashes > 0 && task.status == TaskStatus::Claimed;
     Ok(!is_unstarted && !worker.report.is_stopping)
 }
 

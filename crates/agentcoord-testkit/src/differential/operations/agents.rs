@@ -36,7 +36,6 @@ impl Generator {
 
         let mut worker = WorkerReport::default();
         worker.quiet_for = self.random.number() % 60_000;
-        worker.marks_restarts = self.random.one_in(2);
         worker.is_stopping = self.random.one_in(4);
         body.worker = self.random.one_in(2).then_some(worker);
         for tag in ["", "mail", "a/b"] {

@@ -131,7 +131,7 @@ impl Relays {
 
         spawn(async move {
             loop {
-                // The previous release's workers announce nothing. A short wait shouldn't take much longer with them.
+                // A worker whose Redis user may not publish announces nothing. A short wait should still be short.
                 let interval = (started.elapsed() / 4).clamp(MIN_RECHECK_INTERVAL, RECHECK_INTERVAL);
                 let round = async {
                     if subscription.wait(Some(Instant::now() + interval)).await.is_err() {
