@@ -4,10 +4,15 @@ use agentcoord_core::op::Actor;
 use agentcoord_core::task::{CancelTask, CancelTasks, RedriveTask, Task, TaskStatus};
 use agentcoord_core::workflow::{RedoStep, RestartTask};
 use agentcoord_core::{Error, Result, boxed};
+use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::selection::{Listing, TaskSelection};
 use crate::backend::connection::Connection;
 use crate::session::CoordinationClient;
+
+/// How many lists of tasks to cancel are sent ahead. Workers help to cancel a list's tasks, so they could otherwise get
+/// through one before the next had arrived, and start that one's tasks.
+const LISTS_IN_FLIGHT: usize = 8;
 
 impl CoordinationClient {
     /// Cancels the unfinished, failed and dead tasks in a selection, and returns their short IDs.
@@ -149,11 +154,12 @@ impl Connection {
         let mut unfinished = Vec::from_iter(tasks.iter().filter(|task| !task.status.is_final()));
         unfinished.sort_by_cached_key(|task| task.session.is_none());
 
-        for chunk in unfinished.chunks(CancelTasks::MAX_KEYS) {
+        let requests = Vec::from_iter(unfinished.chunks(CancelTasks::MAX_KEYS).map(|chunk| {
             let keys = chunk.iter().map(|task| task.key.clone()).collect();
             self.run(actor, CancelTasks::new(keys, reason.map(str::to_owned)))
-                .await?;
-        }
+        }));
+        let mut replies = stream::iter(requests).buffered(LISTS_IN_FLIGHT);
+        while replies.try_next().await?.is_some() {}
         self.process_overdue_work().await
     }
 
