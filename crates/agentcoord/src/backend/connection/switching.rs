@@ -4,15 +4,18 @@ use std::time::Duration;
 
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::engine::EngineKind;
+use agentcoord_core::mode::Finding;
 use agentcoord_core::op::Actor;
 use agentcoord_core::{Error, Result, boxed};
 use agentcoord_fs::ModeEngine;
+use agentcoord_fs::upgrade::has_left_redis_to_convert;
 use agentcoord_redis::{ProbeResult, is_out_of_memory};
 
 use super::Connection;
 use crate::backend::audit_entry::Entry;
 use crate::backend::engine::{self, Condition, Switched};
-use crate::backend::failover::{condition, failback};
+use crate::backend::failover::condition::{self, RedisNow};
+use crate::backend::failover::failback;
 use crate::backend::host::left_behind::find_left_behind;
 use crate::backend::host::{clones, run_on_own_thread, upgrade};
 
@@ -26,13 +29,35 @@ impl Connection {
     /// # Errors
     /// `Unavailable` if the state directory can't be read.
     pub async fn condition(&self) -> Result<Option<Condition>> {
-        if let Some(condition) = condition::read_condition(self.host()).await? {
-            return Ok(Some(condition));
+        let mut condition = condition::read_condition(self.host()).await?;
+        let has_problem = |condition: &Condition| matches!(condition.redis, RedisNow::Other(_));
+        if condition.as_ref().is_some_and(has_problem) && self.join_newer_epoch().await? {
+            condition = condition::read_condition(self.host()).await?;
+        }
+        if condition.is_some() {
+            return Ok(condition);
         }
 
         let opened = self.inner.link.with_opened(|opened| opened.clone()).await;
         let absent = opened.as_ref().filter(|opened| opened.is_absent());
         Ok(absent.map(|opened| Condition::before_creation(opened.epoch, opened.serving.protected, opened.risks())))
+    }
+
+    /// Joins the epoch that a conversion or another host has begun in a shared workspace, as any request would. Returns
+    /// whether there was one.
+    #[boxed]
+    async fn join_newer_epoch(&self) -> Result<bool> {
+        let row = self.host().namespace().mode_row()?;
+        let Some(row) = row.filter(|row| row.engine == ModeEngine::Redis && row.owner.is_none()) else {
+            return Ok(false);
+        };
+
+        let probe = self.host().probe().await?;
+        let is_newer = matches!(probe, ProbeResult::Ready(server) if row.compare(&server.to_found()) == Finding::Newer);
+        if is_newer {
+            self.store().await?.now().await?;
+        }
+        Ok(is_newer)
     }
 
     /// Returns whether the configured Redis server is out of memory.
@@ -65,6 +90,7 @@ impl Connection {
     #[cfg(feature = "internal")]
     pub async fn switch(&self, to: EngineKind, by: &str) -> Result<Switched> {
         upgrade::follow_shared(self.host()).await?;
+        self.join_newer_epoch().await?;
 
         let namespace = self.host().namespace();
         let row = namespace.mode_row()?;
@@ -177,9 +203,13 @@ impl Connection {
     #[boxed]
     pub(crate) async fn fail_back(&self) -> Result<Switched> {
         let host = self.host().clone();
+        let reason = match host.namespace().mode_row()? {
+            Some(row) if has_left_redis_to_convert(&row) => "the conversion had finished",
+            _ => "Redis was healthy again",
+        };
         let switched = run_on_own_thread(move || async move { failback::fail_back(&host).await }).await?;
 
-        self.log_failback(&switched, "system", "Redis was healthy again").await;
+        self.log_failback(&switched, "system", reason).await;
         Ok(switched)
     }
 

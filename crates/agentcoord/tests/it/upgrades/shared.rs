@@ -3,12 +3,12 @@
 use std::fs;
 
 use agentcoord::CoordinationClient;
-use agentcoord::backend::{BackendChoice, Connection};
+use agentcoord::backend::{BackendChoice, Connection, ProcessLifetime};
 use agentcoord::core::failpoint;
 use agentcoord::core::formats::{EARLIER_PROCESSES, EARLIER_SCHEMA};
 use agentcoord::core::record::SCHEMA;
 use agentcoord::core::task::NewTask;
-use agentcoord::internal::OnEarlierProcesses;
+use agentcoord::internal::{OnEarlierProcesses, RedisNow};
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::wait;
 
@@ -128,6 +128,17 @@ async fn other_hosts_change_nothing_until_the_server_is_converted_and_then_follo
     laptop.upgrade().await.unwrap();
     host.open().await.unwrap();
     assert_eq!((host.schema(), read_meta(&server).await.schema), (SCHEMA, SCHEMA));
+}
+
+#[tokio::test]
+async fn first_look_at_the_backends_after_a_conversion_finds_nothing_wrong() {
+    let (laptop, server) = restore(SECOND, "shared");
+    let host = restore_earlier_host(&server).await;
+    laptop.upgrade().await.unwrap();
+
+    let connection = Connection::unopened(host.config.clone(), ProcessLifetime::OneShot).unwrap();
+    let condition = connection.condition().await.unwrap().unwrap();
+    assert_eq!(condition.redis, RedisNow::Serves);
 }
 
 #[tokio::test]
