@@ -133,7 +133,7 @@ def test_bad_input_changes_nothing(coord):
         ({"group": "chat\n42"}, "such as `chat/42`"),
         ({"group": "acme", "group_limit": -1}, "1 to 256"),
         ({"group_limit": 8}, "a group to be set as well"),
-        ({"group": "acme", "tags": [str(n) for n in range(16)]}, "at most 15"),
+        ({"group": "acme", "tags": [str(n) for n in range(17)]}, "at most 16"),
     ]:
         with pytest.raises(InvalidInput, match=message):
             coord.create_tasks(["fine"] * 100 + [NewTask("bad", **options)])

@@ -159,7 +159,9 @@ def test_deep_json_that_is_already_stored_can_be_read(home):
         task = coord.create_task("Unwrap", payload="a" * (len(deep) - 2))
     [path] = home.parent.rglob("agentcoord.db")
     with closing(sqlite3.connect(path)) as database, database:
-        database.execute("UPDATE blob SET bytes = ?", [deep.encode()])
+        [[stored]] = database.execute("SELECT bytes FROM blob").fetchall()
+        placeholder = b'"' + b"a" * (len(deep) - 2) + b'"'
+        database.execute("UPDATE blob SET bytes = ?", [stored.replace(placeholder, deep.encode())])
 
     with CoordinationClient.session("amber") as coord:
         assert unwrap(coord.tasks.get(task).payload) == expected
