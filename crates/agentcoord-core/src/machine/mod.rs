@@ -132,7 +132,7 @@ fn store_refusal(
     let mut txn = Transaction::begin(rows, call, reading)?;
 
     // The blobs are named after records that the request didn't change. If they were stored, a lost claim's result
-    // would replace that of the worker that has completed the task.
+    // would overwrite the result that another worker completed the task with.
     txn.refused_blobs.extend(0..call.blobs.len());
     txn.commit(Box::new(|_| Ok(answer)))
 }

@@ -270,7 +270,7 @@ impl Store {
         self.read_bound_sessions(sessions.into_iter().collect()).await
     }
 
-    /// Reads those of some sessions that are process-bound, and that no transaction has ended yet.
+    /// Reads these sessions, skipping any that have ended or aren't bound to a process.
     #[boxed]
     pub async fn read_bound_sessions(&self, ids: Vec<String>) -> Result<Vec<(Id, SessionRecord)>> {
         let sessions = self.get_keyed::<SessionRecord>(ids).await?;

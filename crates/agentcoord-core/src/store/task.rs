@@ -348,7 +348,7 @@ impl Store {
         })
     }
 
-    /// Reads a task's input. A cleanup gets that of the task that it follows.
+    /// Reads a task's input. A cleanup gets the original task's input.
     async fn read_input(&self, task: &TaskRecord) -> Result<Option<Vec<u8>>> {
         let ended = match task.facts().cleanup_of() {
             Some(key) => self.get::<TaskRecord>(key).await?,

@@ -359,7 +359,7 @@ pub async fn dependents_follow_a_task_that_changes_quickly(scene: Scene) {
     assert_eq!(scene.store().now().await.expect("readable").0.pending, 200);
 }
 
-/// Checks that the order is neither that of the IDs nor that of creation, and that a merged request brings its own.
+/// Checks that dependencies aren't sorted by ID or by age, and that a merged request replaces their order.
 pub async fn dependencies_keep_the_order_they_were_named_in(scene: Scene) {
     let ada = scene.agent("ada").await;
     let keys = ada.create_copies(NewTask::titled("a part"), 6).await;

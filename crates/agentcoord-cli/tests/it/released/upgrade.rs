@@ -1,4 +1,4 @@
-//! Who converts a workspace from an earlier format, and what the others are told. The library's tests cover the
+//! Which commands convert a workspace from an earlier format, and what the rest print. The library's tests cover the
 //! conversion itself, and the `rolling-upgrade` stage covers a real earlier release.
 
 use std::path::PathBuf;
