@@ -102,11 +102,13 @@ pub fn read<C: DeserializeOwned, O: DeserializeOwned>(directory: &Path) -> Vec<O
     for entry in fs::read_dir(directory).expect("the history directory is readable") {
         let entry = entry.expect("a directory entry");
         let process = entry.file_name().to_string_lossy().parse().expect("a process' number");
-        let text = fs::read_to_string(entry.path()).expect("a history is text");
+        let bytes = fs::read(entry.path()).expect("a history is readable");
 
+        // A process that's killed in the middle of a write leaves part of a line. It hasn't acted on that line yet.
+        let lines = bytes.split_inclusive(|&byte| byte == b'\n');
         let mut operations = BTreeMap::new();
-        for line in text.lines() {
-            match serde_json::from_str(line).expect("a valid history line") {
+        for line in lines.filter(|line| line.ends_with(b"\n")) {
+            match serde_json::from_slice(line).expect("a valid history line") {
                 Line::Invoked { at, number, call } => {
                     let operation = Operation {
                         process,
@@ -150,4 +152,22 @@ fn format_calls<C: std::fmt::Debug, O: std::fmt::Debug>(history: &[&Operation<C,
         ),
     };
     history.iter().map(line).collect::<Vec<_>>().join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn call_whose_outcome_was_cut_off_has_not_returned() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let mut recorder = Recorder::create(directory.path(), 1);
+        let number = recorder.invoke("lock");
+        recorder.complete(number, "granted");
+        let length = recorder.file.metadata().expect("a file").len();
+        recorder.file.set_len(length - 5).expect("a shorter file");
+
+        let history = read::<String, String>(directory.path());
+        assert!(matches!(history[..], [Operation { returned: None, .. }]));
+    }
 }
