@@ -40,7 +40,6 @@ pub(super) fn task_facts(tree: &Tree) -> Result<Vec<String>> {
         "\"plan:",
         "\"waits-for:",
         "\"Dropped: ",
-        "\"saved-step/",
         " (step: ",
         "\" was dropped",
         "\" is in the merge queue",

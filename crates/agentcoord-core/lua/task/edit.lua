@@ -7,7 +7,7 @@ return run_transaction(function(request)
     local key, record = resolve('task', request.id)
 
     for _, tag in ipairs(request.tags or {}) do
-        if groups.parse_tag(tag) and not contains(record.tags, tag) then
+        if groups.parse_tag(tag) then
             refuse_policy('group_tag', tag)
         end
     end

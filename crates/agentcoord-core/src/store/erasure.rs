@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::{FETCH_PAGE_SIZE, Store, record_keys};
+use super::{FETCH_PAGE_SIZE, Store};
 use crate::approval::ApprovalStatus;
 use crate::history::EraseRecord;
 use crate::ids::IdPrefix;
@@ -50,12 +50,7 @@ impl Store {
     /// Lists all subtasks and cleanups by the tasks that they belong to. A task's own records only name the latest
     /// ones.
     async fn group_subtasks(&self) -> Result<HashMap<String, Vec<String>>> {
-        let mut entries = self.scan_all(Range::under(&["ready", ""])).await?;
-        entries.extend(self.scan_all(Range::under(&["status"])).await?);
-
-        let mut keys = record_keys(&entries);
-        keys.extend(self.running_task_keys().await?);
-
+        let keys = self.all_task_keys().await?;
         let mut subtasks: HashMap<String, Vec<String>> = HashMap::new();
         for page in keys.chunks(FETCH_PAGE_SIZE) {
             for Keyed { key, record } in self.get_keyed::<TaskRecord>(page.to_vec()).await? {

@@ -229,10 +229,21 @@ impl Store {
     }
 
     /// Lists the keys of the tasks that are claimed or in progress, by session.
-    #[doc(hidden)]
-    pub async fn running_task_keys(&self) -> Result<Vec<String>> {
+    async fn running_task_keys(&self) -> Result<Vec<String>> {
         let owned = self.scan_all(Range::under(&["own"])).await?;
         Ok(record_keys(owned.iter().filter(|entry| index::is_of_task(entry))))
+    }
+
+    /// Lists the keys of all tasks. One that changes its state meanwhile may be listed twice, or not at all.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn all_task_keys(&self) -> Result<Vec<String>> {
+        let pending = self.scan_all(Range::under(&["ready", index::ANY_TAG]));
+        let others = self.scan_all(Range::under(&["status"]));
+        let (pending, mut keys, others) =
+            futures_util::future::try_join3(pending, self.running_task_keys(), others).await?;
+        keys.extend(record_keys(pending.iter().chain(&others)));
+        Ok(keys)
     }
 
     /// Reads a record's blobs as strings, in the order given.

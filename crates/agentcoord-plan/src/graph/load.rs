@@ -12,7 +12,7 @@ use agentcoord::core::record::{DependencyRecord, Event, TaskRecord};
 use agentcoord::core::table::{Entry, Keyed, Range, Table};
 use agentcoord::core::task::facts::dropped;
 use agentcoord::core::task::{DependencyState, Task, TaskFilter, TaskStatus, WaitCause};
-use futures_util::future::{try_join, try_join_all, try_join3, try_join4};
+use futures_util::future::{try_join, try_join_all, try_join3};
 
 use super::model::{GraphProgress, TaskGraph};
 
@@ -224,18 +224,11 @@ impl GraphRecords {
 
 #[boxed]
 async fn load(store: &Store) -> Result<GraphRecords> {
-    let (pending, running, others, links) = try_join4(
-        scan(store, Range::under(&["ready", ""])),
-        store.running_task_keys(),
-        scan(store, Range::under(&["status"])),
-        scan(store, Range::under(&["dep"])),
-    )
-    .await?;
+    let (listed, links) = try_join(store.all_task_keys(), scan(store, Range::under(&["dep"]))).await?;
     let dependencies: Vec<_> = links.iter().filter_map(parse_dependency).collect();
 
     // A task that changed status between the scans may be in no list, and mustn't be mistaken for a pruned one.
-    let listed = pending.iter().chain(&others).map(Entry::key);
-    let listed = listed.chain(running.iter().map(String::as_str));
+    let listed = listed.iter().map(String::as_str);
     let linked = dependencies
         .iter()
         .flat_map(|link| [&*link.dependency, &*link.dependent]);

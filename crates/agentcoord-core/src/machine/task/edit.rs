@@ -14,7 +14,7 @@ pub(in crate::machine) fn edit(txn: &mut Transaction<'_>, request: EditTask) -> 
     txn.require_principal()?;
     let (key, mut task) = txn.resolve::<TaskRecord>(Noun::Task, request.id.as_str(), |record| &record.id)?;
 
-    let is_reserved = |tag: &&String| parse_group_tag(tag).is_some() && !task.tags.contains(tag);
+    let is_reserved = |tag: &&String| parse_group_tag(tag).is_some();
     if let Some(tag) = request.tags.iter().flatten().find(is_reserved) {
         return Err(Policy::GroupTag.refuse_value(tag).into());
     }
