@@ -12,12 +12,12 @@ function task.complete_task(actor, request)
     end
 
     record = take('task', key)
-    record.has_result = request.has_result
+    rawset(record, 'has_result', request.has_result)
     if request.is_result_lost then
         record.is_result_lost = true
     end
     task.finish_task(key, record, 'completed')
-    return {key = key, status = 'completed'}
+    return {key, 'completed'}
 end
 
 -- Records a failed attempt. Returns the reply, or nil and a refusal, in which case nothing has changed.
@@ -31,7 +31,7 @@ function task.fail_task(actor, request)
     task.record_failure(key, record, request.reason, nil)
     record.error = request.reason
     if request.is_refusal and task.would_start_cleanup(record) then
-        return {key = key, status = task.park(key, record)}
+        return {key, task.park(key, record)}
     end
 
     local log = key_table.get(key_kinds.CallLog, record.id)
@@ -40,11 +40,11 @@ function task.fail_task(actor, request)
         local pause = task.pause(record.backoff or task.DEFAULT_BACKOFF, attempts, request.chance)
         task.end_claim(key, record)
         task.delay_task(record, pause)
-        return {key = key, status = task.enqueue(key, record)}
+        return {key, task.enqueue(key, record)}
     end
 
     local status = request.retry and 'dead' or 'failed'
     task.finish_task(key, record, status)
     audit.append_entry(request.audit)
-    return {key = key, status = status}
+    return {key, status}
 end

@@ -149,7 +149,9 @@ task.PRIORITY_DIGITS = {'4', '3', '2', '1', '0'}
 
 -- Returns a sort key: highest priority first, then first in, first out.
 function task.rank(priority, seq)
-    return task.PRIORITY_DIGITS[priority] .. pad(seq)
+    -- No two tasks have the same number, but most share its first digits and its last ones with others.
+    local units = seq % 1000
+    return task.PRIORITY_DIGITS[priority] .. memos.thousands[seq - units] .. memos.units[units]
 end
 
 function task.emit_group_entries(key, record, emit)
@@ -197,6 +199,9 @@ derive.task = {
             end
         end
 
+        if record.is_plain then
+            return
+        end
         if record.membership then
             task.emit_group_entries(key, record, emit)
         end
@@ -220,8 +225,9 @@ derive.task = {
         end
     end,
     count = function(record, counts, sign)
-        counts[record.status] = counts[record.status] + sign
-        if record.status == 'pending' and #record.requires > 0 then
+        local status = record.status
+        counts[status] = counts[status] + sign
+        if status == 'pending' and record.requires[1] then
             counts.demanding = counts.demanding + sign
         end
     end,

@@ -8,21 +8,21 @@ task.CHECK_INTERVAL_MS = 10
 function task.begin_claim(record, session, agent, name, ticket)
     record.status = 'claimed'
     record.attempt = record.attempt + 1
-    record.token = next_token()
-    record.session = session
-    record.agent = agent
-    record.name = name
-    record.ticket = ticket
-    record.claimed_at = wall
+    -- These are usual fields, so the record's guard needn't see them.
+    rawset(record, 'token', next_token())
+    rawset(record, 'session', session)
+    rawset(record, 'agent', agent)
+    rawset(record, 'name', name)
+    rawset(record, 'ticket', ticket)
+    rawset(record, 'claimed_at', wall)
 
-    -- Even assigning nil makes room for a missing field.
-    if record.note or record.reason or record.percent or record.search or record.passed_over or record.is_unclaimed then
+    if not record.is_plain then
         task.set_note(record, nil)
         record.percent, record.search, record.passed_over, record.is_unclaimed = nil, nil, nil, nil
     end
 end
 
--- Stores a claimed task and returns its claim. The task is included in the reply.
+-- Stores a claimed task, which is then included in the reply.
 function task.store_claim(key, record, request)
     local lease = request.lease or record.lease or request.fallback
     if lease then
@@ -36,7 +36,12 @@ function task.store_claim(key, record, request)
     if not record.has_history or not workflow.has_history(record.id) then
         workflow.new_claims[#workflow.new_claims + 1] = record.token
     end
-    return {key = key, attempt = record.attempt, token = record.token or 0}
+end
+
+-- Returns the reply to a request that has claimed one task.
+function task.claimed_reply(key)
+    local record = get('task', key)
+    return {claimed = {key = key, attempt = record.attempt, token = record.token}}
 end
 
 -- Returns the reply to a waiting claim. An overdue claim may free up a matching task.
@@ -50,7 +55,7 @@ end
 function task.assign_to_actor(actor, key, record, request)
     own_ticket = own_ticket or ticket_for(request_number)
     task.begin_claim(record, actor.id, actor.session.agent, actor.session.name, own_ticket)
-    return task.store_claim(key, record, request)
+    task.store_claim(key, record, request)
 end
 
 -- Returns the wait queue partitions whose claims match a task, each as {seq, ticket, from, to} with its first claim.

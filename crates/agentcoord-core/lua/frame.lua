@@ -19,9 +19,8 @@ local tail, tail_after
 -- to be sent twice. This cache outlives the call, and losing it only means sending more than necessary.
 local sent_up_to, links_left = {}, 0
 frame.MAX_LINKS = 4096
--- The first byte of a reply that includes tasks. It's an array of the reply, the lease time, the tasks, their inputs
--- and the tokens of the new claims.
-frame.WITH_TASKS = '\149'
+-- How many records of a namespace stay unpacked between calls.
+frame.MAX_KEPT_RECORDS = 1024
 
 -- Compares the log with what the caller's host has seen, before anything runs. Returns an early reply if the host has
 -- seen more, which means that this server has lost data. If the caller has a link, also fetches the events that its
@@ -29,13 +28,13 @@ frame.WITH_TASKS = '\149'
 -- too many.
 function frame.compare_log()
     tail = nil
-    if context.known == '' then
+    if not context.known then
         return nil
     end
 
-    tail_after = math.max(tonumber(context.known), sent_up_to[context.link] or 0)
+    tail_after = math.max(context.known, sent_up_to[context.link] or 0)
     if tail_after > state.csn then
-        local fenced = {epoch = tonumber(context.epoch), instance = context.instance, closed = false, lost = true}
+        local fenced = {epoch = context.epoch, instance = context.instance, closed = false, lost = true}
         return cmsgpack.pack({fenced = fenced})
     elseif context.link == '' then
         return nil
@@ -59,10 +58,11 @@ function frame.compare_log()
     end
 end
 
--- Returns the reply with its log tail attached.
-function frame.with_tail(answer)
+-- Returns the script's reply: the packed response, the tasks that the caller has claimed, and the log tail. Most are
+-- just the response. src/log_reader.rs in agentcoord-redis reads it.
+function frame.build_reply(answer, claimed)
     if not tail then
-        return answer
+        return claimed and {answer, claimed} or answer
     end
 
     if links_left == 0 then
@@ -73,7 +73,7 @@ function frame.with_tail(answer)
     end
     sent_up_to[context.link] = tail_after + #tail
 
-    local reply = {answer, format_int(tail_after)}
+    local reply = {answer, claimed or {}, format_int(tail_after)}
     for _, logged in ipairs(tail) do
         reply[#reply + 1] = logged[1]
         reply[#reply + 1] = logged[2]
@@ -81,37 +81,81 @@ function frame.with_tail(answer)
     return reply
 end
 
+-- Takes over the state and the records that the last transaction has left unpacked. Changing a record changes the
+-- state too, so they're current unless something else has written another state since. Only a commit leaves them for
+-- the next call, because a transaction changes them in place.
+function frame.load_state(packed_state)
+    local last = memos.namespaces[ROOT]
+    if last.packed_state == packed_state then
+        state, cache = last.state, last.cache
+    else
+        state, cache = packed_state and unpack_state(packed_state) or initial_state(), {kept = 0}
+    end
+    last.packed_state, last.state, last.cache = nil, nil, nil
+end
+
+-- Drops the slots that no later call is about to read. That leaves live sessions and claimed tasks.
+function frame.evict(slots)
+    for i = 1, #slots do
+        local slot = slots[i]
+        local kind, record = slot.kind, slot.record
+        local is_needed = record
+            and (kind == 'task' and record.session or kind == 'session' and not (slot.is_dirty or record.ended_at))
+
+        if not is_needed or not slot.is_kept and cache.kept >= frame.MAX_KEPT_RECORDS then
+            cache[kind][slot.key] = nil
+            if slot.is_kept then
+                slot.is_kept, cache.kept = false, cache.kept - 1
+            end
+        elseif not slot.is_kept then
+            slot.is_kept, cache.kept = true, cache.kept + 1
+        end
+    end
+end
+
+function frame.keep_state(packed_state)
+    frame.evict(dirty)
+    frame.evict(loaded)
+    for i = 1, #dirty do
+        dirty[i].is_dirty = false
+    end
+
+    local last = memos.namespaces[ROOT]
+    last.packed_state, last.state, last.cache = packed_state, state, cache
+end
+
+-- Caches the caller's heartbeat or its client's record. Those are read afresh, because a heartbeat may leave the state
+-- as it was, but they're usually what the caller's last transaction has left.
+function frame.cache_own(kind, key, name, bytes)
+    local last = context[kind]
+    local record = last and last.bytes == bytes and not last.is_dirty and last.record or nil
+    context[kind] = cache_record(kind, key, name, bytes, record)
+end
+
 -- Checks the fence and reads what almost every transaction needs. Returns an early reply if the caller is fenced out.
 function frame.begin()
     tail = nil
     local epoch, instance, closed, frozen =
         unpack(call_redis('HMGET', META, 'epoch', 'instance', 'closed', 'freeze_wall'))
-    if epoch ~= context.epoch or instance ~= context.instance or closed == '1' then
+    if epoch ~= format_int(context.epoch) or instance ~= context.instance or closed == '1' then
         return cmsgpack.pack({
             fenced = {epoch = tonumber(epoch or '0'), instance = instance or '', closed = closed == '1'},
         })
     end
 
     local slot_name = 'ring/' .. replay_key
-    local client_name = 'client/' .. CLIENT
-    local heartbeat_name = ACTOR == 'session' and 'pulse/' .. ACTOR_NAME
-    local packed_state, slot, client, heartbeat
-    if heartbeat_name then
-        packed_state, slot, client, heartbeat =
-            unpack(call_redis('HMGET', HOT, 'state', slot_name, client_name, heartbeat_name))
-    else
-        packed_state, slot, client = unpack(call_redis('HMGET', HOT, 'state', slot_name, client_name))
-    end
+    local packed_state, slot, client, heartbeat =
+        unpack(call_redis('HMGET', HOT, 'state', slot_name, context.client_name, context.heartbeat_name))
 
     -- Only tests stop this clock.
     if frozen then
         wall = tonumber(frozen)
     else
         local time = redis.call('TIME')
-        wall = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
+        wall = time[1] * 1000 + math.floor(time[2] / 1000)
     end
 
-    state = packed_state and unpack_state(packed_state) or initial_state()
+    frame.load_state(packed_state)
     local last_epoch = state.clock.epoch
     advance()
     now = state.clock.now
@@ -119,21 +163,26 @@ function frame.begin()
         calendar.begin_epoch()
     end
 
-    cache_record('ring', replay_key, slot_name, slot)
-    cache_record('client', CLIENT, client_name, client)
-    if heartbeat_name then
-        cache_record('pulse', ACTOR_NAME, heartbeat_name, heartbeat)
+    -- The slot usually holds the reply to an earlier request, which isn't worth unpacking.
+    local slot_request = slot and select(3, pcall(cmsgpack.unpack_one, slot, 1))
+    if slot and not (type(slot_request) == 'number' and slot_request < request_number) then
+        cache_record('ring', replay_key, slot_name, slot)
+    end
+    frame.cache_own('client', CLIENT, context.client_name, client)
+    if ACTOR == 'session' then
+        frame.cache_own('pulse', ACTOR_NAME, context.heartbeat_name, heartbeat)
     end
     return frame.compare_log()
 end
 
 -- Returns the stored reply if this request is a repeat.
 function frame.replay()
-    local slot = get('ring', replay_key)
-    if not slot or slot.request < request_number then
+    local cached = find_cached('ring', replay_key)
+    if not cached then
         return nil
     end
 
+    local slot = cached.record
     if slot.request > request_number or slot.answer == '' then
         refuse({too_old = {request = request_number}})
     end
@@ -145,7 +194,7 @@ end
 
 -- Stores the reply in the request's replay slot, and keeps the client's slots alive.
 function frame.store_reply(answer)
-    put('ring', replay_key, {request = request_number, digest = context.digest, answer = answer})
+    insert('ring', replay_key, {request = request_number, digest = context.digest, answer = answer})
 
     local client = get('client', CLIENT)
     if not client or client.expires < now + limits.REPLAY_TTL then
@@ -254,40 +303,35 @@ function frame.wake_followers(channels)
     end
 end
 
--- Returns the header for a packed array of up to 255 values.
-function frame.array_header(count)
-    return count < 16 and string.char(144 + count) or string.char(220, 0, count)
-end
-
--- Returns the reply with the tasks that this transaction assigned to its caller attached, along with their inputs.
-function frame.with_tasks(answer)
-    local pieces = {frame.WITH_TASKS, answer, cmsgpack.pack(now), frame.array_header(#claimed_tasks)}
-    local inputs, names, positions = new_list(), new_list(), new_list()
+-- Lists the tasks that this transaction assigned to its caller: the lease time and the tokens of the new claims, then
+-- the records, and then their inputs. Joining them here would make Lua hash all their bytes again.
+function frame.list_claimed_tasks()
+    local records, inputs, names, positions = new_list(), new_list(), new_list(), new_list()
+    local prefix, count = ROOT .. ':blob:task/', 0
     for i = 1, #claimed_tasks do
         local slot = cache.task[claimed_tasks[i]]
         local record = slot.record
-        pieces[i + 4], inputs[i] = slot.bytes, ''
-        if record.input_size and record.input_size <= limits.CLAIMED_INPUT_BYTES then
-            local count = #names + 1
-            names[count], positions[count] = ROOT .. ':blob:task/' .. (record.input_id or record.id) .. '/input', i
+        records[i], inputs[i] = slot.bytes, ''
+
+        local size = record.input_size
+        if size and size <= limits.CLAIMED_INPUT_BYTES then
+            count = count + 1
+            names[count], positions[count] = prefix .. (record.input_id or record.id) .. '/input', i
         end
     end
 
-    if names[1] then
-        local found = redis.call('MGET', unpack(names))
-        for i = 1, #names do
-            inputs[positions[i]] = found[i] or ''
-        end
+    local found = count > 0 and redis.call('MGET', unpack(names))
+    for i = 1, count do
+        inputs[positions[i]] = found[i] or ''
     end
-    pieces[#pieces + 1] = cmsgpack.pack(inputs, workflow.new_claims)
-    return table.concat(pieces)
+    return {cmsgpack.pack(now, workflow.new_claims), records, inputs}
 end
 
--- Writes everything and returns the packed response: either the reply or a repeated request's refusal. Claimed tasks
--- are included in the reply, but aren't kept in the replay slot. Appends an event if the transaction changed more than
+-- Writes everything and returns the packed response: either the reply or a repeated request's refusal. Also returns
+-- any claimed tasks, which aren't kept in the replay slot. Appends an event if the transaction changed more than
 -- heartbeats, or if the request is a repeat.
 function frame.commit(reply, refusal)
-    local changed = context.again == '1' or frame.has_changed()
+    local changed = context.again or frame.has_changed()
     if changed then
         state.csn = state.csn + 1
     end
@@ -300,71 +344,64 @@ function frame.commit(reply, refusal)
     frame.update_deadline_hints()
     local packed_state = pack_state()
 
-    local images = new_list()
-    local hot = new_list()
+    local images, image_count = new_list(), 0
+    local hot, cold = new_list(), new_list()
     hot[1], hot[2] = 'state', packed_state
-    local cold = new_list()
-    local hot_deleted = {}
-    local cold_deleted = {}
-    local task_channels = {}
+    local hot_deleted, cold_deleted, task_channels = {}, {}, {}
     for i = 1, #dirty do
         local slot = dirty[i]
-        local kind = slot.kind
-        local was_stored = slot.bytes
+        local kind, key, record, was_stored = slot.kind, slot.key, slot.record, slot.bytes
+        local bytes = record and shapes[kind].pack(record) or false
+        slot.bytes = bytes
 
-        slot.bytes = slot.record and shapes[kind].pack(slot.record)
-        if slot.bytes then
+        if bytes then
             local list = HOT_TABLES[kind] and hot or cold
             local length = #list
-            list[length + 1] = slot.name
-            list[length + 2] = slot.bytes
-            if kind == 'task' and slot.record.session then
-                unpacked.keep(slot)
-            end
+            list[length + 1], list[length + 2] = slot.name, bytes
         elseif was_stored then
             local list = HOT_TABLES[kind] and hot_deleted or cold_deleted
             list[#list + 1] = slot.name
             if kind == 'task' then
                 -- Its stream isn't a record, so the rules don't know about it.
-                list[#list + 1] = ROOT .. ':stream/' .. slot.key
+                list[#list + 1] = ROOT .. ':stream/' .. key
             end
         end
 
-        if kind ~= 'pulse' and (slot.bytes or was_stored) then
-            images[#images + 1] = {kind, slot.key, slot.bytes or ''}
+        if kind ~= 'pulse' and (bytes or was_stored) then
+            image_count = image_count + 1
+            images[image_count] = {kind, key, bytes or ''}
         end
         if kind == 'task' and was_stored then
-            local has_ended = not slot.record or FINAL_STATUSES[slot.record.status]
-            task_channels[#task_channels + 1] = WAKE_PREFIX .. (has_ended and 'ended/' or 'changed/') .. slot.key
+            local has_ended = not record or FINAL_STATUSES[record.status]
+            task_channels[#task_channels + 1] = WAKE_PREFIX .. (has_ended and 'ended/' or 'changed/') .. key
         end
     end
 
-    local added = new_list()
-    local removed = new_list()
+    local added, removed, added_count, removed_count = new_list(), new_list(), 0, 0
     for _, changes in pairs(index_delta) do
         for entry, sign in pairs(changes) do
             if sign > 0 then
-                local length = #added
-                added[length + 1] = '0'
-                added[length + 2] = entry
+                added_count = added_count + 2
+                added[added_count - 1], added[added_count] = '0', entry
             elseif sign < 0 then
-                removed[#removed + 1] = entry
+                removed_count = removed_count + 1
+                removed[removed_count] = entry
             end
         end
     end
 
     -- A key of the wrong type would abort the transaction partway through its writes, so catch that with a read first.
-    if not is_index_checked and #added + #removed > 0 then
+    if not is_index_checked and added_count + removed_count > 0 then
         call_redis('ZCARD', INDEX)
     end
 
     if changed then
-        local texts = {}
-        for i = context.FIRST_BLOB, #context.arguments - 1, 2 do
-            if not (refusal or refused_blobs[(i - context.FIRST_BLOB) / 2 + 1]) then
-                texts[#texts + 1] = context.arguments[i]
-                cold[#cold + 1] = storage_name('blob', context.arguments[i])
-                cold[#cold + 1] = context.arguments[i + 1]
+        local texts, prefix = {}, ROOT .. ':blob:'
+        for number = 1, (#call_arguments - 3) / 2 do
+            if not (refusal or refused_blobs[number]) then
+                local name, length = call_arguments[2 * number + 2], #cold
+                texts[#texts + 1] = name
+                cold[length + 1], cold[length + 2] = prefix .. name, call_arguments[2 * number + 3]
             end
         end
         -- The writes start here. The event goes first, because it's the only write that can still be refused.
@@ -384,7 +421,9 @@ function frame.commit(reply, refusal)
     frame.publish_wakes()
     frame.wake_followers(task_channels)
 
-    return #claimed_tasks > 0 and frame.with_tasks(answer) or answer
+    local claimed = claimed_tasks[1] and frame.list_claimed_tasks()
+    frame.keep_state(packed_state)
+    return answer, claimed
 end
 
 -- Makes a refusal permanent, so that a delayed earlier copy of the request is refused too.
@@ -396,7 +435,7 @@ end
 -- Runs a verb as one transaction. A refusal is returned as a normal response, and discards all of the verb's changes.
 local function run_transaction(verb)
     reset_transaction()
-    local ok, result = pcall(function()
+    local ok, result, claimed = pcall(function()
         local answer = frame.begin() or frame.replay()
         if answer then
             return answer
@@ -404,7 +443,7 @@ local function run_transaction(verb)
 
         reap(limits.REAP_PER_STEP)
         check_fence()
-        local reply = verb(cmsgpack.unpack(context.body))
+        local reply = verb(cmsgpack.unpack(call_arguments[3]))
         workflow.follow_cues()
         hand_over_paths()
         return frame.commit(reply)
@@ -412,14 +451,14 @@ local function run_transaction(verb)
 
     if not ok and type(result) == 'table' and result.refusal then
         local refusal = result.refusal
-        if context.again ~= '1' or refusal.too_old or refusal.reused then
-            return frame.with_tail(cmsgpack.pack({refused = refusal}))
+        if not context.again or refusal.too_old or refusal.reused then
+            return frame.build_reply(cmsgpack.pack({refused = refusal}))
         end
         ok, result = pcall(frame.store_refusal, refusal)
     end
 
     if ok then
-        return frame.with_tail(result)
+        return frame.build_reply(result, claimed)
     end
     local message = type(result) == 'table' and result.failure or result
     -- A Redis error starts with its code, which has to stay first. A Lua error has no code, so add one.

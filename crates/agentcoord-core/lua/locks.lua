@@ -56,14 +56,15 @@ function lock.queued_reply(ticket, request, blockers)
 end
 
 check_fence = function()
-    if context.fence == '' then
+    if not context.fence then
         return
     end
 
-    local record = get('lock', context.fence)
+    local key = format_int(context.fence)
+    local record = get('lock', key)
     local is_held = record and not record.offer and (not record.deadline or record.deadline > now)
     if not is_held or not live_session(record.session) then
-        refuse({stale = {noun = 'lock', id = context.fence}})
+        refuse({stale = {noun = 'lock', id = key}})
     end
 end
 
@@ -254,9 +255,24 @@ function lock.release_owner_locks(path)
     end
 end
 
+-- Returns whether a session, or anything below it, holds a lock or is waiting for one.
+function lock.is_used_by(actor)
+    if state.counts.locks + state.counts.lock_waiters == 0 then
+        return false
+    end
+
+    for _, index in ipairs({'held', 'waits'}) do
+        local from, to = owner.and_descendants(index, owner.path(actor.id, actor.session))
+        if scan_unsplit(from, to, 1)[1] then
+            return true
+        end
+    end
+    return false
+end
+
 -- Drops the locks and waits of a claim's owner. Its descendant sessions keep their locks.
 function lock.release_claim_locks(id, key, token)
-    if state.counts.locks + state.counts.lock_waiters == 0 then
+    if id == task.session_without_locks or state.counts.locks + state.counts.lock_waiters == 0 then
         return
     end
 

@@ -15,9 +15,8 @@ end
 -- This usually costs no command, because the answer is remembered in the unpacked state. The next call only
 -- reuses that table if nothing else has written to the workspace in between (see state.lua).
 function pauses.exist()
-    if state.pauses_checked_in ~= ROOT then
+    if state.has_pauses == nil then
         state.has_pauses = key_table.list(key_kinds.Pause, pauses.FOLDER, 1)[1] ~= nil
-        state.pauses_checked_in = ROOT
     end
     return state.has_pauses
 end
@@ -37,7 +36,7 @@ end
 
 -- Must be called when a pause begins or ends.
 function pauses.forget_check()
-    state.pauses_checked_in = nil
+    state.has_pauses = nil
 end
 
 -- Moves a ready task to a pause's line. It keeps its sequence number, and any place that it has in a group.

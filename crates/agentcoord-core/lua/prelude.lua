@@ -6,15 +6,17 @@
 
 -- A library finds each global through a metatable, and can't see these until it's called. Its first call copies them.
 local function list_builtins()
-    return cmsgpack, ipairs, math, pairs, string, table, tonumber, type, unpack
+    return cmsgpack, ipairs, math, pairs, rawset, setmetatable, string, table, tonumber, type, unpack
 end
-local cmsgpack, ipairs, math, pairs, string, table, tonumber, type, unpack
+local cmsgpack, ipairs, math, pairs, rawset, setmetatable, string, table, tonumber, type, unpack
 
--- The call's keys and arguments. From context.FIRST_BLOB onward, the arguments are blob names and contents.
+-- The names of the namespace's keys, and who is calling.
 local META, HOT, INDEX, EVENTS, ROOT
 local CLIENT, ACTOR, ACTOR_NAME, WAKE_PREFIX
--- The arguments that are only read in a place or two.
-local context = {FIRST_BLOB = 18}
+-- The rest of what the call's first two arguments say.
+local context
+-- The third argument is the request's body. The others are the names and contents of its blobs.
+local call_arguments
 
 -- The tables that live in the hot hash.
 local HOT_TABLES = {pulse = true, client = true, ring = true}
@@ -30,13 +32,14 @@ local request_number, replay_key
 -- The ticket of the claims that this call makes, once there is one.
 local own_ticket
 local state, now, wall
--- The records that were read, by table and key, and the records that were put or deleted, in order.
-local cache, dirty
+-- The slots of the records that are known, by table and key. Those that this transaction has read or written are also
+-- listed in order, and so are those that it has put or deleted.
+local cache, loaded, dirty
 -- The names of the blobs whose records this transaction deletes.
-local deleted_blobs
+local deleted_blobs = {}
 -- Index entries, grouped by their first part, each with its net count of additions minus removals.
 local index_delta
-local wakes, reaped
+local wakes, reaped = {}, 0
 -- Whether this transaction has read the index, which proves that its key has the right type.
 local is_index_checked
 -- Freed lock paths whose waiters haven't been checked yet, how many more waiters this transaction may check, and how
@@ -44,19 +47,13 @@ local is_index_checked
 local freed_paths, checks_left, seeks_left
 -- The tasks that this transaction has assigned to its caller. They're included in the reply.
 -- So is `workflow.new_claims`, the tokens of those that have no history.
-local claimed_tasks
+local claimed_tasks = {}
 -- The positions of blobs that won't be stored, because they belong to parts of this call that were refused.
 local refused_blobs
 -- The rules for tasks, which tasks.lua and others fill in. During a transaction, `empty_queues` has the tags without
--- waiting claims, whose queues no claim can join until the very end.
+-- waiting claims, whose queues no claim can join until the very end, and `session_without_locks` is set if a turn
+-- has found that its caller has none.
 local task = {}
-
--- Unpacked records that later calls are about to read: sessions, which every transaction reads, and claimed tasks,
--- which are read when they finish. They outlive the call, because the library lives as long as the server. They're
--- keyed by their packed bytes, so they can't go stale. `room` is how many more of those bytes fit.
-local kept_records = {room = 0}
--- The functions that maintain them.
-local unpacked = {MAX_BYTES = 262144}
 
 -- What each table's records derive: entries(key, record, emit) and count(record, counts, sign). Set by the rules.
 -- A task also has tag_entries(key, record, emit), which only change along with its list of tags.
@@ -68,7 +65,7 @@ local check_fence
 -- Hands over the freed lock paths. Set by the rules.
 local hand_over_paths
 -- The rules for workflows, and the `cues` that this transaction has left for them. Filled in by workflows.lua.
-local workflow = {}
+local workflow = {new_claims = {}}
 -- Corrects waits after the lease clock has been paused. Filled in by calendar.lua.
 local calendar = {}
 
@@ -77,80 +74,131 @@ local function new_list()
     return {nil, nil, nil, nil, nil, nil, nil, nil}
 end
 
--- Discards everything that this call has read and changed so far.
+-- Discards everything that this call has read and changed so far. Most lists stay empty, and those are reused.
 local function reset_transaction()
-    state, now, wall = nil, nil, nil
-    -- Naming the tables that most transactions use makes room for them.
-    cache = {ring = nil, client = nil, pulse = nil, session = nil, task = nil, lock = nil}
-    dirty = new_list()
-    deleted_blobs = {}
+    state, now, wall, cache = nil, nil, nil, nil
+    loaded, dirty = new_list(), new_list()
+    deleted_blobs = deleted_blobs[1] and {} or deleted_blobs
+    -- Naming the indexes that most transactions use makes room for them.
     index_delta = {own = nil, status = nil, ready = nil, final = nil}
     is_index_checked = false
 
-    wakes = {}
+    wakes = wakes[1] and {} or wakes
     reaped = 0
-    claimed_tasks = {}
+    if claimed_tasks[1] then
+        claimed_tasks, workflow.new_claims = {}, {}
+    end
     refused_blobs = {}
 
     freed_paths = {}
     checks_left = limits.WORK_PER_STEP
     seeks_left = limits.SEEKS_PER_STEP
-    task.empty_queues = {}
+    task.empty_queues, task.session_without_locks = {}, nil
     workflow.cues = nil
-    workflow.new_claims = {}
 end
 
--- Returns a function that formats a number. Formatting is slow and the same numbers keep coming up, so the function
--- remembers a limited number of results, even across calls.
-local function number_formatter(pattern)
-    local MAX_REMEMBERED = 1024
-    local remembered, room = {}, MAX_REMEMBERED
-
-    return function(number)
-        local text = remembered[number]
-        if text then
-            return text
-        end
-
+-- Returns a table that computes a key's value on first use, and remembers a limited number of them across calls.
+local function memoize(limit, compute)
+    local room = limit
+    return setmetatable({}, {__index = function(remembered, key)
         if room == 0 then
-            remembered, room = {}, MAX_REMEMBERED
+            for old in pairs(remembered) do
+                remembered[old] = nil
+            end
+            room = limit
         end
-        text = pattern:format(number)
-        remembered[number] = text
-        room = room - 1
-        return text
-    end
+
+        local value = compute(key)
+        remembered[key], room = value, room - 1
+        return value
+    end})
 end
+
+-- The same values keep coming up, and looking them up is much faster than formatting or packing them again. The first
+-- call fills this in, because a library can't make such tables while it's being loaded.
+local memos = {}
 
 -- Formats a number. Lua's own conversion only keeps 14 digits.
-local format_int = number_formatter('%d')
+local function format_int(number)
+    return memos.digits[number]
+end
 
 -- The width of a number in an index entry.
 local PADDED_WIDTH = 16
 -- Pads a number for the index, so that byte order matches numeric order.
-local pad = number_formatter('%016d')
+local function pad(number)
+    return memos.padded[number]
+end
 
 -- Returns the key of a client's replay slot for a request.
 local function replay_slot_key(client, number)
     return client .. '/' .. format_int(number % limits.REPLAY_WINDOW)
 end
 
--- Starts a call. The library lives as long as the server, so nothing may be left over from the previous call.
-local function begin_call(keys, arguments)
-    if not unpack then
-        cmsgpack, ipairs, math, pairs, string, table, tonumber, type, unpack = list_builtins()
-    end
-    META, HOT, INDEX, EVENTS, ROOT = unpack(keys)
-    local call = context
-    call.epoch, call.instance, CLIENT, call.request, call.digest, ACTOR, ACTOR_NAME, call.boot_id, call.boot_ms,
-        call.own_wall, WAKE_PREFIX, call.verb, call.again, call.body, call.fence, call.known, call.link =
-        unpack(arguments, 1, 17)
-    call.arguments = arguments
+-- Unpacks a call's first argument, which a caller sends again and again, and adds the names that follow from it.
+function memos.unpack_caller(bytes)
+    local keys, wake_prefix, epoch, instance, link, boot_id, client, actor, actor_name = unpack(cmsgpack.unpack(bytes))
+    return {
+        keys = keys, wake_prefix = wake_prefix, epoch = epoch, instance = instance, link = link, boot_id = boot_id,
+        client_id = client, actor = actor, actor_name = actor_name,
+        client_name = 'client/' .. client, heartbeat_name = 'pulse/' .. actor_name,
+    }
+end
 
-    request_number = tonumber(call.request)
+function memos.set_up()
+    cmsgpack, ipairs, math, pairs, rawset, setmetatable, string, table, tonumber, type, unpack = list_builtins()
+    sorts_before = is_locale_bytewise() and sorts_before_in_locale or sorts_before_bytewise
+
+    memos.digits = memoize(1024, function(number) return string.format('%d', number) end)
+    memos.padded = memoize(1024, function(number) return string.format('%016d', number) end)
+    memos.thousands = memoize(1024, function(number) return string.format('%013d', number / 1000) end)
+    memos.units = memoize(1000, function(number) return string.format('%03d', number) end)
+    -- A table can't be indexed by nil, so `false` stands for it.
+    memos.packed = memoize(1024, function(value) return cmsgpack.pack(value or nil) end)
+    memos.callers = memoize(256, memos.unpack_caller)
+    -- What the last transaction has left for the next one, by namespace. See state.lua.
+    memos.namespaces = memoize(16, function() return {} end)
+end
+
+-- Starts a call. The library lives as long as the server, so nothing may be left over from the previous call.
+local function begin_call(arguments)
+    if not memos.namespaces then
+        memos.set_up()
+    end
+
+    local call = memos.callers[arguments[1]]
+    if call ~= context then
+        context = call
+        META, HOT, INDEX, EVENTS, ROOT = unpack(call.keys)
+        CLIENT, ACTOR, ACTOR_NAME, WAKE_PREFIX = call.client_id, call.actor, call.actor_name, call.wake_prefix
+    end
+    -- This skips the array's header. The first result is the position after it.
+    call.position, request_number, call.digest, call.verb, call.again, call.boot_ms, call.own_wall, call.fence,
+        call.known = cmsgpack.unpack_limit(arguments[2], MAX_FIELDS, 1)
+    call_arguments = arguments
+
     own_ticket = nil
     replay_key = replay_slot_key(CLIENT, request_number)
-    sorts_before = sorts_before or is_locale_bytewise() and sorts_before_in_locale or sorts_before_bytewise
+end
+
+-- Returns the metatable of a record that has none of these rare fields. Such a record `is_plain`, which lets the rules
+-- skip all of those fields at once. It stops being plain as soon as one is set.
+function shapes.guard(is_rare)
+    return {__newindex = function(record, field, value)
+        if value and is_rare[field] then
+            record.is_plain = false
+            setmetatable(record, nil)
+        end
+        if value ~= nil then
+            rawset(record, field, value)
+        end
+    end}
+end
+
+-- Packs a list of words, which is usually short.
+function shapes.pack_words(list)
+    local first = list[1]
+    return not first and '\144' or not list[2] and '\145' .. memos.packed[first] or cmsgpack.pack(list)
 end
 
 local function copy(kind, record)
@@ -243,51 +291,30 @@ local function unpack_record(kind, bytes, name)
     return record
 end
 
--- Keeps a slot's record for later calls. When there's no room, all the others are dropped.
-function unpacked.keep(slot)
-    if kept_records.room < #slot.bytes then
-        kept_records = {room = unpacked.MAX_BYTES, session = {}, task = {}}
-    end
-    kept_records[slot.kind][slot.bytes] = slot.record
-    kept_records.room = kept_records.room - #slot.bytes
-end
-
--- Stops keeping a slot's record, which is about to stop matching its bytes.
-function unpacked.forget(slot)
-    local records_by_bytes = kept_records[slot.kind]
-    if records_by_bytes and records_by_bytes[slot.bytes] then
-        records_by_bytes[slot.bytes] = nil
-        kept_records.room = kept_records.room + #slot.bytes
-    end
-end
-
 -- Returns the key of a record in Redis or, for a hot table, its field in the hot hash.
 local function storage_name(kind, key)
     return HOT_TABLES[kind] and kind .. '/' .. key or ROOT .. ':' .. kind .. ':' .. key
 end
 
--- Caches a stored record in a new slot. `bytes` is false if the record doesn't exist. The slot's `record` follows this
--- transaction's changes, whereas its `bytes` stay as they were read until the commit.
-local function cache_record(kind, key, name, bytes)
-    local slot = {kind = kind, key = key, name = name, bytes = bytes, record = nil, is_dirty = false, is_taken = false}
-
-    if bytes then
-        local records_by_bytes = kept_records[kind]
-        slot.record = records_by_bytes and records_by_bytes[bytes]
-        if not slot.record then
-            slot.record = unpack_record(kind, bytes, HOT_TABLES[kind] and HOT or name)
-            if kind == 'session' then
-                unpacked.keep(slot)
-            end
-        end
+-- Caches a stored record in a new slot. `bytes` is false if the record doesn't exist, and `record` is given if it's
+-- already unpacked. The slot's `record` follows this transaction's changes, whereas its `bytes` stay as they were read
+-- until the commit.
+local function cache_record(kind, key, name, bytes, record)
+    if bytes and not record then
+        record = unpack_record(kind, bytes, HOT_TABLES[kind] and HOT or name)
     end
 
+    local slot = {
+        kind = kind, key = key, name = name, bytes = bytes, record = record,
+        is_dirty = false, is_taken = false, is_kept = false,
+    }
     local table_cache = cache[kind]
     if table_cache then
         table_cache[key] = slot
     else
         cache[kind] = {[key] = slot}
     end
+    loaded[#loaded + 1] = slot
     return slot
 end
 
@@ -316,16 +343,21 @@ local function prefetch(kind, keys)
         return
     end
 
-    local names = new_list()
-    local prefix = storage_name(kind, '')
+    local known, prefix = cache[kind] or {}, storage_name(kind, '')
+    local missing, names, count = new_list(), new_list(), 0
     for i = 1, #keys do
-        names[i] = prefix .. keys[i]
+        local key = keys[i]
+        if not known[key] then
+            count = count + 1
+            missing[count], names[count] = key, prefix .. key
+        end
     end
-    local found = redis.call('MGET', unpack(names))
-    for i = 1, #keys do
+
+    local found = count > 0 and redis.call('MGET', unpack(names))
+    for i = 1, count do
         -- MGET can't tell a missing key from one of the wrong type, so those are left for load_record.
-        if found[i] and not find_cached(kind, keys[i]) then
-            cache_record(kind, keys[i], names[i], found[i])
+        if found[i] and not find_cached(kind, missing[i]) then
+            cache_record(kind, missing[i], names[i], found[i])
         end
     end
 end
@@ -389,11 +421,12 @@ local add_entry, remove_entry = entry_counter(1), entry_counter(-1)
 
 -- Removes the record from a slot that has one, along with its index entries and counts.
 local function clear_slot(slot)
-    local rule = derive[slot.kind]
+    local rule, record = derive[slot.kind], slot.record
     if rule then
-        rule.entries(slot.key, slot.record, remove_entry)
-        if rule.count then
-            rule.count(slot.record, state.counts, -1)
+        rule.entries(slot.key, record, remove_entry)
+        local count = rule.count
+        if count then
+            count(record, state.counts, -1)
         end
     end
     slot.record = nil
@@ -421,8 +454,9 @@ local function write_record(slot, record)
 
     if rule and record then
         rule.entries(slot.key, record, add_entry)
-        if rule.count then
-            rule.count(record, state.counts, 1)
+        local count = rule.count
+        if count then
+            count(record, state.counts, 1)
         end
     end
 
@@ -437,7 +471,7 @@ local function put(kind, key, record)
     write_record(load_record(kind, key), record)
 end
 
--- Puts a record whose key was created in this transaction, which saves a read.
+-- Puts a record without reading the old one. Either there is none, or it has no index entries.
 local function insert(kind, key, record)
     write_record(find_cached(kind, key) or cache_record(kind, key, storage_name(kind, key), false), record)
 end
@@ -453,7 +487,6 @@ local function take(kind, key)
     local slot = load_record(kind, key)
     local record = slot.record
 
-    unpacked.forget(slot)
     clear_slot(slot)
     slot.is_taken = true
     return record
@@ -557,11 +590,13 @@ local function next_seq()
 end
 
 local function next_token()
-    state.token = math.max(state.token + 1, tonumber(context.epoch) * limits.TOKENS_OF_EPOCH)
-    if state.token >= limits.TOKEN_LIMIT then
+    local token, first = state.token + 1, context.epoch * limits.TOKENS_OF_EPOCH
+    token = token < first and first or token
+    if token >= limits.TOKEN_LIMIT then
         refuse_policy('exhausted')
     end
-    return state.token
+    state.token = token
+    return token
 end
 
 -- Queues a wake-up for the waiters on a topic, such as a ticket or an approval.

@@ -91,13 +91,14 @@ function reruns.merge(key, new, options, by)
 
     reruns.reorder_dependencies(key, new)
 
-    -- The request's blobs are stored under its ID. A Rust program may send that ID twice.
-    if (record.input_id or record.id) ~= new.id then
+    -- A copy of the last request has the same blobs, which have to stay.
+    local input_id = new.input_id or new.id
+    if (record.input_id or record.id) ~= input_id then
         task.delete_texts(record)
     elseif record.text then
         task.delete_description(record)
     end
-    record.input_id = new.id
+    record.input_id = input_id
     record.text = nil
 
     record.title = new.title

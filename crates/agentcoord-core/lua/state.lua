@@ -1,13 +1,9 @@
 -- state: the shared state and its clock. Mirrors src/record.rs and src/time.rs.
 
--- The last state written, both packed and unpacked. It outlives the call, and the bytes show whether it's current.
-local last_state = {}
-
 -- Advances the state's lease clock and last token to the current time. Neither ever goes backward. See src/time.rs.
 local function advance()
     local clock = state.clock
-    local epoch = tonumber(context.epoch)
-    local boot = tonumber(context.boot_ms)
+    local epoch, boot = context.epoch, context.boot_ms
     local same_epoch = clock.epoch == epoch
     local same_boot = clock.boot_id == context.boot_id
 
@@ -15,7 +11,7 @@ local function advance()
     if same_boot and clock.epoch > 0 then
         elapsed = math.max(0, boot - clock.boot)
     elseif clock.epoch > 0 then
-        local max_elapsed = math.max(tonumber(context.own_wall) - clock.wall, limits.WALL_STEP_LIMIT)
+        local max_elapsed = math.max(context.own_wall - clock.wall, limits.WALL_STEP_LIMIT)
         elapsed = math.min(math.max(0, wall - clock.wall), max_elapsed)
     end
 
@@ -27,12 +23,14 @@ local function advance()
     local elapsed_in_epoch = same_epoch and elapsed or 0
     local time = clock.now + elapsed_in_epoch
     local max_gap = same_epoch and same_boot and limits.WALL_STEP_LIMIT or limits.WALL_GAP_LIMIT
-    state.clock = {
-        now = time, wall = wall, boot_id = context.boot_id, boot = same_boot and math.max(boot, clock.boot) or boot,
-        sure = clock.sure == 0 and wall or math.min(wall, clock.sure + elapsed_in_epoch + max_gap),
-        epoch = epoch,
-        reconnect_until = (same_epoch or clock.epoch == 0) and clock.reconnect_until or time + limits.RECONNECT,
-    }
+    clock.sure = clock.sure == 0 and wall or math.min(wall, clock.sure + elapsed_in_epoch + max_gap)
+    if not same_epoch and clock.epoch > 0 then
+        clock.reconnect_until = time + limits.RECONNECT
+    end
+    if not same_boot or boot > clock.boot then
+        clock.boot = boot
+    end
+    clock.now, clock.wall, clock.boot_id, clock.epoch = time, wall, context.boot_id, epoch
 end
 
 -- Returns the deadline for an offer made now.
@@ -66,12 +64,6 @@ local function build_counters(
 end
 
 local function unpack_state(bytes)
-    local cached = last_state
-    last_state = {} -- The transaction is going to change it.
-    if cached.bytes == bytes then
-        return cached.state
-    end
-
     local fields = unpack_table(bytes, HOT)
     local csn, token, seq, audit, sealed, clock, next_due, next_calendar, counts = unpack(fields)
     local clock_now, clock_wall, boot_id, boot, sure, epoch, reconnect_until = unpack(clock)
@@ -88,7 +80,7 @@ end
 local function pack_state()
     local clock = state.clock
     local counts = state.counts
-    last_state = {state = state, bytes = cmsgpack.pack({
+    return cmsgpack.pack({
         state.csn, state.token, state.seq, state.audit, state.sealed,
         {clock.now, clock.wall, clock.boot_id, clock.boot, clock.sure, clock.epoch, clock.reconnect_until},
         state.next_due, state.next_calendar,
@@ -98,8 +90,7 @@ local function pack_state()
             counts.subtrees, counts.task_waiters, counts.dependencies, counts.threads, counts.approvals,
             counts.demanding, counts.resolved, counts.decided, counts.ended,
         },
-    })}
-    return last_state.bytes
+    })
 end
 
 local function initial_state()

@@ -71,43 +71,43 @@ function task.insert(new, created_by, options, holder)
     return key
 end
 
--- Releases a claim and its owner's locks. The task keeps its place in the queue.
-function task.end_claim(key, record)
-    if record.session and record.token then
-        lock.release_claim_locks(record.session, key, record.token)
+-- Releases a claim and its owner's locks, but keeps the holder's name.
+function task.release_claim(key, record)
+    if record.token then
+        if record.session then
+            lock.release_claim_locks(record.session, key, record.token)
+        end
+        record.session, record.token, record.ticket, record.claimed_at = nil, nil, nil, nil
     end
-
-    record.session = nil
-    record.agent = nil
-    record.name = nil
-    record.token = nil
-    record.ticket = nil
-    record.claimed_at = nil
-    -- Even assigning nil makes room for a missing field.
-    if record.deadline or record.offer then
+    if not record.is_plain then
         record.deadline, record.offer = nil, nil
     end
+end
+
+-- Ends a claim. The task keeps its place in the queue.
+function task.end_claim(key, record)
+    task.release_claim(key, record)
+    record.agent, record.name = nil, nil
 end
 
 -- Moves a task to a terminal state. It keeps its last holder's name, but the claim is released and nothing more is due.
 function task.finish_task(key, record, status)
     -- Cancelling a failed task only gives up on it.
-    local needs_cleanup = record.cleanup and status ~= 'completed' and not FINAL_STATUSES[record.status]
+    local needs_cleanup = status ~= 'completed' and record.cleanup and not FINAL_STATUSES[record.status]
     local stopping = status == 'cancelled' and record.token or nil
 
-    local name = record.name
-    local agent = record.agent
-    task.end_claim(key, record)
-    record.name = name
-    record.agent = agent
+    task.release_claim(key, record)
+    record.status = status
+    rawset(record, 'completed_at', wall)
+    if record.is_plain then
+        return put('task', key, record)
+    end
 
     local held_group = record.holds_group and record.ending.group
     if held_group or record.search or record.retry_at or record.wait then
         record.holds_group, record.search, record.retry_at, record.retry_wall = nil, nil, nil, nil
         task.end_wait(record)
     end
-    record.status = status
-    record.completed_at = wall
     if record.parent then
         workflow.cue_origin(record)
     end

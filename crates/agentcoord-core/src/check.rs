@@ -120,6 +120,11 @@ pub(crate) fn json(field: &'static str, json: Option<&str>) -> Result<()> {
 
 /// Checks that JSON isn't nested too deeply for a language that reads it recursively, as Python does.
 fn depth(field: &'static str, json: &str) -> Result<()> {
+    // Counting is much faster than parsing, and most values don't have enough brackets to be too deep.
+    if json.bytes().filter(|byte| matches!(byte, b'[' | b'{')).count() <= limits::JSON_DEPTH {
+        return Ok(());
+    }
+
     let mut depth = 0_usize;
     let mut is_in_string = false;
     let mut bytes = json.bytes();

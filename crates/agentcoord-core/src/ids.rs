@@ -41,6 +41,16 @@ impl Id {
         Self(uuid::Uuid::new_v4().simple().to_string())
     }
 
+    /// Generates an ID whose last 12 digits follow the clock, so that SQLite can store what's created together in the
+    /// same pages. The rest is random, including the short ID.
+    #[must_use]
+    pub fn ordered() -> Self {
+        const TIME_MASK: u128 = (1 << 48) - 1;
+        let micros = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros();
+        let bits = (uuid::Uuid::new_v4().as_u128() & !TIME_MASK) | (micros & TIME_MASK);
+        Self(uuid::Uuid::from_u128(bits).simple().to_string())
+    }
+
     /// Returns the ID as 32 lowercase hex digits.
     #[must_use]
     pub fn as_str(&self) -> &str {

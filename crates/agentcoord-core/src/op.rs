@@ -11,6 +11,7 @@ use crate::check;
 use crate::error::{Error, Refusal, Result};
 use crate::ids::{Csn, Epoch, Id, RequestNo, Token};
 use crate::message_pack::decode_prefix;
+use crate::table::array_header;
 
 /// Who is performing a mutation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,7 +109,7 @@ impl Blob {
     /// Returns the name of a field's blob: `noun/id/field`.
     #[must_use]
     pub fn name(noun: &str, id: &Id, field: &str) -> String {
-        format!("{noun}/{id}/{field}")
+        [noun, id.as_str(), field].join("/")
     }
 }
 
@@ -200,9 +201,27 @@ pub enum Answer<R> {
 /// other responses are maps.
 const ATTACHMENT_MARKER: u8 = 0x95;
 
-/// Appends four encoded values to a response. They're passed to [`Verb::attach`].
-pub(crate) fn with_attachment(answer: &[u8], [first, second, third, fourth]: [&[u8]; 4]) -> Vec<u8> {
-    [&[ATTACHMENT_MARKER][..], answer, first, second, third, fourth].concat()
+/// Appends the tasks that a caller has claimed to a response, for [`Verb::attach`]. `header` has two encoded values: the
+/// lease time, and the tokens of the claims without history. Each stored record has an input, which may be empty.
+#[doc(hidden)]
+#[must_use]
+pub fn with_claimed_tasks(answer: &[u8], header: &[u8], tasks: &[Vec<u8>], inputs: &[Vec<u8>]) -> Vec<u8> {
+    let count = array_header(tasks.len());
+    let size: usize = tasks.iter().chain(inputs).map(|bytes| bytes.len() + 5).sum();
+
+    let mut response = Vec::with_capacity(answer.len() + header.len() + size + 8);
+    for part in [&[ATTACHMENT_MARKER], answer, header, &count] {
+        response.extend_from_slice(part);
+    }
+    for task in tasks {
+        response.extend_from_slice(task);
+    }
+    response.extend_from_slice(&count);
+    for input in inputs {
+        // A vector always has room.
+        drop(rmp::encode::write_bin(&mut response, input));
+    }
+    response
 }
 
 impl<R: DeserializeOwned> Answer<R> {

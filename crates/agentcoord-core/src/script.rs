@@ -3,8 +3,7 @@
 //! Together, the scripts form one library of Redis functions: the shared code once, then each `<noun>/<verb>.lua` as a
 //! function body. A library is compiled, and its shared functions created, when it's loaded, which saves a third of
 //! each call's time. The library's name includes a digest of its source, so several versions can run side by side.
-//! Each function receives the keys meta, hot, index, events and root, and its arguments in the order given at the top
-//! of the prelude.
+//! The prelude's `begin_call` reads a function's arguments.
 
 mod constants;
 mod shapes;
@@ -116,7 +115,7 @@ impl Script {
         let body = self.body;
 
         // The body needs its own function, so that its locals don't count towards the shared code's limit.
-        format!("#!lua{flags}\n{shared}\nbegin_call(KEYS, ARGV)\nreturn (function()\n{body}end)()\n")
+        format!("#!lua{flags}\n{shared}\nbegin_call(ARGV)\nreturn (function()\n{body}end)()\n")
     }
 
     fn function_name_in(&self, library: &str) -> String {
@@ -167,7 +166,7 @@ pub fn library() -> &'static Library {
             // call left.
             source.push_str(&format!(
                 "\nredis.register_function{{function_name = '{function}', flags = {{{flags}}}, \
-                 callback = function(keys, arguments)\nbegin_call(keys, arguments)\n{}end}}\n",
+                 callback = function(_, arguments)\nbegin_call(arguments)\n{}end}}\n",
                 script.body
             ));
         }

@@ -5,7 +5,7 @@
 //! is sorted by those bytes. A record's entries are a pure function of the record ([`Record::entries`]), so indexes
 //! can't drift: a transaction writes records, and the entries follow. (The layout is modeled on FoundationDB's layers.)
 
-use std::fmt;
+use core::fmt;
 use std::ops::Deref;
 
 use serde::de::DeserializeOwned;
@@ -97,7 +97,7 @@ impl Table {
 }
 
 /// A persisted record: where it lives and what is derived from it.
-pub trait Record: Shape + DeserializeOwned + Clone + PartialEq + fmt::Debug {
+pub trait Record: Shape + DeserializeOwned + Clone + PartialEq + fmt::Debug + 'static {
     /// The table.
     const TABLE: Table;
 
@@ -203,7 +203,8 @@ impl Entry {
     /// Returns the last part, which by convention is the record's key.
     #[must_use]
     pub fn key(&self) -> &str {
-        self.parts().last().copied().unwrap_or_default()
+        let last = self.0.rsplit(|&byte| byte == 0).next().unwrap_or_default();
+        std::str::from_utf8(last).unwrap_or_default()
     }
 }
 
@@ -251,7 +252,11 @@ impl Range {
 /// Formats a number as an index part, zero-padded so that byte order matches numeric order.
 #[must_use]
 pub fn pad(number: u64) -> String {
-    format!("{number:016}")
+    // This is several times as fast as `format!`.
+    const ZEROS: &str = "0000000000000000";
+    let mut buffer = fmt::NumBuffer::new();
+    let digits = number.format_into(&mut buffer);
+    [&ZEROS[digits.len().min(ZEROS.len())..], digits].concat()
 }
 
 /// Joins sorted words into one index part. The separator is safe because words have no control characters, and a list

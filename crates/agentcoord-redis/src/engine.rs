@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicU64;
 
 use agentcoord_core::engine::{Channel, Engine, EngineKind, WakeSink, Wakes};
 use agentcoord_core::ids::{Csn, Epoch, Id};
-use agentcoord_core::op::{Actor, Call, decode};
+use agentcoord_core::op::{Actor, Call, decode, encode_compact};
 use agentcoord_core::record::{Event, State};
 use agentcoord_core::replica::{Logged, WithLog};
 use agentcoord_core::script::{STATE, Script, library};
@@ -145,18 +145,38 @@ impl RedisEngine {
             Actor::Human(name) => ("human", name.as_str()),
             Actor::System => ("system", ""),
         };
-        let fence = call.fence.map(|token| token.to_string()).unwrap_or_default();
-        let known = known.map(|csn| csn.to_string()).unwrap_or_default();
+
+        // Redis hands each argument to Lua separately, which costs more than unpacking them there.
+        let keys = self.keys.script_keys();
+        let admission = self.connection.admission();
+        let caller = (
+            &keys,
+            self.keys.wake_prefix(),
+            call.epoch,
+            &admission.instance,
+            link,
+            &reading.boot_id,
+            &call.client,
+            actor,
+            actor_name,
+        );
+        let request = (
+            call.request,
+            &call.digest,
+            call.verb,
+            call.again,
+            reading.boot,
+            reading.own_wall,
+            call.fence,
+            known,
+        );
+        let [caller, request] = [encode_compact(&caller), encode_compact(&request)]
+            .map(|packed| packed.expect("strings and numbers can be encoded"));
 
         let mut command = Cmd::new();
-        command.arg(&start).arg(5).arg(&self.keys.script_keys());
-        command.arg(call.epoch.0).arg(&self.connection.admission().instance);
-        command.arg(call.client.as_str()).arg(call.request.0).arg(&call.digest);
-        command.arg(actor).arg(actor_name);
-        command.arg(&reading.boot_id).arg(reading.boot).arg(reading.own_wall);
-        command.arg(self.keys.wake_prefix()).arg(call.verb);
-        command.arg(u8::from(call.again)).arg(&call.body).arg(fence);
-        command.arg(known).arg(link);
+        // One key is enough to route the command.
+        command.arg(&start).arg(1).arg(&keys[0]);
+        command.arg(caller).arg(request).arg(&call.body);
         for blob in &call.blobs {
             command.arg(&blob.name).arg(&blob.bytes);
         }

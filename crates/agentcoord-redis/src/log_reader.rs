@@ -1,6 +1,7 @@
 //! Reads the log events that come back along with replies.
 
 use agentcoord_core::ids::Csn;
+use agentcoord_core::op::with_claimed_tasks;
 use agentcoord_core::replica::Logged;
 use agentcoord_core::script::SEARCH;
 use redis::{Pipeline, Value};
@@ -68,15 +69,23 @@ fn decode_event((id, fields): StreamEntry) -> Result<Logged, Fault> {
 /// The events returned with a reply, and the sequence number just before the first.
 type Tail = (Csn, Vec<Logged>);
 
-/// Decodes a script's reply and the events returned with it.
+/// Decodes a script's reply, with the claimed tasks and the events that were returned with it.
 pub(crate) fn decode_script_reply(reply: Value) -> Result<(Vec<u8>, Option<Tail>), Fault> {
     let Value::Array(values) = reply else {
         return Ok((convert_reply(reply)?, None));
     };
 
     let mut values = values.into_iter();
-    let answer = convert_reply(values.next().unwrap_or(Value::Nil))?;
-    let after: u64 = convert_reply(values.next().unwrap_or(Value::Nil))?;
+    let mut answer: Vec<u8> = convert_reply(values.next().unwrap_or(Value::Nil))?;
+    if let Some(claimed) = values.next().filter(|claimed| claimed.as_sequence() != Some(&[])) {
+        let (header, tasks, inputs): (Vec<u8>, Vec<Vec<u8>>, Vec<Vec<u8>>) = convert_reply(claimed)?;
+        answer = with_claimed_tasks(&answer, &header, &tasks, &inputs);
+    }
+
+    let Some(after) = values.next() else {
+        return Ok((answer, None));
+    };
+    let after: u64 = convert_reply(after)?;
 
     let mut events = Vec::new();
     let mut csn = after;

@@ -39,7 +39,13 @@ impl CleanupLedger {
             } else {
                 let task: TaskRecord = decode(&image.record, &image.key).expect("a task");
                 self.asking.extend(task.cleanup.as_ref().map(|_| task.id.to_string()));
-                self.merged.extend(task.input_id.as_ref().map(|_| task.id.to_string()));
+                if self
+                    .tasks
+                    .get(&image.key)
+                    .is_some_and(|old| old.input_id != task.input_id)
+                {
+                    self.merged.insert(task.id.to_string());
+                }
                 self.succeeded
                     .extend(task.successor.as_ref().map(|_| task.id.to_string()));
                 self.tasks.insert(image.key.clone(), task)

@@ -52,6 +52,11 @@ impl Place {
         Ok(server)
     }
 
+    /// Lets this process use the server's core too.
+    pub(crate) fn share_servers_core(&self) -> Outcome<()> {
+        run_on([SERVER, CLIENTS])
+    }
+
     /// Creates a directory for one of several workspaces, with the file that agents lock.
     pub(crate) fn workspace(&self, name: &str) -> Outcome<PathBuf> {
         let dir = self.dir.path().join(name);

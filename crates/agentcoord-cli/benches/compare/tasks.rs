@@ -269,7 +269,11 @@ pub(crate) async fn beside_bullmq(place: &Place, backend: Backend, slots: usize)
             let session = session(place.workspace("fallback")?, "ann");
             session.redis_url(server.url()).detection(DETECTION).await?
         }
-        Backend::Sqlite => place.on_sqlite("files", "ann").await?,
+        Backend::Sqlite => {
+            // BullMQ has two cores, counting its Redis.
+            place.share_servers_core()?;
+            place.on_sqlite("files", "ann").await?
+        }
     };
 
     let work = async |tasks| work_in_slots(&client, slots, tasks).await;

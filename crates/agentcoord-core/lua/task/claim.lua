@@ -26,7 +26,8 @@ local function claim_by_id(request, actor)
     if missing then
         refuse_policy('not_capable', record.requires[missing])
     end
-    return {claimed = task.assign_to_actor(actor, key, record, request)}
+    task.assign_to_actor(actor, key, record, request)
+    return task.claimed_reply(key)
 end
 
 -- Claims the best matching task, or else waits for one.
@@ -35,7 +36,8 @@ local function claim_next(request, actor)
     local keys, is_partial = task.choose_tasks(actor, request.tags, capabilities, 1)
     local key = (keys or refuse_policy('too_complex'))[1]
     if key then
-        return {claimed = task.assign_to_actor(actor, key, take('task', key), request)}
+        task.assign_to_actor(actor, key, take('task', key), request)
+        return task.claimed_reply(key)
     elseif request.wait == 0 then
         return {nothing = {pending = math.max(0, state.counts.pending)}}
     end

@@ -44,5 +44,6 @@ return run_transaction(function(request)
     delete('task_ticket', ticket)
     record.offer = nil
     record.claimed_at = wall
-    return {claimed = task.store_claim(key, record, waiter)}
+    task.store_claim(key, record, waiter)
+    return task.claimed_reply(key)
 end)

@@ -12,6 +12,8 @@ local function end_tasks(actor, ends)
         keys[i] = (ends[i].complete or ends[i].fail).key
     end
     prefetch('task', keys)
+    -- Looking once saves a search for each claim's locks. A turn takes none.
+    task.session_without_locks = ends[2] and not lock.is_used_by(actor) and actor.id
 
     local answers = new_list()
     local any_ended = false
@@ -31,7 +33,7 @@ local function end_tasks(actor, ends)
         end
 
         any_ended = any_ended or answer ~= nil
-        answers[i] = answer and {Ok = {answer.key, answer.status}} or {Err = refusal}
+        answers[i] = answer and {Ok = answer} or {Err = refusal}
     end
     return answers, any_ended
 end
@@ -44,8 +46,9 @@ local function claim_best(actor, filter)
 
     local claims = {}
     for i, key in ipairs(keys or {}) do
-        local claim = task.assign_to_actor(actor, key, take('task', key), filter)
-        claims[i] = {claim.key, claim.attempt, claim.token}
+        local record = take('task', key)
+        task.assign_to_actor(actor, key, record, filter)
+        claims[i] = {key, record.attempt, record.token}
     end
     return claims
 end

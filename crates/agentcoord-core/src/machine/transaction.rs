@@ -12,6 +12,7 @@ mod replay;
 mod sessions;
 mod typed;
 
+use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet, btree_map};
 
 pub(crate) use self::commit::EncodeAnswer;
@@ -68,12 +69,13 @@ impl From<Policy> for TransactionError {
 
 pub(crate) type TransactionResult<T> = std::result::Result<T, TransactionError>;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
 struct CachedRecord {
     /// Whether it was stored before the transaction.
     existed: bool,
     /// Its current encoded form.
     bytes: Option<Vec<u8>>,
+    /// The same record, once it has been decoded.
+    decoded: Option<Box<dyn Any>>,
     /// Whether it was written or deleted.
     dirty: bool,
 }
@@ -83,11 +85,12 @@ impl CachedRecord {
         self.dirty && (self.existed || self.bytes.is_some())
     }
 
-    fn decode<T: Record>(&self) -> Result<Option<T>> {
-        self.bytes
-            .as_ref()
-            .map(|bytes| decode(bytes, T::TABLE.name()))
-            .transpose()
+    fn record<T: Record>(&mut self) -> Result<Option<&T>> {
+        let Some(bytes) = &self.bytes else { return Ok(None) };
+        if self.decoded.is_none() {
+            self.decoded = Some(Box::new(decode::<T>(bytes, T::TABLE.name())?));
+        }
+        Ok(self.decoded.as_ref().and_then(|record| record.downcast_ref()))
     }
 }
 
@@ -153,7 +156,9 @@ impl<'a> Transaction<'a> {
     }
 
     pub(crate) fn get<T: Record>(&mut self, key: &str) -> TransactionResult<Option<T>> {
-        Ok(load_record(&mut self.cache, self.rows, T::TABLE, key)?.decode()?)
+        Ok(load_record(&mut self.cache, self.rows, T::TABLE, key)?
+            .record()?
+            .cloned())
     }
 
     /// Returns whether a task has finished or has been deleted.
@@ -185,20 +190,25 @@ impl<'a> Transaction<'a> {
 
     fn write_record<T: Record>(&mut self, key: &str, record: Option<&T>) -> TransactionResult<()> {
         let cached = load_record(&mut self.cache, self.rows, T::TABLE, key)?;
-        let old = cached.decode::<T>()?;
 
-        for (record, sign) in [(old.as_ref(), -1), (record, 1)] {
-            let Some(record) = record else { continue };
-            let mut entries = Vec::new();
-            record.entries(key, &mut entries);
+        let [mut removed, mut added] = [Vec::new(), Vec::new()];
+        if let Some(old) = cached.record::<T>()? {
+            old.entries(key, &mut removed);
+            old.count(&mut self.state.counts, -1);
+        }
+        if let Some(record) = record {
+            record.entries(key, &mut added);
+            record.count(&mut self.state.counts, 1);
+        }
+        for (entries, sign) in [(removed, -1), (added, 1)] {
             for entry in entries {
                 // An entry that the record has both before and after nets out to 0, and isn't written.
                 *self.index_delta.entry(entry).or_default() += sign;
             }
-            record.count(&mut self.state.counts, sign.into());
         }
 
         cached.bytes = record.map(|record| record.stored()).transpose()?;
+        cached.decoded = None;
         self.changed += usize::from(!cached.dirty);
         cached.dirty = true;
         Ok(())
@@ -293,6 +303,7 @@ fn load_record<'t>(
             entry.insert(CachedRecord {
                 existed: bytes.is_some(),
                 bytes,
+                decoded: None,
                 dirty: false,
             })
         }

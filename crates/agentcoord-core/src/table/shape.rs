@@ -39,7 +39,10 @@ pub(crate) struct RecordEncoder(pub(crate) Vec<u8>);
 
 impl RecordEncoder {
     pub(crate) fn new(length: usize) -> Self {
-        Self(array_header(length))
+        // Most records fit, which saves growing the buffer several times.
+        let mut bytes = Vec::with_capacity(256);
+        bytes.extend(array_header(length));
+        Self(bytes)
     }
 
     // One copy for each field type, instead of one for each field of each record.

@@ -136,8 +136,8 @@ pub struct ClaimedTask {
 impl ClaimedTask {
     /// Decodes a reply's extra data: the time, the tasks in the order they were claimed, and their inputs.
     pub fn read(more: &[u8]) -> Result<Vec<Self>> {
-        let (now, tasks, inputs): (LeaseMs, Vec<TaskRecord>, Vec<ByteBuf>) =
-            decode(&[&array_header(3)[..], more].concat(), "claimed tasks")?;
+        let (now, _, tasks, inputs): (LeaseMs, IgnoredAny, Vec<TaskRecord>, Vec<ByteBuf>) =
+            decode(&[&array_header(4)[..], more].concat(), "claimed tasks")?;
         let combine = |(task, input): (TaskRecord, ByteBuf)| Self {
             now,
             task,
@@ -146,11 +146,10 @@ impl ClaimedTask {
         Ok(tasks.into_iter().zip(inputs).map(combine).collect())
     }
 
-    /// Decodes the rest of a reply's extra data: the tokens of the claims whose tasks have no saved steps or call log.
+    /// Decodes another part of a reply's extra data: the tokens of the claims whose tasks have no saved steps or call log.
     #[doc(hidden)]
     pub fn read_new_claims(more: &[u8]) -> Result<Vec<Token>> {
-        let (_, _, _, tokens): (IgnoredAny, IgnoredAny, IgnoredAny, _) =
-            decode(&[&array_header(4)[..], more].concat(), "new claims")?;
+        let (_, tokens): (IgnoredAny, _) = decode(&[&array_header(2)[..], more].concat(), "new claims")?;
         Ok(tokens)
     }
 

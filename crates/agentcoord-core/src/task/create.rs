@@ -82,6 +82,10 @@ pub struct NewTask<R = Untyped> {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub input_size: Option<u32>,
+    /// The ID that its blobs are stored under, if it may be merged into another task. Set by [`CreateTasks::new`].
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub input_id: Option<Id>,
     /// The description, which is stored as a blob.
     #[serde(skip)]
     pub description: Option<String>,
@@ -115,7 +119,7 @@ impl NewTask {
     #[must_use]
     pub fn titled(title: impl Into<String>) -> Self {
         Self {
-            id: Id::random(),
+            id: Id::ordered(),
             title: title.into(),
             priority: limits::PRIORITY,
             tags: Vec::new(),
@@ -132,6 +136,7 @@ impl NewTask {
             digest: String::new(),
             has_description: false,
             input_size: None,
+            input_id: None,
             description: None,
             payload: None,
             arguments: None,
@@ -181,6 +186,8 @@ impl NewTask {
         self.has_description = self.description.is_some();
         let input = TaskInput::of(&self).encode();
         self.input_size = input.map(|bytes| u32::try_from(bytes.len()).unwrap_or(u32::MAX));
+        // A merge leaves its own ID unused, so nothing would stop a program from sending that again with other contents.
+        self.input_id = self.options.queue_rerun.then(Id::ordered);
         self.digest = self.compute_digest();
         self
     }
@@ -253,9 +260,10 @@ impl NewTask {
 
     /// Returns its description and its input, as far as it has them.
     pub(crate) fn blobs(&self) -> Vec<Blob> {
-        let mut blobs = Blob::from_text_fields("task", &self.id, [("description", &self.description)]);
+        let id = self.input_id.as_ref().unwrap_or(&self.id);
+        let mut blobs = Blob::from_text_fields("task", id, [("description", &self.description)]);
         let input = TaskInput::of(self).encode();
-        blobs.extend(input.map(|bytes| Blob::new("task", &self.id, "input", bytes)));
+        blobs.extend(input.map(|bytes| Blob::new("task", id, "input", bytes)));
         blobs
     }
 
@@ -330,6 +338,7 @@ impl From<NewTask> for TaskRecord {
             key: new.key,
             has_description: new.has_description.then_some(true),
             input_size: new.input_size,
+            input_id: new.input_id,
             has_dependencies: (!new.depends_on.is_empty()).then_some(true),
             backoff: new.backoff,
             not_before: new.not_before,
@@ -354,7 +363,7 @@ impl From<NewTask> for TaskRecord {
 /// - `task_waits_for_its_dependencies`: it's unblocked exactly once, when all its dependencies have completed.
 /// - `dependencies_keep_the_order_they_were_named_in`, which a key doesn't cover.
 /// - `a_repeated_request_stores_no_blobs`.
-/// - `a_merge_replaces_the_whole_input`.
+/// - `a_merge_replaces_the_whole_input`; `requests_with_one_id_have_their_own_inputs`.
 /// - `task_waits_for_its_start_time`; `a_delay_counts_on_the_backends_clock`.
 /// - `a_group_runs_in_order_through_retries_waits_and_crashes`, whatever its tasks' priorities.
 /// - `a_group_continues_however_a_task_ends`.

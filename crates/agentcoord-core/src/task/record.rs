@@ -13,22 +13,16 @@ use crate::table::{Counts, Entry, Record, Table, index, join_words, pad, record}
 use crate::time::{LeaseMs, WallMs};
 
 record! {
-    /// A task. The fields from `session` to `claimed_at` are set while it's claimed.
+    /// A task. The fields from `token` to `claimed_at` are set while it's claimed.
     ///
     /// Every change copies the record into the event log, so anything large belongs in a blob. The rules for a feature
     /// only run if the task has one of that feature's rare fields.
     #[derive(Default)]
     TaskRecord {
-        /// Its ID.
-        id: Id,
-        /// A one-line title.
-        title: String,
         /// Its status.
         status: TaskStatus,
         /// Its priority, from 1 to 5.
         priority: u8,
-        /// Its position among tasks with the same priority.
-        seq: u64,
         /// Its tags.
         tags: Vec<String>,
         /// The capabilities it requires.
@@ -41,16 +35,22 @@ record! {
         crashes: u32,
         /// The agent or person that created it.
         created_by: String,
+        /// Its ID.
+        id: Id,
+        /// A one-line title.
+        title: String,
+        /// Its position among tasks with the same priority.
+        seq: u64,
         /// When it was created.
         created_at: WallMs;
+        /// The claim's fencing token.
+        token: Token,
         /// The claiming session.
         session: Id,
         /// The claiming agent's key. A finished task keeps the one from its last claim.
         agent: String,
         /// The claiming agent's name. A finished task keeps the one from its last claim.
         name: String,
-        /// The claim's fencing token.
-        token: Token,
         /// The claim's ticket, which is used to notify the holder when it loses the claim.
         ticket: Ticket,
         /// When it was claimed.
@@ -113,8 +113,8 @@ record! {
         has_description: bool,
         /// The name of the blob that holds its description, if that has been edited.
         text: String,
-        /// The ID that its input and its unedited description are stored under, if a later request has been merged into
-        /// it.
+        /// The ID that its input and its unedited description are stored under, if it's a queued rerun. Each request
+        /// that's merged into it brings a new one.
         #[doc(hidden)]
         input_id: Id,
         /// Whether its handler returned a result that was too large to store.
@@ -324,12 +324,7 @@ impl TaskRecord {
         } else if self.status == TaskStatus::Pending {
             let required = join_words(&self.requires);
             let prefix = if self.needs_tag() { index::FOR_DEFINITION } else { "" };
-            out.push(index::ready(
-                index::ANY_TAG,
-                &format!("{prefix}{required}"),
-                &order,
-                key,
-            ));
+            out.push(index::ready(index::ANY_TAG, &[prefix, &required].concat(), &order, key));
             out.extend(self.selectors().map(|tag| index::ready(&tag, &required, &order, key)));
         } else {
             out.push(index::status(self.status.word(), &order, key));
@@ -370,7 +365,9 @@ impl TaskRecord {
 }
 
 fn rank(priority: u8, seq: u64) -> String {
-    format!("{}{}", 5u8.saturating_sub(priority), pad(seq))
+    let mut rank = String::with_capacity(24);
+    rank.push(char::from(b'0' + 5u8.saturating_sub(priority)));
+    rank + &pad(seq)
 }
 
 impl TaskStatus {

@@ -32,7 +32,7 @@ impl<R> NewTask<R> {
         R: Clone,
     {
         Self {
-            id: Id::random(),
+            id: Id::ordered(),
             issue: None,
             ..self.clone()
         }

@@ -56,6 +56,7 @@ impl<R> NewTask<R> {
             digest: self.digest,
             has_description: self.has_description,
             input_size: self.input_size,
+            input_id: self.input_id,
             description: self.description,
             payload: self.payload,
             arguments: self.arguments,

@@ -9,7 +9,8 @@ use agentcoord_core::engine::EngineKind;
 use agentcoord_core::ids::RequestNo;
 use agentcoord_core::machine::{self, StepOutput};
 use agentcoord_core::mode::{ModeEngine, ModeRow};
-use agentcoord_core::op::Call;
+use agentcoord_core::op::{Call, Verb};
+use agentcoord_core::task::TurnTasks;
 use agentcoord_core::time::Clock;
 use agentcoord_core::{Error, Result};
 use rusqlite::Connection;
@@ -25,6 +26,12 @@ use crate::ipc::fair_file_lock::Guard;
 
 /// The maximum number of requests in one commit.
 const MAX_BATCH: usize = 256;
+
+/// Returns whether a request finishes many tasks. It's worth a commit of its own, since that many slots are waiting.
+pub(super) fn is_worker_batch(call: &Call) -> bool {
+    // Each task takes about 90 bytes.
+    call.verb == TurnTasks::NAME && call.body.len() >= 1_000
+}
 
 /// A commit's callers, each with its response.
 pub(crate) type Responses<T> = Vec<(T, Result<Vec<u8>>)>;
@@ -121,7 +128,7 @@ impl Committer {
             batch.push((call.request, caller, result));
 
             // If the batch is full or SQLite has rolled it back, the other requests wait for the next transaction.
-            let is_full = batch.len() >= MAX_BATCH || started.elapsed() >= max_duration;
+            let is_full = batch.len() >= MAX_BATCH || is_worker_batch(&call) || started.elapsed() >= max_duration;
             if is_full || !is_in_transaction(conn) {
                 break;
             }

@@ -57,7 +57,7 @@ impl Reader {
         self.query_page(&statements::table(table).page, key, limit)
     }
 
-    /// Returns up to `limit` blobs, starting after `name`.
+    /// Returns up to `limit` blobs, starting after `name`. Their order is fixed, but it isn't alphabetical.
     pub fn blobs_after(&self, name: &str, limit: usize) -> Result<Vec<(String, Vec<u8>)>> {
         self.query_page(statements::BLOB_PAGE, name, limit)
     }

@@ -6,7 +6,7 @@ use agentcoord_core::op::{Blob, encode_compact};
 use agentcoord_core::record::{Event, State};
 use agentcoord_core::table::{Entry, Range, Table};
 use agentcoord_core::{Result, limits};
-use rusqlite::{Connection, OptionalExtension, Params, params};
+use rusqlite::{CachedStatement, Connection, OptionalExtension, Params, Statement, params};
 
 use super::statements;
 use crate::error::Fault;
@@ -20,9 +20,11 @@ pub(crate) const TOPIC_SEPARATOR: char = '\n';
 ///
 /// The shared state is read once, and written once by [`SqliteRows::flush`]. That's safe because no other process can
 /// change it during a write transaction.
-#[derive(Debug)]
 pub(crate) struct SqliteRows<'c> {
     conn: &'c Connection,
+    /// The statements that it has used so far. Looking one up in the connection's cache takes a fifth of the time to run
+    /// it.
+    statements: Vec<(&'static str, CachedStatement<'c>)>,
     state: Option<State>,
     stored: Option<State>,
 }
@@ -31,6 +33,7 @@ impl<'c> SqliteRows<'c> {
     pub(crate) fn new(conn: &'c Connection) -> Self {
         Self {
             conn,
+            statements: Vec::new(),
             state: None,
             stored: None,
         }
@@ -57,13 +60,32 @@ impl<'c> SqliteRows<'c> {
         Ok(())
     }
 
-    fn execute(&self, sql: &str, params: impl Params, action: &'static str) -> Result<()> {
-        self.conn
-            .prepare_cached(sql)
-            .and_then(|mut statement| statement.execute(params))
+    fn prepare(&mut self, sql: &'static str) -> rusqlite::Result<&mut Statement<'c>> {
+        let found = self.statements.iter().position(|(text, _)| std::ptr::eq(*text, sql));
+        let position = found.unwrap_or(self.statements.len());
+        if found.is_none() {
+            self.statements.push((sql, self.conn.prepare_cached(sql)?));
+        }
+        Ok(&mut self.statements[position].1)
+    }
+
+    fn execute(&mut self, sql: &'static str, params: impl Params, action: &'static str) -> Result<()> {
+        self.prepare(sql)
+            .and_then(|statement| statement.execute(params))
             .map_err(Fault::sqlite(action))?;
         Ok(())
     }
+
+    fn read(&mut self, sql: &'static str, key: &str) -> Result<Option<Vec<u8>>> {
+        let found = self
+            .prepare(sql)
+            .and_then(|statement| query_one(statement, params![key]));
+        Ok(found.map_err(Fault::sqlite("read a record"))?)
+    }
+}
+
+fn query_one(statement: &mut Statement<'_>, params: impl Params) -> rusqlite::Result<Option<Vec<u8>>> {
+    statement.query_row(params, |row| row.get(0)).optional()
 }
 
 /// Converts a number to SQLite's signed type, saturating if it doesn't fit.
@@ -81,7 +103,7 @@ pub(crate) fn read_state(conn: &Connection) -> Result<State> {
 pub(crate) fn read_one(conn: &Connection, sql: &str, params: impl Params) -> Result<Option<Vec<u8>>> {
     let found = conn
         .prepare_cached(sql)
-        .and_then(|mut statement| statement.query_row(params, |row| row.get(0)).optional());
+        .and_then(|mut statement| query_one(&mut statement, params));
     Ok(found.map_err(Fault::sqlite("read a record"))?)
 }
 
@@ -118,7 +140,7 @@ impl Rows for SqliteRows<'_> {
     }
 
     fn get(&mut self, table: Table, key: &str) -> Result<Option<Vec<u8>>> {
-        read_one(self.conn, &statements::table(table).get, params![key])
+        self.read(&statements::table(table).get, key)
     }
 
     fn put(&mut self, table: Table, key: &str, record: &[u8]) -> Result<()> {
@@ -142,7 +164,7 @@ impl Rows for SqliteRows<'_> {
     }
 
     fn blob(&mut self, name: &str) -> Result<Option<Vec<u8>>> {
-        super::reads::read_blob(self.conn, name)
+        self.read(statements::BLOB_GET, name)
     }
 
     fn put_blob(&mut self, blob: &Blob) -> Result<()> {

@@ -54,11 +54,23 @@ fn table_sql(table: Table) -> TableSql {
     }
 }
 
+/// The expression by which blobs are indexed. It moves the end of a task's ID to the front, which is
+/// [in order of creation](agentcoord_core::ids::Id::ordered), so the tasks that run together share pages.
+macro_rules! blob_order {
+    ($name:literal) => {
+        concat!("substr(", $name, ", 26) || substr(", $name, ", 1, 25)")
+    };
+}
+
 /// Creates the tables that don't hold records.
 pub(crate) const CREATE: [&str; 5] = [
     "CREATE TABLE entry (entry BLOB NOT NULL PRIMARY KEY) WITHOUT ROWID",
     "CREATE TABLE state (one INTEGER PRIMARY KEY CHECK (one = 1), state BLOB NOT NULL)",
-    "CREATE TABLE blob (name TEXT NOT NULL PRIMARY KEY, bytes BLOB NOT NULL)",
+    concat!(
+        "CREATE TABLE blob (name TEXT NOT NULL, bytes BLOB NOT NULL); CREATE UNIQUE INDEX blob_order ON blob (",
+        blob_order!("name"),
+        ")"
+    ),
     "CREATE TABLE event (csn INTEGER PRIMARY KEY, wakes TEXT, event BLOB NOT NULL)",
     "CREATE TABLE mode (one INTEGER PRIMARY KEY CHECK (one = 1), epoch INTEGER NOT NULL, engine TEXT NOT NULL, \
      phase TEXT NOT NULL, attempt INTEGER NOT NULL, reported_by TEXT, reason TEXT, run_id TEXT, instance TEXT, \
@@ -86,12 +98,24 @@ pub(crate) const STATE_GET: &str = "SELECT state FROM state WHERE one = 1";
 pub(crate) const STATE_PUT: &str =
     "INSERT INTO state (one, state) VALUES (1, ?1) ON CONFLICT (one) DO UPDATE SET state = ?1";
 
-pub(crate) const BLOB_GET: &str = "SELECT bytes FROM blob WHERE name = ?1";
-/// A merged rerun replaces its task's input, which has the same name if a program has sent the same task ID again.
+pub(crate) const BLOB_GET: &str = concat!(
+    "SELECT bytes FROM blob WHERE ",
+    blob_order!("name"),
+    " = ",
+    blob_order!("?1")
+);
 pub(crate) const BLOB_PUT: &str = "INSERT OR REPLACE INTO blob (name, bytes) VALUES (?1, ?2)";
-pub(crate) const BLOB_DELETE: &str = "DELETE FROM blob WHERE name = ?1";
+pub(crate) const BLOB_DELETE: &str = concat!("DELETE FROM blob WHERE ", blob_order!("name"), " = ", blob_order!("?1"));
 pub(crate) const BLOB_ALL: &str = "SELECT name, bytes FROM blob";
-pub(crate) const BLOB_PAGE: &str = "SELECT name, bytes FROM blob WHERE name > ?1 ORDER BY name LIMIT ?2";
+pub(crate) const BLOB_PAGE: &str = concat!(
+    "SELECT name, bytes FROM blob WHERE ",
+    blob_order!("name"),
+    " > ",
+    blob_order!("?1"),
+    " ORDER BY ",
+    blob_order!("name"),
+    " LIMIT ?2"
+);
 
 pub(crate) const EVENT_PUT: &str = "INSERT INTO event (csn, wakes, event) VALUES (?1, ?2, ?3)";
 pub(crate) const EVENT_TRIM: &str = "DELETE FROM event WHERE csn <= ?1";
@@ -146,6 +170,19 @@ mod tests {
     fn every_table_has_its_own_statements() {
         for t in Table::ALL {
             assert!(table(t).get.contains(&format!("\"{}\"", t.name())));
+        }
+    }
+
+    #[test]
+    fn blobs_are_found_through_their_index() {
+        let conn = rusqlite::Connection::open_in_memory().expect("a database");
+        conn.execute_batch(&CREATE.join(";")).expect("the tables");
+
+        for sql in [BLOB_GET, BLOB_DELETE, BLOB_PAGE] {
+            let mut statement = conn.prepare(&format!("EXPLAIN QUERY PLAN {sql}")).expect("valid SQL");
+            let steps = statement.raw_query().mapped(|row| row.get::<_, String>(3));
+            let plan = steps.collect::<Result<Vec<_>, _>>().expect("a plan");
+            assert!(matches!(&plan[..], [step] if step.starts_with("SEARCH")), "{plan:?}");
         }
     }
 }

@@ -4,7 +4,8 @@
 //! left to a background thread: waiting for other processes, and checkpointing the log.
 //!
 //! While requests keep overlapping, that thread commits them all. Its batches are larger, and don't block reads. Taking
-//! turns with the callers would also make each side's connection discard its page cache.
+//! turns with the callers would also make each side's connection discard its page cache. It also commits a worker's
+//! batches, so that the handlers of one can run while the next is being written.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -17,7 +18,7 @@ use agentcoord_core::{Error, Result};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::commit::{Committed, Committer, Responses};
+use super::commit::{Committed, Committer, Responses, is_worker_batch};
 use crate::ipc::signals::Signals;
 
 /// How long a commit keeps accepting requests. The caller's limit keeps it from blocking other tasks, and the thread's
@@ -60,6 +61,13 @@ struct Queue {
 }
 
 impl Queue {
+    fn push(&mut self, call: Call, caller: ResponseSender) {
+        if is_worker_batch(&call) {
+            self.busy_commits = QUIET_COMMITS;
+        }
+        self.requests.push_back((call, caller));
+    }
+
     fn record_thread_commit(&mut self, requests: usize) {
         self.busy_commits = match requests {
             0 | 1 => self.busy_commits.saturating_sub(1),
@@ -85,7 +93,7 @@ impl Writer {
     pub(crate) async fn submit(&self, call: Call) -> Result<Vec<u8>> {
         let request = call.request;
         let (caller, response) = oneshot::channel();
-        self.shared.queue.lock().requests.push_back((call, caller));
+        self.shared.queue.lock().push(call, caller);
 
         // Let other ready tasks add their requests to the same commit.
         tokio::task::yield_now().await;

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use agentcoord_core::agent::Heartbeat;
 use agentcoord_core::engine::Engine;
 use agentcoord_core::ids::Id;
 use agentcoord_core::limits;
@@ -51,6 +52,9 @@ async fn task_id(client: &Client, key: &str) -> Id {
 
 /// Claims a task, and returns the number of commands along with the result.
 async fn measure_claim(server: &Server, client: &Client, actor: &Actor, body: ClaimTask) -> (u64, Claim) {
+    // Only a session's first call has to read its record.
+    client.send(actor, Heartbeat::default()).await.unwrap();
+
     let before = server.command_count().await;
     let outcome = client.send(actor, body).await.unwrap();
     (server.command_count().await - before, outcome)
@@ -82,27 +86,45 @@ async fn measure_turn(server: &Server, client: &Client, actor: &Actor, claims: &
     calls
 }
 
+/// Returns the number of commands in a turn for one task, and in one for twenty.
+async fn measure_turns(server: &Server, client: &Client, actor: &Actor) -> [u64; 2] {
+    let tasks = (0..60).map(|n| tagged_task(&format!("task {n}"), "backend")).collect();
+    create_tasks(client, tasks).await;
+
+    let mut costs = [0; 2];
+    for (count, cost) in [1, 20].into_iter().zip(&mut costs) {
+        let mut claims = Vec::new();
+        for _ in 0..count {
+            claims.push(expect_claimed(
+                client.send(actor, claim_request(&["backend"])).await.unwrap(),
+            ));
+        }
+
+        *cost = measure_turn(server, client, actor, &mut claims).await;
+        assert_eq!(claims.len(), count);
+    }
+    costs
+}
+
+/// The caller's session and its claimed tasks aren't read again.
 #[tokio::test]
-async fn turn_costs_at_most_fourteen_calls_plus_two_per_extra_task() {
+async fn turn_costs_no_command_for_each_task() {
     let server = Server::start().await;
     let client = Client::create(&server).await;
     let (ann, _) = client.register("ann").await;
 
-    let tasks = (0..60).map(|n| tagged_task(&format!("task {n}"), "backend")).collect();
-    create_tasks(&client, tasks).await;
+    assert_eq!(measure_turns(&server, &client, &ann).await, [11, 12]);
+}
 
-    for count in [1, 20] {
-        let mut claims = Vec::new();
-        for _ in 0..count {
-            claims.push(expect_claimed(
-                client.send(&ann, claim_request(&["backend"])).await.unwrap(),
-            ));
-        }
+#[tokio::test]
+async fn another_agents_lock_costs_a_turn_two_commands() {
+    let server = Server::start().await;
+    let client = Client::create(&server).await;
+    let (ann, _) = client.register("ann").await;
+    let (bob, _) = client.register("bob").await;
+    let _granted = client.send(&bob, acquire("src/a.rs")).await.unwrap();
 
-        let calls = measure_turn(&server, &client, &ann, &mut claims).await;
-        assert_eq!(claims.len(), count);
-        assert!(calls <= 14 + 2 * (count as u64 - 1), "{calls} calls for {count} tasks");
-    }
+    assert_eq!(measure_turns(&server, &client, &ann).await, [13, 14]);
 }
 
 /// Includes more ready tasks than Lua can unpack at once.

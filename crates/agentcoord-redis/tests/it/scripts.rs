@@ -143,6 +143,28 @@ async fn task_is_created_claimed_and_completed() {
     assert_eq!(blobs, [Some(input), Some(b"\"done\"".to_vec()), None]);
 }
 
+/// The library keeps claimed tasks between calls, but not once something else has changed the namespace.
+#[tokio::test]
+async fn claim_that_the_server_has_lost_cannot_be_completed() {
+    let server = Server::start().await;
+    let client = Client::create(&server).await;
+    let (ann, _) = client.register("ann").await;
+    let task = NewTask::titled("build");
+    client.send(&ann, CreateTasks::new(vec![task.clone()])).await.unwrap();
+
+    for key in server.run::<Vec<String>>(&["KEYS", "*"]).await {
+        let () = server.run(&["COPY", &key, &key, "DB", "1"]).await;
+    }
+    let Claim::Claimed(claim) = client.send(&ann, ClaimTask::new(Vec::new())).await.unwrap() else {
+        panic!("not claimed")
+    };
+    let () = server.run(&["SWAPDB", "0", "1"]).await;
+
+    let complete = CompleteTask::new(claim.key, task.id, claim.token, None);
+    let refused = client.send(&ann, complete).await;
+    assert!(matches!(refused, Err(Error::Stale { .. })), "{refused:?}");
+}
+
 #[tokio::test]
 async fn uncontended_acquire_takes_at_most_twelve_calls() {
     let server = Server::start().await;

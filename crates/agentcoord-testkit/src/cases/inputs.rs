@@ -66,3 +66,19 @@ pub async fn a_merge_replaces_the_whole_input(scene: Scene) {
     );
     assert_eq!(detail.parameters, ["tenant", "doc"]);
 }
+
+/// Checks a program that clones one request. A merge leaves its ID free, so a later task can get it.
+pub async fn requests_with_one_id_have_their_own_inputs(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let rerun = |json: &str| with_payload(json.to_owned()).key("doc 1").queue_rerun();
+    let first = ada.create(rerun("1")).await;
+
+    let mut request = rerun("2");
+    assert_eq!(ada.create(request.clone()).await, first);
+    ada.claim().await;
+    request.payload = Some("3".to_owned());
+    let second = ada.create(request).await;
+
+    assert_eq!(scene.detail(&first).await.payload.as_deref(), Some("2"));
+    assert_eq!(scene.detail(&second).await.payload.as_deref(), Some("3"));
+}

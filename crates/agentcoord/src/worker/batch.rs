@@ -2,13 +2,14 @@
 //! sent immediately, along with any others that are ready. Otherwise it waits for a request to return, and is then sent
 //! with the outcomes that arrived in the meantime.
 //!
-//! A call costs Redis as much as several tasks do. So just after a reply, a batch *lingers* until it's full, as long as
+//! A call costs the backend as much as several tasks do. So just after a reply, a batch *lingers* until it's full, as long as
 //! more outcomes are on their way. A lone task has none to wait for, and a slow one finishes after that time is over.
 //!
 //! The slot that finishes first sends the batch, and passes the replies on to the others.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::thread::available_parallelism;
 use std::time::Duration;
 
 use agentcoord_core::task::{ClaimTask, EndTask, NextTasks, TurnTasks};
@@ -23,6 +24,8 @@ use crate::session::CoordinationClient;
 
 /// The maximum number of batches in flight per worker. More would mean smaller batches, and a higher cost per task.
 const MAX_IN_FLIGHT: usize = 2;
+/// SQLite commits a large batch on a thread of its own, but smaller ones aren't worth two commits.
+const MIN_SLOTS_FOR_SQLITE_PIPELINE: usize = 32;
 /// How long after a reply a batch may linger.
 const LINGER: Duration = Duration::from_millis(2);
 
@@ -66,6 +69,7 @@ pub(super) struct Batcher {
     /// What the slots claim.
     claim: ClaimTask,
     slots: usize,
+    can_pipeline_sqlite: bool,
     // Never held across an await.
     queue: Mutex<Queue>,
     /// Held by the batch that's collecting outcomes.
@@ -88,7 +92,7 @@ struct Queue {
 
 impl Queue {
     /// Returns whether the batch that's collecting outcomes has room for more, and a reason to wait for them. Waiting
-    /// costs nothing while Redis is busy with another batch.
+    /// costs nothing while the backend is busy with another batch.
     fn should_linger(&self, max_len: usize) -> bool {
         self.waiting.len() + 1 < max_len && (self.expected > 0 || self.sent > 0)
     }
@@ -100,6 +104,8 @@ impl Batcher {
             client,
             claim,
             slots,
+            can_pipeline_sqlite: slots >= MIN_SLOTS_FOR_SQLITE_PIPELINE
+                && available_parallelism().is_ok_and(|cores| cores.get() > 1),
             queue: Mutex::default(),
             collecting: tokio::sync::Mutex::default(),
             ready: Notify::new(),
@@ -158,17 +164,21 @@ impl Batcher {
 
     /// Expects the outcomes of the tasks that a reply has just handed out.
     fn expect_outcomes(&self, count: usize) {
-        if self.client.connection().was_on_redis() {
+        if self.is_pipelined() {
             let mut queue = self.queue.lock();
             queue.expected = count;
             queue.linger_until = Some(Instant::now() + LINGER);
         }
     }
 
-    /// Redis can work on one batch while the other's slots run their handlers, provided that the slots are split evenly.
-    /// SQLite runs in this process, so it's fastest with as few batches as possible.
+    /// Returns whether the backend can work on one batch while the other's slots run their handlers.
+    fn is_pipelined(&self) -> bool {
+        self.can_pipeline_sqlite || self.client.connection().was_on_redis()
+    }
+
+    /// A pipeline needs the slots to be split evenly. Otherwise, fewer batches are faster.
     fn max_batch_len(&self) -> usize {
-        if self.client.connection().was_on_redis() {
+        if self.is_pipelined() {
             self.slots.div_ceil(MAX_IN_FLIGHT).min(limits::TURN)
         } else {
             limits::TURN

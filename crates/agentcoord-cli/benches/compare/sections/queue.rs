@@ -23,7 +23,6 @@ const BOOKKEEPING: &str = "AgentCoord does extra bookkeeping for every write: it
                            write's result so that the request can be retried safely.";
 const ONE_SLOT: &str = "Each task needs a call of its own, which logs an event and saves its result so that it can be \
                         retried safely. Redis takes about 70% of the time, mostly in the Lua interpreter.";
-const ONE_CORE: &str = "The worker and SQLite share one core, whereas BullMQ's Redis has a second one.";
 
 pub(super) async fn measure(bench: &mut Bench) {
     measure_throughput(bench).await;
@@ -79,7 +78,7 @@ async fn measure_throughput(bench: &mut Bench) {
             (Backend::RedisWithFallback, 1) => ("one slot, with fallback", ONE_SLOT),
             (Backend::RedisWithFallback, _) => ("50 slots, with fallback", BOOKKEEPING),
             (Backend::Sqlite, 1) => ("one slot, on SQLite", BOOKKEEPING),
-            (Backend::Sqlite, _) => ("50 slots, on SQLite", ONE_CORE),
+            (Backend::Sqlite, _) => ("50 slots, on SQLite", BOOKKEEPING),
         };
         let row = BULLMQ
             .row(format!("Throughput, one process with {setup}"), Rate)

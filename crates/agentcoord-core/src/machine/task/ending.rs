@@ -48,7 +48,9 @@ pub(super) fn finish_task(
 
     // This reads the stored task, so it has to come after the write. It also comes before the group moves on, because a
     // dependent may be next in that group.
-    update_dependents(txn, key)?;
+    if task.has_dependents.is_some() {
+        update_dependents(txn, key)?;
+    }
     if let Some(name) = &held_group {
         group::fill_places(txn, name)?;
     }

@@ -82,13 +82,14 @@ pub(super) fn merge(
 
     reorder_dependencies(txn, key, new)?;
 
-    // The request's blobs are stored under its ID. A Rust program may send that ID twice.
-    if *task.input_id.as_ref().unwrap_or(&task.id) != new.id {
+    // A copy of the last request has the same blobs, which have to stay.
+    let input_id = new.input_id.as_ref().unwrap_or(&new.id);
+    if task.input_id.as_ref().unwrap_or(&task.id) != input_id {
         delete_texts(txn, &task);
     } else if task.text.is_some() {
         txn.delete_named_blob(task.description_blob());
     }
-    task.input_id = Some(new.id.clone());
+    task.input_id = Some(input_id.clone());
     task.text = None;
 
     task.title.clone_from(&new.title);

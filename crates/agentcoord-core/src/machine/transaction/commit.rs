@@ -1,14 +1,12 @@
 //! The end of a transaction, which writes all of its changes at once.
 
-use serde_bytes::ByteBuf;
-
-use super::{Transaction, TransactionResult};
+use super::{Transaction, TransactionResult, load_record};
 use crate::error::Result;
 use crate::ids::Csn;
 use crate::limits;
-use crate::op::{encode, with_attachment};
+use crate::op::{encode, with_claimed_tasks};
 use crate::record::{Event, Image, TaskRecord};
-use crate::table::{Shape, Table, array_header};
+use crate::table::Table;
 
 /// The outcome of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,21 +58,21 @@ impl Transaction<'_> {
 
     /// Returns the reply with the records and the inputs of the tasks that the caller has claimed.
     fn attach_claimed_tasks(&mut self, answer: &[u8]) -> TransactionResult<Vec<u8>> {
-        let mut tasks = array_header(self.claimed_tasks.len());
-        let mut inputs = Vec::new();
+        let (mut tasks, mut inputs) = (Vec::new(), Vec::new());
         for key in std::mem::take(&mut self.claimed_tasks) {
-            let task = self.get::<TaskRecord>(&key)?.unwrap_or_default();
-            tasks.extend(task.stored()?);
-
-            let input = match task.input_size {
-                Some(..=limits::CLAIMED_INPUT_BYTES) => self.rows.blob(&task.input_blob())?,
+            let cached = load_record(&mut self.cache, self.rows, Table::Task, &key)?;
+            let input = match cached.record::<TaskRecord>()? {
+                Some(task) if matches!(task.input_size, Some(..=limits::CLAIMED_INPUT_BYTES)) => {
+                    self.rows.blob(&task.input_blob())?
+                }
                 _ => None,
             };
-            inputs.push(ByteBuf::from(input.unwrap_or_default()));
+            tasks.push(cached.bytes.clone().unwrap_or_default());
+            inputs.push(input.unwrap_or_default());
         }
 
-        let (now, inputs, new_claims) = (encode(&self.now)?, encode(&inputs)?, encode(&self.new_claims)?);
-        Ok(with_attachment(answer, [&now, &tasks, &inputs, &new_claims]))
+        let header = [encode(&self.now)?, encode(&self.new_claims)?].concat();
+        Ok(with_claimed_tasks(answer, &header, &tasks, &inputs))
     }
 
     /// Writes the changed records, which empties the cache. Returns the copies of them that go into the event, where a

@@ -59,9 +59,9 @@ fn run_in_rust(text: &str, expires: LeaseMs) -> TransactionResult<String> {
 fn run_in_lua(server: &RedisServer, rule: &str, text: &str, expires: LeaseMs) -> String {
     let script = format!(
         "{}
-        cmsgpack, ipairs, math, pairs, string, table, tonumber, type, unpack = list_builtins()
+        memos.set_up()
         reset_transaction()
-        ROOT, now, sorts_before = 'test', 0, sorts_before_bytewise
+        ROOT, now, cache = 'test', 0, {{}}
         put('key', '{KEY}', {{key = ARGV[1], digest = '', expires = {expires}}})
         local ok, problem = pcall(function() {rule} end)
         return ok and {{ok = get('key', '{KEY}').key}} or {{err = problem.failure or problem}}",
