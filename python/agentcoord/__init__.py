@@ -33,6 +33,7 @@ from .blocking import (
     TaskStream,
     TempWorkspace,
     define,
+    step,
 )
 from .errors import (
     AgentCoordError,
@@ -145,4 +146,5 @@ __all__ = [
     "Wait",
     "Worked",
     "define",
+    "step",
 ]

@@ -7,8 +7,9 @@ import functools
 import inspect
 import itertools
 import sys
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator
-from contextlib import AbstractAsyncContextManager, nullcontext, suppress
+from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext, suppress
 from types import CoroutineType, TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 from weakref import WeakKeyDictionary
@@ -18,7 +19,9 @@ from ._bridge.dispatcher import start
 from ._locks.decorator import lock_around_async
 from ._native import Call, Step
 from ._native import Task as NativeTask
-from ._workflow.steps import keep_handling
+from ._workflow.alarms import time_out
+from ._workflow.run import Postponed, Run
+from ._workflow.steps import Handling, find_handling, keep_handling
 from ._workflow.threads import keep_thread, thread_steps
 from ._workflow.unawaited import Request, WatchedCalls, get_calls, require_unhanded
 
@@ -40,6 +43,9 @@ _tasks: WeakKeyDictionary[asyncio.Task[Any], int] = WeakKeyDictionary()
 _REACTION_ITERATIONS = 8
 # Enough for a new task to begin the approval that it has been given, or for a cancelled one to end it.
 _HANDOVER_ITERATIONS = 3
+# How many seconds a handler has to end in once another branch has got `Suspended`, in a worker and in a test's replay.
+_UNWINDING_TIME = 10
+_TEST_UNWINDING_TIME = 0.5
 # For each handler, a future that's done once it has reacted to its latest outcome.
 _reactions: WeakKeyDictionary[object, asyncio.Future[None]] = WeakKeyDictionary()
 # For each handler, a lock for each event loop that uses it.
@@ -81,6 +87,53 @@ async def run_in_turn(step: Step, call: Call[T]) -> T:
 async def resolve(result: object) -> object:
     """Returns what a step's function has produced, which has to be awaited if the function is asynchronous."""
     return await keep_thread(result) if inspect.isawaitable(result) else result
+
+
+async def call_within(name: str, seconds: float, function: Callable[[], Awaitable[T]]) -> T:
+    """Cancels a step's function if it takes too long, and waits until it has stopped."""
+    deadline = time.monotonic() + seconds
+    try:
+        return await asyncio.wait_for(function(), seconds)
+    except asyncio.TimeoutError:
+        # The function may have a timeout of its own. An event loop's timers can be slightly early.
+        if time.monotonic() < deadline - 0.02:
+            raise
+    raise time_out(name, seconds)
+
+
+@contextmanager
+def ending_if_stuck(state: Run) -> Generator[None, None, None]:
+    """Cancels a handler that's still waiting for a branch that `Suspended` has ended, as it would in AutoGen."""
+    loop, handler = asyncio.get_running_loop(), asyncio.current_task()
+    timers: list[asyncio.TimerHandle] = []
+    is_stuck = False
+
+    def cancel() -> None:
+        nonlocal is_stuck
+        is_stuck = handler is not None and handler.cancel()
+
+    def start_timer() -> None:
+        if state.on_stray_suspension is not None and not timers:
+            timers.append(loop.call_later(_TEST_UNWINDING_TIME if state.only_replays else _UNWINDING_TIME, cancel))
+
+    def notice() -> None:
+        loop.call_soon_threadsafe(start_timer)
+
+    state.on_stray_suspension = notice
+    try:
+        yield
+    except asyncio.CancelledError:
+        if not is_stuck:
+            raise
+        raise Postponed() from None
+    finally:
+        state.on_stray_suspension = handler = None
+        for timer in timers:
+            timer.cancel()
+
+
+async def pause(seconds: float) -> None:
+    await asyncio.sleep(seconds)
 
 
 async def hand_over(handler: object, step: Step) -> None:
@@ -189,14 +242,14 @@ def must_be_awaited(method: F) -> F:
     name_index = 1 if kind in ("step_as", "receive_as") else 0
 
     async def call(
-        work: Callable[[], Awaitable[object]], calls: WatchedCalls, request: Request | None, error: BaseException | None
+        work: Callable[[], Awaitable[object]], calls: WatchedCalls, request: Request | None, handling: Handling | None
     ) -> object:
         # The task's exception will refer to this frame, so keeping the task itself would make a cycle.
         runner, threads = id(asyncio.current_task()), thread_steps.get()
         if request is not None:
             request.is_handed_over = asyncio.current_task() is not request.creator
         try:
-            with nullcontext() if error is None else keep_handling(error):
+            with nullcontext() if handling is None else keep_handling(handling):
                 return await work()
         except BaseException:
             calls.record_error()
@@ -212,7 +265,7 @@ def must_be_awaited(method: F) -> F:
         calls = get_calls(self._task)
         request = calls.add_request(name, _find_current_task()) if kind == "approval" else None
 
-        work = call(functools.partial(method, self, *args, **kwargs), calls, request, sys.exc_info()[1])
+        work = call(functools.partial(method, self, *args, **kwargs), calls, request, find_handling(self._run))
         # Python's own warning shows this.
         cast(Any, work).__qualname__ = method.__qualname__
         return _WatchedCall(work, calls, kind, name)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import sys
 import threading
+import time
 from contextlib import AbstractContextManager, nullcontext
 from contextvars import ContextVar
 from typing import TypeVar
@@ -13,6 +14,7 @@ from weakref import WeakKeyDictionary
 from ._bridge.calls import run as run
 from ._locks.decorator import lock_around as lock_around
 from ._native import Call, Step, Task
+from ._workflow.alarms import call_within as call_within
 
 T = TypeVar("T")
 
@@ -30,6 +32,15 @@ def run_in_turn(step: Step, call: Call[T]) -> T:
 def resolve(result: object) -> object:
     """Returns what a step's function has produced."""
     return result
+
+
+def ending_if_stuck(state: object) -> AbstractContextManager[object]:
+    """Does nothing, because a thread that's waiting can't be cancelled."""
+    return nullcontext()
+
+
+def pause(seconds: float) -> None:
+    time.sleep(seconds)
 
 
 def require_decided(task: Task) -> None:

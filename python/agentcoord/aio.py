@@ -17,6 +17,7 @@ from ._async.events import EventStream
 from ._async.limiter import Limiter, Reservation
 from ._async.routing import Definitions, Routes, build_routes, surround
 from ._async.semaphore import Permit, Semaphore
+from ._async.steps import as_run
 from ._async.views import AgentRegistry, ApprovalWorkflow, AuditLog, Board, TaskQueue
 from ._async.workflow import WorkflowMethods
 from ._awaiting import in_order, lane, lock_around, pending, require_decided, run
@@ -31,6 +32,7 @@ from ._locks.held import Held
 from ._native import Ending, Message
 from ._new_task import NewTask, encode, require_same_classes
 from ._session import absolute, create_temporary, delete_temporary, name_crash
+from ._step import step
 from ._worker import sigterm as _sigterm
 from ._worker.around import check_around
 from ._worker.asyncio_pool import (
@@ -46,6 +48,7 @@ from ._worker.asyncio_pool import (
 from ._worker.web_frameworks import list_setups
 from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
+from ._workflow.run import Run, current_run
 from ._workflow.telemetry import is_collecting_spans, report_sending, report_worker
 from ._workflow.unawaited import require_awaited
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed, TaskLost
@@ -84,6 +87,7 @@ __all__ = [
     "TaskStream",
     "TempWorkspace",
     "define",
+    "step",
 ]
 
 P = ParamSpec("P")
@@ -605,7 +609,8 @@ class CoordinationClient:
             routes = build_routes(handler, parse.words("tags", tags))
             check_arguments(routes.handler, until)
             check_around(around, is_async=IS_ASYNC)
-            handle = functools.reduce(surround, list_setups(is_async=IS_ASYNC), surround(routes.handler, around))
+            handle = surround(self._wrap_handler(as_run(routes.handler)), around)
+            handle = functools.reduce(surround, list_setups(is_async=IS_ASYNC), handle)
             self._has_worked = True
             is_stopped = until is not None and until.is_set()
             options = {
@@ -628,6 +633,10 @@ class CoordinationClient:
         finally:
             if _sigterm.is_terminating():
                 await wait_forever()
+
+    def _wrap_handler(self, handler: Handler[Task]) -> Handler[Task]:
+        """A `WorkflowTest` replaces this."""
+        return handler
 
     async def _start_schedules(self, routes: Routes) -> None:
         for each in routes.definitions:
@@ -872,6 +881,7 @@ class Task(WorkflowMethods):
     def __init__(self, client: CoordinationClient, task: _native.Task) -> None:
         self._session = client._session
         self._task = task
+        self._run = Run(task)
         self.client: CoordinationClient = client
         """The client that claimed the task, for creating other tasks or getting a limiter."""
         self.id: str = task.id
@@ -930,7 +940,7 @@ class Task(WorkflowMethods):
         """Reports progress on the task, with a note and an optional percentage. A replay doesn't repeat reports."""
         call = self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent))
         with adopted(self._task):
-            async with in_order(self):
+            async with in_order(self._run):
                 await run(call)
 
     async def extend(self, lease: Duration) -> None:
@@ -952,11 +962,14 @@ class Task(WorkflowMethods):
 
     async def __aenter__(self) -> Task:
         self._task.enter()
+        self._outer_run = current_run.get()
+        current_run.set(self._run)
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        current_run.set(self._outer_run)
         self._task.leave()
         if self._task.has_ended:
             return

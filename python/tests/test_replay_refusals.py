@@ -153,10 +153,10 @@ def describe(value, client=None):
     return str(value)
 
 
-def summarize(pages, how):
+def summarize(pages, how, ending=""):
     def handle(task):
         for number, page in enumerate(pages):
-            how(task, f"summary-{number}", page)
+            how(task, f"summary-{number}{ending}", page)
         task.approval("review", "Publish them")
         task.step("publish", pytest.fail, "this has the wrong summaries")
 
@@ -178,14 +178,20 @@ CALLS = {
 
 @pytest.mark.parametrize("how", CALLS.values(), ids=CALLS.keys())
 def test_a_reordered_loop_is_refused(coord, how):
-    task = deploy(coord, summarize("ab", how), summarize("ba", how))
-    assert "step `summary-1` now has the arguments that `summary-0` was saved with" in task.error
-    assert "--from-step summary-0" in task.error
+    task = deploy(coord, summarize("ab", how, "th"), summarize("ba", how, "th"))
+    assert "step `summary-1th` now has the arguments that `summary-0th` was saved with" in task.error
+    assert "--from-step summary-0th" in task.error
+
+
+@pytest.mark.parametrize("kind", [kind for kind in CALLS if kind != "section"])
+def test_a_numbered_step_never_gets_another_items_result(coord, kind):
+    task = deploy(coord, summarize("a", CALLS[kind]), summarize("b", CALLS[kind]))
+    assert "step summary-0 has changed" in task.error and "--from-step summary-0" in task.error
 
 
 @pytest.mark.parametrize(("old", "new"), [("ab", "b"), ("ab", "xab"), ("a", "ba")])
 def test_a_loop_whose_items_have_shifted_is_refused(coord, old, new):
-    task = deploy(coord, summarize(old, CALLS["text"]), summarize(new, CALLS["text"]))
+    task = deploy(coord, summarize(old, CALLS["text"], "th"), summarize(new, CALLS["text"], "th"))
     assert task.status == "failed" and "keep its order the same" in task.error
 
 

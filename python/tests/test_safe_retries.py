@@ -253,7 +253,7 @@ def test_a_saga_that_has_undone_a_step_only_continues_by_choice(coord, error):
             raise error(outages.pop())
         booked.append("flight")
 
-    @define()
+    @define(max_attempts=1)
     def trip(task):
         task.step("hotel", booked.append, "hotel")
         try:

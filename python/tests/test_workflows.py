@@ -272,7 +272,7 @@ def test_a_section_is_skipped_whole_but_its_names_stay_taken(coord):
 
     def ask(task, name) -> date:
         entered.append(name)
-        return date.fromisoformat(task.receive(name))
+        return date.fromisoformat(task.step(name, str, "2030-01-02"))
 
     def handle(task):
         assert task.section("first", ask, task, "day") == date(2030, 1, 2)
@@ -280,7 +280,6 @@ def test_a_section_is_skipped_whole_but_its_names_stay_taken(coord):
         task.section("second", ask, task, "day")
 
     task_id = coord.create_task("job")
-    coord.send_to_task(task_id, "2030-01-02")
     coord.work(handle, until_empty=True)
 
     assert entered == ["day", "day"]

@@ -64,15 +64,25 @@ async def undo_behind_a_shield(task):
         await asyncio.shield(task.step("undo", int))
 
 
-@pytest.mark.parametrize("handler", [undo_in_except, undo_in_a_branch, undo_in_an_inner_except, undo_behind_a_shield])
-def test_a_step_that_handles_an_escaping_error_is_a_suspected_undo(coord, handler):
+def run_after_booking(coord, handler):
     async def handle(task):
         await task.step("hotel", int)
         await handler(task)
 
-    task = run(coord, handle)
-    assert task.status == "failed"
-    assert "`flight` escaped after step `undo`" in task.error and "plain call" in task.error
+    return run(coord, handle)
+
+
+@pytest.mark.parametrize("handler", [undo_in_a_branch, undo_in_an_inner_except])
+def test_an_error_is_final_once_a_step_has_reacted_to_it(coord, handler):
+    task = run_after_booking(coord, handler)
+    assert (task.status, task.attempt) == ("failed", 1)
+    assert "step `undo` has reacted to it" in task.error
+
+
+@pytest.mark.parametrize("handler", [undo_in_except, undo_behind_a_shield])
+def test_an_undo_waits_for_the_last_attempt(coord, handler):
+    task = run_after_booking(coord, handler)
+    assert (task.status, task.attempt) == ("completed", 2)
 
 
 def test_trying_every_item_is_not_an_undo(coord):

@@ -15,7 +15,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
-from agentcoord import CoordinationClient, NoMessage, Task, define
+from agentcoord import CoordinationClient, NoMessage, Task, define, step
 from agentcoord.testing import WorkflowTest
 from clients import PATIENCE
 from journeys import finish, work_until_done
@@ -32,7 +32,7 @@ BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/workflows.md").
 def load(function, **variables):
     """Returns one of the guide's functions."""
     [block] = [block for block in BLOCKS if f"def {function}(" in block]
-    variables |= {"CoordinationClient": CoordinationClient, "Task": Task, "define": define}
+    variables |= {"CoordinationClient": CoordinationClient, "Task": Task, "define": define, "step": step}
     exec(block, variables)
     return variables[function]
 
@@ -68,7 +68,7 @@ def test_a_chat_skips_its_finished_turns():
         test.start(chat.new())
         test.send("Hi")
         guide = chat.function.__globals__
-        guide["take_turn"] = lambda task, number, _: [task.receive(f"question-{number}"), "Changed"]
+        guide["take_turn"] = lambda task, _: [task.receive("question"), "Changed"]
         test.send("Goodbye")
         assert test.result() == ["Hi", "Hello", "Goodbye", "Changed"]
     assert prompts == [["Hi"]]
@@ -185,6 +185,7 @@ def test_a_message_stops_an_agent_between_turns(coord, is_stopped):
 def test_one_retry_repeats_all_of_a_batchs_failed_steps(coord):
     calls = Counter()
 
+    @step
     async def fetch(url):
         calls[url] += 1
         if url != "b" and calls[url] == 1:
@@ -194,13 +195,7 @@ def test_one_retry_repeats_all_of_a_batchs_failed_steps(coord):
     fetch_all = load("fetch_all", asyncio=asyncio, fetch=fetch, BaseExceptionGroup=BaseExceptionGroup)
 
     async def handle(task):
-        # A later step settles the failures, so that only those that escape are repeated.
-        try:
-            return await fetch_all(task, ["a", "b", "c"])
-        except Exception as error:
-            group = error
-        await task.step("later", int)
-        raise group
+        return await fetch_all(["a", "b", "c"])
 
     task_id = coord.create_task("Read", backoff=0.001)
     asyncio.run(work_until_done(handle))

@@ -111,9 +111,9 @@ def test_the_advice_after_a_replayed_failure_works(coord, agentcoord):
     assert (service.calls.count("optional"), len(coord.approvals.list())) == (1, 1)
 
 
-@pytest.mark.parametrize("mistake", ["description differs", "list of subtasks", "its lock on", "undid"])
+@pytest.mark.parametrize("mistake", ["description differs", "list of subtasks", "its lock on"])
 def test_a_mistake_stops_the_task_before_it_acts(coord, mistake):
-    service, runs = Service(flight=1), itertools.count()
+    service, runs = Service(), itertools.count()
 
     def handle(task):
         if task.title != "job":
@@ -123,26 +123,15 @@ def test_a_mistake_stops_the_task_before_it_acts(coord, mistake):
             task.approval("refund", f"Refund {run}")
         elif mistake == "list of subtasks":
             task.subtasks("parts", [NewTask("part", payload=run)])
-        elif mistake == "its lock on":
+        else:
             with coord.lock_file("notes.txt"):
                 task.approval("edit", "Edit it")
-        else:
-            service.step(task, "hotel")
-            try:
-                service.step(task, "flight")
-            except ConnectionError:
-                service.step(task, "undo")
-                raise
         service.step(task, "act")
 
     task = finish(coord, handle)
     assert task.status == "failed" and mistake in task.error and f"agentcoord tasks retry {task.id}" in task.error
-    if mistake == "undid":
-        with pytest.raises(Refused, match="may have undone"):
-            coord.retry_task(task.id)
-    else:
-        coord.retry_task(task.id, resume=True)
-        assert finish(coord, handle, task.id).status == "failed"
+    coord.retry_task(task.id, resume=True)
+    assert finish(coord, handle, task.id).status == "failed"
     assert "act" not in service.calls
 
 

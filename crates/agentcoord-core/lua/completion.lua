@@ -39,7 +39,7 @@ function task.fail_task(actor, request)
     if request.retry and attempts < record.max_attempts then
         local pause = task.pause(record.backoff or task.DEFAULT_BACKOFF, attempts, request.chance)
         task.end_claim(key, record)
-        task.delay_task(record, pause)
+        task.delay_task(record, math.max(pause, request.min_delay or 0))
         return {key, task.enqueue(key, record)}
     end
 

@@ -117,7 +117,7 @@ function approval.status_reply(key, record)
 end
 
 -- Stores a new approval, whether or not its key has been used before.
-function approval.insert(request, requested_by, parent)
+function approval.insert(request, requested_by, parent, parent_step)
     local key = allocate_key('approval', request.id)
     local record = {
         id = request.id, seq = next_seq(), action_type = request.action_type, description = request.description,
@@ -125,7 +125,7 @@ function approval.insert(request, requested_by, parent)
         expires_at = wall + request.expires_in, deadline = now + request.expires_in, quorum = request.quorum,
         rejections = request.rejections, eligible = request.eligible, votes = {}, key = request.key,
         has_payload = request.has_payload or nil, has_diff = request.has_diff or nil, signed = request.signed or nil,
-        parent = parent,
+        parent = parent, parent_step = parent_step,
     }
     if ACTOR == 'session' then
         record.session = ACTOR_NAME

@@ -112,7 +112,7 @@ function workflow.save_step(actor, request)
     workflow.put_step(key, record.id, step_key, {
         task = key, seq = 0, at = 0, total = request.total, blob = request.blob, targets = earlier and earlier.targets,
         took = earlier and request.blob and math.max(0, wall - earlier.at) or request.took,
-        fingerprint = request.fingerprint, lease_end = lease_end, wall_end = lease_end and wall + request.timeout,
+        identity = request.identity, lease_end = lease_end, wall_end = lease_end and wall + request.timeout,
     })
 
     -- A task that gets further each time isn't what's killing its workers.

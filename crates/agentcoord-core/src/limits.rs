@@ -69,6 +69,8 @@ pub const STEP_CACHE_BYTES: usize = 64 << 20; // bytes
 pub const TASK_MESSAGES: usize = 1_000;
 /// Maximum length of the name of a step or a wait.
 pub const STEP_NAME_BYTES: usize = 128; // bytes
+/// The most digests in a step's identity. Python combines any further arguments.
+pub const STEP_ARGUMENTS: usize = 32;
 /// Time allowed for running steps to finish after their handler has failed.
 pub const STEP_GRACE: u64 = 600_000; // ms
 /// Maximum size of a task's stream.

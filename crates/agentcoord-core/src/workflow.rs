@@ -1,6 +1,7 @@
 //! Requests with which a task saves its steps, and waits for an approval, its subtasks, a message or a time.
 
 mod call_log;
+mod identity;
 mod known_steps;
 mod long;
 mod messages;
@@ -8,6 +9,8 @@ mod record;
 mod save_many;
 
 pub use call_log::{CallLogRecord, FailureSite, RedoStep, SaveCallLog};
+#[doc(hidden)]
+pub use identity::StepIdentity;
 #[doc(hidden)]
 pub use known_steps::KnownSteps;
 #[doc(hidden)]
@@ -41,7 +44,7 @@ use crate::{check, limits};
 pub fn check_name(name: &str) -> Result<()> {
     if name.len() > limits::STEP_NAME_BYTES {
         let allowed = format!(
-            "at most {} bytes; number your calls instead of using long IDs",
+            "at most {} bytes; use a key instead of putting a long ID in the name",
             limits::STEP_NAME_BYTES
         );
         return Err(Error::invalid("step name", format!("{} bytes", name.len()), allowed));
@@ -55,7 +58,7 @@ pub fn check_name(name: &str) -> Result<()> {
 /// - `only_the_claimer_saves_a_step`.
 /// - `saved_steps_outlive_their_claim`, and a saved result is never replaced.
 /// - `saving_a_step_resets_the_crash_count`.
-/// - `a_step_keeps_its_fingerprint`.
+/// - `a_step_keeps_its_identity`.
 /// - `saving_a_step_keeps_the_progress_note`.
 /// - `only_the_first_step_rewrites_its_task`, but every step names it.
 /// - `a_task_says_whether_it_may_have_a_history`.
@@ -88,9 +91,9 @@ pub struct SaveStep {
     /// claim, and the result can still reach its cleanup, or its next run if it has none.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_late: bool,
-    /// See [`SavedStep::fingerprint`].
+    /// See [`SavedStep::identity`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fingerprint: Option<String>,
+    pub identity: Option<Box<StepIdentity>>,
     /// If this ends a wait for a message: how many messages the task has then read, unless there's a gap among them.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -113,7 +116,7 @@ impl SaveStep {
             value: None,
             took: 0,
             is_late: false,
-            fingerprint: None,
+            identity: None,
             messages_read: None,
         }
     }
@@ -148,8 +151,8 @@ impl Verb for SaveStep {
         if let Some(timeout) = self.timeout.filter(|timeout| *timeout > limits::DURATION) {
             return Err(Error::invalid("duration", format!("{timeout} ms"), "at most ten years"));
         }
-        if let Some(fingerprint) = &self.fingerprint {
-            check::name("fingerprint", fingerprint)?;
+        if let Some(identity) = &self.identity {
+            identity.validate()?;
         }
         check::result(self.value.as_deref())
     }
@@ -169,13 +172,13 @@ pub struct StepSaved {
     pub until: LeaseMs,
 }
 
-/// Requests an approval for a claimed task, and saves it as a step that's named after its kind of action.
+/// Requests an approval for a claimed task, and saves it as a step.
 ///
 /// Both happen atomically, so a crash can't make the task ask twice. The request gets an [`Origin`] instead of a key.
 ///
 /// # Behavior
 /// - `a_tasks_request_belongs_to_the_task`, so any worker can use the verdict.
-/// - `asking_again_cancels_the_earlier_request`.
+/// - `asking_again_cancels_the_earlier_request`, unless `another_step_asks_about_the_same_kind_of_action`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AskApproval {
     /// The task's short ID.
@@ -184,6 +187,9 @@ pub struct AskApproval {
     pub token: Token,
     /// The sealed request.
     pub approval: RequestApproval,
+    /// The step's name, unless it's the kind of action.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub step: Option<String>,
 }
 
 impl Verb for AskApproval {
@@ -192,6 +198,7 @@ impl Verb for AskApproval {
 
     fn validate(&self) -> Result<()> {
         IdPrefix::parse("id", &self.key)?;
+        self.step.as_deref().map_or(Ok(()), check_name)?;
         self.approval.validate()
     }
 

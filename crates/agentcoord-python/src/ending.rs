@@ -55,6 +55,12 @@ impl Ending {
         )
     }
 
+    /// Returns the same ending, with the shortest delay before a retry.
+    fn retry_after(&self, py: Python<'_>, delay: f64) -> PyResult<Py<Self>> {
+        let delay = seconds("delay", delay).map_err(|error| raise(py, error))?;
+        to_object(py, Self(self.0.clone().map_err(|failure| failure.retry_after(delay))))
+    }
+
     #[staticmethod]
     fn release(py: Python<'_>) -> PyResult<Py<Self>> {
         to_object(py, Self(Err(Failure::put_back("the program released it"))))

@@ -412,6 +412,29 @@ impl Task {
         }))
     }
 
+    fn load_earlier_calls(&self, py: Python<'_>) -> PyResult<Call> {
+        let task = self.claimed(py)?;
+        Ok(Call::new(async move { Ok(task.load_earlier_calls().await?) }))
+    }
+
+    fn list_step_functions(&self, py: Python<'_>) -> PyResult<Vec<u64>> {
+        Ok(self.claimed(py)?.list_step_functions())
+    }
+
+    #[expect(clippy::needless_pass_by_value, reason = "PyO3 can't lend a list")]
+    fn would_retry(
+        &self,
+        py: Python<'_>,
+        #[pyo3(from_py_with = crate::interpreter::from_list)] causes: Vec<String>,
+    ) -> PyResult<bool> {
+        Ok(self.claimed(py)?.would_retry(&causes))
+    }
+
+    #[getter]
+    fn is_replaying(&self, py: Python<'_>) -> PyResult<bool> {
+        Ok(self.claimed(py)?.is_replaying())
+    }
+
     fn pass_over(&self, py: Python<'_>, prefix: &str) -> PyResult<()> {
         self.claimed(py)?.pass_over(prefix);
         Ok(())

@@ -167,6 +167,7 @@ impl Drop for CancelOnDrop<'_> {
 
 /// Hands a task to Python, and waits for its handler to return.
 async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimLost, handlers: Handlers) -> HandlerResult {
+    task.load_earlier_calls().await?;
     let trace_context = task.detail().task.trace_context.clone().filter(|_| handlers.is_tracing);
 
     let claim = Claim::new(Arc::clone(&task), &handlers.open);

@@ -5,8 +5,9 @@ use std::sync::{Arc, Mutex};
 use agentcoord::core::approval::RequestApproval;
 use agentcoord::core::limits;
 use agentcoord::core::time::millis;
+use agentcoord::core::workflow::StepIdentity;
 use agentcoord::internal::{StepReplay, WorkflowCall, WorkflowCaller};
-use agentcoord::workflow::{ApprovalOutcome, Method};
+use agentcoord::workflow::{ApprovalOutcome, Description, Method, delay_after};
 use pyo3::IntoPyObjectExt;
 use pyo3::exceptions::{PyRuntimeError, PyValueError};
 use pyo3::prelude::*;
@@ -34,6 +35,28 @@ pub(crate) struct Step {
     /// Identifies this try of the step, as the cause of a failure.
     #[pyo3(get)]
     id: String,
+    /// The name that it's saved under.
+    #[pyo3(get)]
+    name: String,
+    given_name: String,
+}
+
+/// Reads a `Description` from `_workflow/identities.py`.
+fn read_description(object: &Bound<'_, PyAny>) -> PyResult<Description> {
+    let mut description = Description::default();
+    description.identity = StepIdentity {
+        label: object.getattr("label")?.extract()?,
+        function: object.getattr("function")?.extract()?,
+        key: object.getattr("key")?.extract()?,
+        arguments: from_list(&object.getattr("arguments")?)?,
+        timeless: from_list(&object.getattr("timeless")?)?,
+        is_complete: object.getattr("is_complete")?.extract()?,
+        ..StepIdentity::default()
+    };
+    description.argument_names = from_list(&object.getattr("names")?)?;
+    description.has_reliable_name = object.getattr("has_reliable_name")?.extract()?;
+    description.missing_functions = from_list(&object.getattr("missing_functions")?)?;
+    Ok(description)
 }
 
 impl Step {
@@ -46,7 +69,7 @@ impl Step {
 #[pymethods]
 impl Step {
     #[new]
-    #[pyo3(signature = (task, kind, name, enclosing, section, fingerprint=None))]
+    #[pyo3(signature = (task, kind, name, enclosing, section, description=None))]
     fn open(
         py: Python<'_>,
         task: &Task,
@@ -54,7 +77,7 @@ impl Step {
         name: &str,
         enclosing: Option<String>,
         section: Option<String>,
-        fingerprint: Option<(String, String, bool)>,
+        description: Option<Bound<'_, PyAny>>,
     ) -> PyResult<Py<Self>> {
         let method = match kind {
             "step" => Method::Step,
@@ -70,17 +93,23 @@ impl Step {
         caller.enclosing = enclosing;
         caller.section = section;
         caller.is_detached = read_context_variable(py, "handled_task")?.is_none();
-        if let Some((function, arguments, is_complete)) = fingerprint {
-            caller.identify(&function, &arguments, is_complete);
-        }
+        caller.description = description.as_ref().map(read_description).transpose()?;
 
         let task = task.claimed(py)?;
         let call = task
             .open_call(method, name, caller)
             .map_err(|error| CallError::from(error).raise(py))?;
-        let id = call.id().to_owned();
+        let (id, given_name, name) = (call.id().to_owned(), name.to_owned(), call.name().to_owned());
         let parts = Owned::new(Mutex::new(Some((task, Arc::new(call)))));
-        to_object(py, Self { parts, id })
+        to_object(
+            py,
+            Self {
+                parts,
+                id,
+                name,
+                given_name,
+            },
+        )
     }
 
     /// Ends the call, once any save that it has started is done. This does nothing in a child that was forked inside it.
@@ -94,6 +123,44 @@ impl Step {
     fn fail_task(&self, py: Python<'_>, reason: &Bound<'_, PyString>) -> PyResult<()> {
         let (_, call) = self.parts(py)?;
         Err(CallError::from(call.fail_task(reason.to_string_lossy())).raise(py))
+    }
+
+    /// The same, for a reason that says how to continue.
+    fn stop_task(&self, py: Python<'_>, reason: &Bound<'_, PyString>) -> PyResult<()> {
+        let (_, call) = self.parts(py)?;
+        Err(CallError::from(call.stop_task(reason.to_string_lossy())).raise(py))
+    }
+
+    #[getter]
+    fn is_new(&self, py: Python<'_>) -> bool {
+        self.parts(py).is_ok_and(|(_, call)| call.is_new())
+    }
+
+    #[expect(clippy::needless_pass_by_value, reason = "PyO3 can't lend a list")]
+    fn record_changes(
+        &self,
+        py: Python<'_>,
+        argument: Option<String>,
+        #[pyo3(from_py_with = from_list)] variables: Vec<usize>,
+    ) {
+        if let Ok((_, call)) = self.parts(py) {
+            call.record_changes(argument, &variables);
+        }
+    }
+
+    /// Waits for the next try, and returns `False` if there is none.
+    fn wait_for_retry(&self, py: Python<'_>, retries: u32, min_delay: f64) -> PyResult<Call> {
+        let (task, call) = self.parts(py)?;
+        Ok(Call::new(async move {
+            let min_delay = seconds("Retry-After", min_delay).ok();
+            Ok(task.wait_for_retry(&call, retries, min_delay).await?)
+        }))
+    }
+
+    /// Returns how many seconds to wait after this many failed tries.
+    #[staticmethod]
+    fn delay_after(failures: u32) -> f64 {
+        delay_after(failures).as_secs_f64()
     }
 
     #[getter]
@@ -264,6 +331,7 @@ impl Step {
         expires_in: Option<f64>,
     ) -> PyResult<Call> {
         let (task, call) = self.parts(py)?;
+        let action_type = self.given_name.clone();
         let work = async move {
             let fatal = |error| call.fail_task(error);
             let mut request = RequestApproval {
@@ -271,7 +339,7 @@ impl Step {
                 diff,
                 quorum: in_range("quorum", quorum, 1..=limits::VOTERS as u32).map_err(fatal)?,
                 expires_in: limits::WORKFLOW_APPROVAL_EXPIRY,
-                ..RequestApproval::new(call.name(), description)
+                ..RequestApproval::new(action_type, description)
             };
             if let Some(expiry) = expires_in {
                 request.expires_in = millis(seconds("expires_in", expiry).map_err(fatal)?);

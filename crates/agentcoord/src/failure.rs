@@ -65,6 +65,7 @@ struct Source {
     location: Option<String>,
     /// The call that a replay has refused.
     refused_call: Option<String>,
+    min_delay: Option<Duration>,
 }
 
 impl PartialEq for Failure {
@@ -135,6 +136,29 @@ impl Failure {
         self
     }
 
+    /// Sets the shortest delay before the step or the task is retried, as a `Retry-After` header asks.
+    #[must_use]
+    pub fn retry_after(self, delay: Duration) -> Self {
+        self.with_min_delay(Some(delay.min(Duration::from_millis(limits::DURATION))))
+    }
+
+    pub(crate) fn with_min_delay(mut self, delay: Option<Duration>) -> Self {
+        self.source.min_delay = delay;
+        self
+    }
+
+    pub(crate) fn min_delay(&self) -> Option<Duration> {
+        self.source.min_delay
+    }
+
+    /// Makes it permanent, and changes its reason.
+    pub(crate) fn into_fatal(self, reason: impl Display) -> Self {
+        Self {
+            source: self.source,
+            ..Self::fatal(reason)
+        }
+    }
+
     /// Like [`Failure::caused_by`], given the IDs of the calls, approvals or subtasks.
     #[doc(hidden)]
     #[must_use]
@@ -171,11 +195,13 @@ impl Failure {
         let mut reason = error.to_string();
         let mut policy = RetryPolicy::Retry;
         let mut causes = Vec::new();
+        let mut min_delay = None;
         let mut source = error.source();
 
         while let Some(cause) = source {
             if let Some(PolicyNote(failure)) = cause.downcast_ref() {
-                return Self::new(reason, failure.policy.clone()).with_cause_ids(failure.source.causes.clone());
+                let wrapped = Self::new(reason, failure.policy.clone()).with_min_delay(failure.min_delay());
+                return wrapped.with_cause_ids(failure.source.causes.clone());
             }
 
             let text = cause.to_string();
@@ -186,6 +212,7 @@ impl Failure {
             if let Some(FailureCause(failure)) = cause.downcast_ref() {
                 policy = failure.policy.clone();
                 causes.clone_from(&failure.source.causes);
+                min_delay = failure.min_delay();
             }
             if let Some(IncompleteTask(id)) = cause.downcast_ref() {
                 causes.push(id.clone());
@@ -193,7 +220,9 @@ impl Failure {
             source = cause.source();
         }
 
-        Self::new(reason, policy).with_cause_ids(causes)
+        Self::new(reason, policy)
+            .with_cause_ids(causes)
+            .with_min_delay(min_delay)
     }
 
     pub(crate) fn from_panic(panic: &(dyn Any + Send)) -> Self {
@@ -240,7 +269,7 @@ impl<E: Into<Box<dyn Error + Send + Sync>>> From<E> for Failure {
 
 impl From<Failure> for anyhow::Error {
     fn from(failure: Failure) -> Self {
-        if failure.is_retry() && failure.causes().is_empty() {
+        if failure.is_retry() && failure.causes().is_empty() && failure.min_delay().is_none() {
             return Self::msg(failure);
         }
         // Once an `anyhow::Error` has been boxed, only its sources can be downcast.

@@ -6,34 +6,31 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast, overload
 
 from .. import _json, _native
-from .._awaiting import hand_over, must_be_awaited, require_decided, resolve, run_in_turn
+from .._awaiting import must_be_awaited, resolve, run_in_turn
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
 from .._workflow.failures.causes import mark
-from .._workflow.fingerprints import identify_section, identify_step
+from .._workflow.identities.description import describe_section, describe_step
+from .._workflow.run import Run
 from .._workflow.steps import (
-    OpenStep,
+    StepCall,
     find_enclosing_step,
     import_codec,
-    is_failure,
     open_call,
     open_section,
     open_wait,
     record_cancellation,
-    record_failure,
-    replay_failure,
     waiting,
 )
-from .._workflow.telemetry import get_trace_context, link_to_sender, report_step
+from .._workflow.telemetry import get_trace_context, link_to_sender
 from .._workflow.unawaited import require_awaited
 from ..errors import Denied, InvalidInput, NoMessage
 from ..records import ApprovalOutcome, TaskOutcome
+from .steps import replay, run_step, save
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
-
-    from .._workflow.results.codec import ResultCodec
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -44,6 +41,7 @@ class WorkflowMethods:
 
     _session: _native.Session
     _task: _native.Task
+    _run: Run
 
     @overload
     async def step(self, name: str, function: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
@@ -61,7 +59,9 @@ class WorkflowMethods:
             return await task.step("draft", ask_model, outline)
         ```
 
-        After a wait, a retry or a crash, the handler starts from the top, and saved steps return at once.
+        After a wait, a retry or a crash, the handler starts from the top, and saved steps return at once, even if their
+        arguments have changed. But a name that ends in a number may be a position, so such a step then stops the task.
+        In a loop, use `@step` instead.
 
         A plain result comes back as decoded JSON, so a tuple becomes a list. One that JSON would change, such as a
         model, an enum or a dict with integer keys, comes back as the function's return type, which needs pydantic.
@@ -89,23 +89,8 @@ class WorkflowMethods:
     async def _run_step(
         self, cls: object, name: str, function: Callable[..., Any], args: tuple[object, ...], kwargs: dict[str, object]
     ) -> object:
-        with OpenStep(self._task, name, identify_step(function, args, kwargs)) as step:
-            codec = import_codec()(step, name, cls, function, args, kwargs)
-            if (saved := await self._replay(step, name)) is not None:
-                return codec.decode(saved)
-
-            await require_decided(self._task)
-            with report_step(self._task, name):
-                codec.check_call()
-                try:
-                    result = await resolve(function(*args, **kwargs))
-                except BaseException as error:
-                    if is_failure(error):
-                        await run_in_turn(step, step.wait_for_turn())
-                        await hand_over(self, step)
-                        record_failure(step, error)
-                    raise
-                return await self._save(codec, result)
+        description = describe_step(self._run, function, args, kwargs)
+        return await run_step(self._run, StepCall(name, function, args, kwargs, cls), description)
 
     def emit(self, value: object) -> None:
         """Adds a value to the task's `stream`, such as a token from a model. It can be anything that a payload can.
@@ -149,10 +134,10 @@ class WorkflowMethods:
         A deploy can change the function without affecting the tasks that have finished it. The names of the calls
         inside get no prefix, so you can wrap existing code, but they still have to be unique in the task.
         """
-        with open_section(self._task, name, identify_section(function, args, kwargs)) as step:
+        with open_section(self._run, name, describe_section(self._run, function, args, kwargs)) as step:
             codec = import_codec()(step, name, None, function, args, kwargs)
             with record_cancellation(step):
-                if (saved := await self._replay(step, name)) is not None:
+                if (saved := await replay(self._run, step)) is not None:
                     return cast(T, codec.decode(saved))
 
             codec.check_call()
@@ -160,29 +145,7 @@ class WorkflowMethods:
             result = await resolve(function(*args, **kwargs))
             require_awaited(self._task)
             with record_cancellation(step):
-                return cast(T, await self._save(codec, result))
-
-    async def _replay(self, step: _native.Step, name: str) -> str | None:
-        """Returns a saved result, or raises a saved exception. If there's neither, the function has to be called."""
-        call = step.replay()
-        # Just after a save, this usually finishes at once, without a switch to another thread.
-        is_finished = step.can_replay_in_memory and call.poll()
-        saved, failure = call.take() if is_finished else await run_in_turn(step, call)
-        while failure is not None:
-            await hand_over(self, step)
-            replay_failure(self._task, step, name, failure)
-            saved, failure = await run_in_turn(step, step.replay())
-
-        if saved is not None:
-            await hand_over(self, step)
-        return saved
-
-    async def _save(self, codec: ResultCodec, result: object) -> object:
-        # Saving comes first, so that a mistake in the type doesn't lose the result.
-        saved = codec.encode(result)
-        await run_in_turn(codec.step, codec.step.save(saved))
-        await hand_over(self, codec.step)
-        return codec.decode(saved)
+                return cast(T, await save(self._run, codec, result))
 
     @must_be_awaited
     async def approval(
@@ -211,7 +174,7 @@ class WorkflowMethods:
 
         Raises `Denied` unless the action is approved. If you don't catch that, the task fails without a retry.
         """
-        with open_wait(self._task, "approval", name) as step:
+        with open_wait(self._run, "approval", name) as step:
             text = _json.encode_input("payload", payload, has_shape=False)
             call = step.approval(
                 parse.text("description", description),
@@ -248,7 +211,7 @@ class WorkflowMethods:
         error from an outcome's `result()`, this task fails without a retry.
         """
         tasks = parse.collect("subtasks", new_tasks)
-        with open_wait(self._task, "subtasks", name) as step:
+        with open_wait(self._run, "subtasks", name) as step:
             trace_context = get_trace_context()
             encoded = [encode(task, trace_context, is_subtask=True) for task in tasks]
             call = step.subtasks(self._session, encoded, parse.timeout("timeout", timeout))
@@ -267,7 +230,7 @@ class WorkflowMethods:
         If there's none, this waits as `sleep` does. Raises `NoMessage` after `timeout`. If you don't
         catch that, the task fails without a retry.
         """
-        with open_call(self._task, "receive", name) as step:
+        with open_call(self._run, "receive", name) as step:
             return _json.decode(await self._receive(step, name, timeout))
 
     @must_be_awaited
@@ -281,7 +244,7 @@ class WorkflowMethods:
         from .._typed.decoding import check_type
 
         check_type(cls)
-        with open_call(self._task, "receive", name) as step:
+        with open_call(self._run, "receive", name) as step:
             text = await self._receive(step, name, timeout)
             try:
                 message = _json.decode_as(cls, "message", text)
@@ -292,7 +255,7 @@ class WorkflowMethods:
             return cast(T, message)
 
     async def _receive(self, step: _native.Step, name: str, timeout: Timeout) -> str:
-        with waiting(self._task, step, "receive", name):
+        with waiting(self._run, step, "receive", name):
             received = await run_in_turn(step, step.receive(parse.timeout("timeout", timeout)))
 
         if received is None:
@@ -313,5 +276,5 @@ class WorkflowMethods:
 
         Raises `Fatal` if you call it from a step's function, at the same time as another wait, or under a lock.
         """
-        with open_wait(self._task, "sleep", name) as step:
+        with open_wait(self._run, "sleep", name) as step:
             await run_in_turn(step, step.sleep(parse.time_left("duration", duration)))

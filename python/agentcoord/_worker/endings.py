@@ -34,7 +34,7 @@ def after_block(error: BaseException) -> Ending:
     inner = unwrap(error)
     is_failure = isinstance(inner, Exception | SystemExit) and not is_interruption(inner)
     ending = _from_exception(inner) if is_failure else Ending.release()
-    return ending.caused_by(find_causes(error))
+    return ending.caused_by(find_causes(error, with_tags=True))
 
 
 def after_fail(reason: str | BaseException, retry: bool) -> Ending:
@@ -42,7 +42,8 @@ def after_fail(reason: str | BaseException, retry: bool) -> Ending:
     text = parse.reason(reason)
     if isinstance(reason, str):
         return Ending.fail(text, retry)
-    return Ending.fail(_redact(text, reason), retry, locate(reason)).caused_by(find_causes(reason))
+    ending = Ending.fail(_redact(text, reason), retry, locate(reason))
+    return ending.caused_by(find_causes(reason, with_tags=True))
 
 
 def after_snooze(delay: float, reason: str) -> Ending:
@@ -63,7 +64,7 @@ def after_raise(task: Task, error: BaseException) -> Ending:
         logger.error("task %s failed and won't be retried: %s", task.id, reason, exc_info=inner.__cause__)
     elif not isinstance(inner, Snooze):
         logger.error("the handler of task %s raised an exception", task.id, exc_info=error)
-    return _from_exception(inner).caused_by(find_causes(error))
+    return _from_exception(inner).caused_by(find_causes(error, with_tags=True))
 
 
 def _from_exception(error: BaseException) -> Ending:

@@ -4,21 +4,22 @@ from __future__ import annotations
 
 import functools
 import sys
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from contextvars import ContextVar
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .. import _native
 from .._bridge import parse
 from .._bridge.current_task import adopt, handled_task
-from ..errors import InvalidInput, Suspended, TaskLost
+from ..errors import InvalidInput, Snooze, Suspended, TaskLost
 from ..records import StepKind
-from .failures.causes import find_causes, find_handled, is_cancellation, mark, mark_timeout
+from .failures.causes import find_causes, find_handled, is_cancellation, mark, mark_timeout, tag
 from .failures.rebuilding import CannotRebuild, rebuild
 from .failures.saving import save
-from .failures.severity import is_interruption, unwrap
-from .fingerprints import Fingerprint
+from .failures.severity import find_retry_delay, is_interruption, unwrap
+from .identities.description import Description
+from .run import Run, current_run
 from .telemetry import report_wait
 from .unawaited import record_used, require_awaited
 
@@ -29,31 +30,55 @@ if TYPE_CHECKING:
 _Owner = tuple[_native.Task | None, str | None]
 
 
+class StepCall(NamedTuple):
+    """What a step has to call, and how."""
+
+    name: str
+    function: Callable[..., Any]
+    args: Sequence[object] = ()
+    kwargs: Mapping[str, object] = {}
+    cls: object = None
+    """The type that was passed to `step_as`."""
+    retries: int = 0
+    timeout: float | None = None
+
+
+class Handling(NamedTuple):
+    """The exception that a call is made during."""
+
+    error: BaseException
+    will_escape: bool
+    """Whether it's sure to end the handler."""
+
+
 class _Enclosing:
     """The innermost step or section whose function is running."""
 
     def __init__(self, kind: str) -> None:
-        self._current: ContextVar[_Owner] = ContextVar(f"agentcoord {kind}", default=(None, None))
+        self.current: ContextVar[_Owner] = ContextVar(f"agentcoord {kind}", default=(None, None))
 
     def get(self, task: _native.Task) -> str | None:
-        owner, name = self._current.get()
+        owner, name = self.current.get()
         return name if owner is task else None
 
     def enter(self, task: _native.Task, name: str) -> _Owner:
         """Returns what to pass to `leave`."""
-        outer = self._current.get()
-        self._current.set((task, name))
+        outer = self.current.get()
+        self.current.set((task, name))
         return outer
 
     def leave(self, outer: _Owner) -> None:
         # `reset` would raise if an abandoned coroutine were closed from another context.
-        self._current.set(outer)
+        self.current.set(outer)
 
 
 _step = _Enclosing("step")
 _section = _Enclosing("section")
 # A new asyncio task doesn't know which exception its creator is handling.
-_handled: ContextVar[BaseException | None] = ContextVar("agentcoord handled error", default=None)
+_handled: ContextVar[Handling | None] = ContextVar("agentcoord handled error", default=None)
+
+scope_variables: list[ContextVar[Any]] = [current_run, _step.current, _section.current]
+"""These say which task, step and section the current code is in."""
 
 call_watchers: ContextVar[tuple[Callable[[str], None], ...]] = ContextVar("agentcoord call watchers", default=())
 """These get the name of each step, section and wait."""
@@ -61,71 +86,131 @@ call_watchers: ContextVar[tuple[Callable[[str], None], ...]] = ContextVar("agent
 
 def record_enqueued(task: _native.Task, definition: str) -> None:
     """Remembers a task that a replay would create again. That's only a mistake if a step or a wait follows."""
-    if _step.get(task) is None and _section.get(task) is None:
-        task.notes["enqueued"] = definition
+    if _step.get(task) is None and "enqueued" not in task.notes:
+        section = _section.get(task)
+        task.notes["enqueued" if section is None else f"enqueued in {section}"] = definition
+
+
+def find_handling(run: Run) -> Handling | None:
+    if (error := sys.exc_info()[1]) is None:
+        return None
+    if not isinstance(error, Exception) or _step.get(run.task) is not None:
+        return Handling(error, will_escape=False)
+
+    from .failures.escaping import will_escape  # Importing `ast` up front would slow down startup.
+
+    return Handling(error, will_escape(error, run.entry))
 
 
 @contextmanager
-def keep_handling(error: BaseException) -> Generator[None, None, None]:
+def keep_handling(handling: Handling) -> Generator[None, None, None]:
     outer = _handled.get()
-    _handled.set(error)
+    _handled.set(handling)
     try:
         yield
     finally:
         _handled.set(outer)
 
 
-def open_call(
-    task: _native.Task, kind: str, name: str, fingerprint: Fingerprint | None = None
-) -> closing[_native.Step]:
-    return closing(_begin_call(task, kind, name, fingerprint))
+def open_call(run: Run, kind: str, name: str, description: Description | None = None) -> closing[_native.Step]:
+    step = _begin_call(run, kind, name, description)
+    if handling := _find_any_handling(run, step):
+        step.record_handling(find_handled(handling.error))
+    return closing(step)
 
 
-def _begin_call(task: _native.Task, kind: str, name: str, fingerprint: Fingerprint | None) -> _native.Step:
-    name = parse.text("name", name)
+def _begin_call(run: Run, kind: str, name: str, description: Description | None) -> _native.Step:
+    task, name = run.task, parse.text("name", name)
     record_used(task, name)
+    if run.postponing_error is not None or (run.only_replays and not task.is_replaying):
+        raise run.postpone()
+
     for watcher in call_watchers.get():
         watcher(name)
     require_awaited(task)
-    if definition := task.notes.get("enqueued"):
+    # A section is only skipped once it has finished.
+    section = _section.get(task) if kind not in ("step", "section") else None
+    if definition := task.notes.get("enqueued") or (section and task.notes.get(f"enqueued in {section}")):
         task.halt_fatally(
             f"the handler has enqueued {definition} outside a step, and would do so again when it resumes at `{name}`; "
             "enqueue it in a step, or give it a key"
         )
+    return _native.Step(task, kind, name, _step.get(task), _section.get(task), description)
 
-    step = _native.Step(task, kind, name, _step.get(task), _section.get(task), fingerprint)
-    for handled in (sys.exc_info()[1], _handled.get()):
-        if handled is not None:
-            if cancelled := step.after_cancelled:
-                mark_timeout(handled, cancelled)
-            step.record_handling(find_handled(handled))
-            break
-    return step
+
+def _find_any_handling(run: Run, step: _native.Step) -> Handling | None:
+    """Also links a timeout that's being handled to the step that it has cancelled."""
+    handling = find_handling(run) or _handled.get()
+    if handling is not None and (cancelled := step.after_cancelled):
+        mark_timeout(handling.error, cancelled)
+    return handling
+
+
+def _would_run_again(run: Run, error: BaseException) -> bool:
+    """Returns whether the handler gets another run if an error ends it now."""
+    inner = unwrap(error)
+    if isinstance(inner, Snooze):
+        return True
+    return find_retry_delay(inner) is not None and run.task.would_retry(find_causes(error, with_tags=True))
 
 
 class OpenStep:
     """Surrounds a step. This is a class, because nested generators would cost more than the rest of a quick step."""
 
-    def __init__(self, task: _native.Task, name: str, fingerprint: Fingerprint | None) -> None:
-        self._task = task
+    def __init__(self, run: Run, name: str, description: Description) -> None:
+        self._run = run
         self._name = name
-        self._fingerprint = fingerprint
+        self._description = description
+        self._reacts_to: list[str] = []
 
     def __enter__(self) -> _native.Step:
-        self._step = _begin_call(self._task, "step", self._name, self._fingerprint)
-        self._outer = _step.enter(self._task, self._name)
-        self._has_adopted = adopt(self._task)
-        return self._step
+        run = self._run
+        self._step = step = _begin_call(run, "step", self._name, self._description)
+        try:
+            self._description.require_distinct(step)
+            self._record_reactions()
+        except BaseException:
+            step.close()
+            raise
+
+        self._outer = _step.enter(run.task, step.name)
+        self._has_adopted = adopt(run.task)
+        return step
+
+    def _record_reactions(self) -> None:
+        """Raises `Postponed` instead, if the step would only clean up before a retry."""
+        run, step = self._run, self._step
+        handled = []
+        if handling := _find_any_handling(run, step):
+            if handling.will_escape and step.is_new and _would_run_again(run, handling.error):
+                run.postponing_error = handling.error
+                raise run.postpone()
+            handled = [*find_handled(handling.error), tag(handling.error)]
+
+        if run.failures:
+            self._reacts_to = run.failures.list_reacted(run.list_main_frames(step))
+        if handled or self._reacts_to:
+            step.record_handling(handled + self._reacts_to)
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
+        run, step = self._run, self._step
         try:
             if error is not None:
-                _record_if_cancelled(self._step, error)
+                _record_if_cancelled(step, error)
+                if isinstance(error, Suspended):
+                    run.record_suspension()
+                elif is_failure(error):
+                    run.failures.add(step.id, run.list_main_frames(step), was_alone=not step.is_concurrent)
+            elif self._reacts_to:
+                run.failures.remove(self._reacts_to)
         finally:
             if self._has_adopted:
                 handled_task.set(None)
             _step.leave(self._outer)
-            self._step.close()
+            step.close()
+
+        if error is None and run.only_replays and not run.task.is_replaying:
+            raise run.postpone()
 
 
 @functools.cache
@@ -141,9 +226,9 @@ def find_enclosing_step(task: _native.Task) -> str | None:
 
 
 @contextmanager
-def open_section(task: _native.Task, name: str, fingerprint: Fingerprint | None) -> Generator[_native.Step, None, None]:
-    with open_call(task, "section", name, fingerprint) as step:
-        outer = _section.enter(task, name)
+def open_section(run: Run, name: str, description: Description) -> Generator[_native.Step, None, None]:
+    with open_call(run, "section", name, description) as step:
+        outer = _section.enter(run.task, name)
         try:
             yield step
         finally:
@@ -166,18 +251,19 @@ def _record_if_cancelled(step: _native.Step, error: BaseException) -> None:
 
 
 @contextmanager
-def open_wait(task: _native.Task, kind: StepKind, name: str) -> Generator[_native.Step, None, None]:
-    with open_call(task, kind, name) as step, waiting(task, step, kind, name):
+def open_wait(run: Run, kind: StepKind, name: str) -> Generator[_native.Step, None, None]:
+    with open_call(run, kind, name) as step, waiting(run, step, kind, name):
         yield step
 
 
 @contextmanager
-def waiting(task: _native.Task, step: _native.Step, kind: StepKind, name: str) -> Generator[None, None, None]:
+def waiting(run: Run, step: _native.Step, kind: StepKind, name: str) -> Generator[None, None, None]:
     """Surrounds a wait, and makes a bad argument fatal, since another attempt would only repeat it."""
     try:
         yield
     except Suspended:
-        report_wait(task, kind, name)
+        report_wait(run.task, kind, name)
+        run.record_suspension()
         raise
     except (TypeError, InvalidInput) as error:
         step.fail_task(str(error))
@@ -194,10 +280,10 @@ def record_failure(step: _native.Step, error: BaseException) -> None:
     mark(error, step.id)
 
 
-def replay_failure(task: _native.Task, step: _native.Step, name: str, saved: str) -> None:
+def replay_failure(task: _native.Task, step: _native.Step, saved: str) -> None:
     """Raises a saved exception. This only returns if that can't be rebuilt, and the step may run again instead."""
     try:
-        error = rebuild(saved, functools.partial(task.refuse_failure, name))
+        error = rebuild(saved, functools.partial(task.refuse_failure, step.name))
     except CannotRebuild as problem:
         step.discard_failure(str(problem))
         return

@@ -18,12 +18,15 @@ from contextvars import ContextVar
 from typing import Any, NoReturn, TypeVar
 
 from .. import _json, _native
+from .._async.steps import run_step
 from .._awaiting import run
 from .._bridge import parse
 from .._bridge.parse import Duration
 from .._workflow.failures.causes import find_causes, mark
 from .._workflow.failures.severity import unwrap
-from .._workflow.steps import call_watchers
+from .._workflow.identities.description import describe_by_name
+from .._workflow.steps import StepCall, call_watchers
+from .._workflow.unawaited import get_calls
 from ..aio import Task
 from ..errors import Denied, Fatal, LeaseLost, SessionEnded, Snooze
 from ._names import END, ERROR, Names, is_milestone, is_reply, switch_streaming
@@ -31,6 +34,8 @@ from ._trail import Trail
 
 Function = Callable[[], Awaitable[object]]
 Record = dict[str, Any]
+# What the framework calls the program's state for its tools, and that state.
+Watched = tuple[str, object]
 T = TypeVar("T")
 
 # The runs whose steps enclose the current code.
@@ -151,10 +156,19 @@ class AgentSteps:
             await self._run_step(name, _do_nothing)
             await self._run_step(f"{name}-rejected", _do_nothing)
 
-    async def save(self, label: str, function: Function, call_id: str | None, *, is_optional: bool = False) -> Any:
+    async def save(
+        self,
+        label: str,
+        function: Function,
+        call_id: str | None,
+        *,
+        is_optional: bool = False,
+        watched: Watched | None = None,
+    ) -> Any:
         """Runs any other step that returns JSON. `call_id` identifies the tool call that it belongs to, if any.
 
-        A run that's over gets `None` for an optional step that it hadn't made.
+        A run that's over gets `None` for an optional step that it hadn't made. If the function changes the `watched`
+        value, a replay that would skip it stops.
         """
         if self in _enclosing.get():
             # A replay skips the enclosing step, so counting this call would shift the names of later ones.
@@ -168,17 +182,28 @@ class AgentSteps:
             self._unused_reply = None
             self.has_used_reply = True
             await self._pass_approval(name, self._names.peek(f"approve-{label}", call_id))
-        return await self._run_step(name, function)
+        return await self._run_step(name, function, watched)
 
-    async def _run_step(self, name: str, function: Function) -> Any:
+    async def _run_step(self, name: str, function: Function, watched: Watched | None = None) -> Any:
         trail = await self._begin(name, may_act=is_milestone(name))
         outer = _enclosing.get()
         _enclosing.set((*outer, self))
         try:
             # A step whose failure can't be rebuilt would run again.
-            return await self._task.step(self._prefix + name, _diverge if trail.is_over else function)
+            return await self._step(name, _diverge if trail.is_over else function, watched)
         finally:
             _enclosing.set(outer)
+
+    async def _step(self, name: str, function: Callable[[], object], watched: Watched | None = None) -> Any:
+        state = self._task._run
+        description = describe_by_name(state, function)
+        if watched is not None:
+            description.watch(*watched)
+        try:
+            return await run_step(state, StepCall(self._prefix + name, function), description)
+        except BaseException:
+            get_calls(state.task).record_error()
+            raise
 
     async def ask_approval(self, tool: str, arguments: object, call_id: str | None) -> str | None:
         """Asks people to approve a tool call. Returns `None` if they do, or else a denial for the model to read."""
@@ -242,7 +267,7 @@ class AgentSteps:
             self._stop(f"would finish as if `{missed}` hadn't happened", missed)
         else:
             check = None if self._has_other_calls else is_whole
-            await self._task.step(self._prefix + END, _describe_if_possible, describe, check)
+            await self._step(END, lambda: _describe_if_possible(describe, check))
 
     async def read_record(self) -> Record:
         """Returns what `finish` has saved, which is empty if the result couldn't be stored."""
@@ -289,7 +314,7 @@ class AgentSteps:
             raise RunFailed(type(error).__name__) from error
 
         try:
-            await self._task.step(self._prefix + ERROR, fail)
+            await self._step(ERROR, fail)
         except RunFailed as failed:
             # Unlike a rebuilt error, this one has all its attributes.
             first = error if failed.args == (type(error).__name__,) else failed.__cause__

@@ -8,13 +8,15 @@ from typing import Any, Literal
 
 from .. import _native
 from .._sync.routing import Definitions, build_routes
-from .._waiting import run
+from .._waiting import require_decided, run
 from .._bridge import parse
 from .._bridge.parse import Duration, Words
 from .._calling.sessions import test_sessions
 from .._new_task import NewTask
 from .._worker.thread_pool import Around, Handler
+from .._workflow.unawaited import require_awaited
 from ..blocking import CoordinationClient, Task, TempWorkspace
+from ..errors import Snooze
 from ..records import ApprovalDetail, TaskDetail
 
 
@@ -24,6 +26,9 @@ class WorkflowTest:
     Methods such as `start` and `approve` return once all the tasks are waiting or finished. The tasks run in a real
     worker, which retries a failed attempt at once. Instead of a handler, you can pass definitions,
     whose cleanups then run too. `around` is the same as for `work`.
+
+    Before a task completes, its handler is replayed as far as its last saved step, so that the test finds whatever
+    would stop a replay in production.
 
     While it's open, `enqueue` uses this workspace, and so does a new session that names no other. Schedules don't run.
     """
@@ -40,12 +45,14 @@ class WorkflowTest:
         self._tags = build_routes(self._handler, []).tags
         self._capabilities = capabilities
         self._around = around
+        self._results: dict[str, object] = {}
 
     def __enter__(self) -> WorkflowTest:
         self._workspace = TempWorkspace()
         self.coord = self._workspace.session("test", capabilities=self._capabilities)
         self._driver = _native.TestDriver(self.coord._session, self._tags)
         test_sessions[self.coord._session] = self._workspace.path
+        vars(self.coord)["_wrap_handler"] = self._replay_before_completing
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -112,6 +119,24 @@ class WorkflowTest:
         """Lets some time pass for the workflow. The system's clock doesn't change."""
         run(self._driver.allow(parse.seconds("duration", duration)))
         self.run()
+
+    def _replay_before_completing(self, handler: Handler[Task]) -> Handler[Task]:
+        def handle(task: Task) -> object:
+            if task.id in self._results:
+                result = self._results.pop(task.id)
+                task._run.only_replays = True
+                handler(task)
+                return result
+
+            result = handler(task)
+            if not task._run.has_new_steps or task._task.has_ended or task._task.is_suspended:
+                return result
+            require_decided(task._task)
+            require_awaited(task._task)
+            self._results[task.id] = result
+            raise Snooze(0, "the test is replaying it")
+
+        return handle
 
     def _require_task_id(self) -> str:
         if not hasattr(self, "task_id"):

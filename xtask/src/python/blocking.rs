@@ -9,7 +9,7 @@ use crate::command;
 const PACKAGE: &str = "python/agentcoord";
 
 /// Each asyncio module and its blocking counterpart.
-const MODULES: [(&str, &str); 10] = [
+const MODULES: [(&str, &str); 11] = [
     ("aio.py", "blocking.py"),
     ("_async/__init__.py", "_sync/__init__.py"),
     ("_async/chunks.py", "_sync/chunks.py"),
@@ -17,6 +17,7 @@ const MODULES: [(&str, &str); 10] = [
     ("_async/limiter.py", "_sync/limiter.py"),
     ("_async/routing.py", "_sync/routing.py"),
     ("_async/semaphore.py", "_sync/semaphore.py"),
+    ("_async/steps.py", "_sync/steps.py"),
     ("_async/views.py", "_sync/views.py"),
     ("_async/workflow.py", "_sync/workflow.py"),
     ("testing/_async.py", "testing/_sync.py"),

@@ -1,5 +1,5 @@
 -- task/fail: reports a failed attempt. The task is retried after a delay if it has attempts left and a retry may help.
--- request {key, token, reason, retry, chance, audit, is_refusal}
+-- request {key, token, reason, retry, chance, audit, is_refusal, min_delay}
 -- returns {key, status}
 
 return run_transaction(function(request)

@@ -1,5 +1,5 @@
 -- workflow/ask: requests an approval for a claimed task, and saves it as a step.
--- request {key, token, approval}
+-- request {key, token, approval, step}
 -- returns {key, status, duplicate}
 
 return run_transaction(function(request)
@@ -8,11 +8,11 @@ return run_transaction(function(request)
     local requested_by = require_principal()
     local new = request.approval
 
-    local step_key = workflow.step_key(record.id, 'approval', new.action_type)
+    local step_key = workflow.step_key(record.id, 'approval', request.step or new.action_type)
     workflow.cancel_request(step_key)
 
     new.key = nil
-    local reply = approval.insert(new, requested_by, key)
+    local reply = approval.insert(new, requested_by, key, request.step)
     workflow.put_step(key, record.id, step_key, {targets = reply.key .. ','})
     return reply
 end)

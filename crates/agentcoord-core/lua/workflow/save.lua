@@ -1,5 +1,5 @@
 -- workflow/save: saves the result of a step, or the start or the outcome of a wait.
--- request {id, token, kind, name, timeout, total, blob, took, is_late, fingerprint, messages_read}
+-- request {id, token, kind, name, timeout, total, blob, took, is_late, identity, messages_read}
 -- returns {until}
 
 return run_transaction(function(request)

@@ -56,17 +56,20 @@ record! {
         parent: String,
         /// Whether the time during which the lease clock is paused doesn't count towards its deadline.
         #[doc(hidden)]
-        outlasts_downtime: bool
+        outlasts_downtime: bool,
+        /// The name of its task's step, unless that's its kind of action.
+        #[doc(hidden)]
+        parent_step: String
     }
 }
 
 impl ApprovalRecord {
-    /// Returns the task and the step that have requested it, if any. A step is named after its kind of action.
+    /// Returns the task and the step that have requested it, if any.
     #[must_use]
     pub fn origin(&self) -> Option<Origin<'_>> {
         Some(Origin {
             task: self.parent.as_ref()?,
-            step: &self.action_type,
+            step: self.parent_step.as_ref().unwrap_or(&self.action_type),
         })
     }
 

@@ -30,7 +30,7 @@ pub(super) fn request(txn: &mut Transaction<'_>, request: RequestApproval) -> Tr
     // While people can still decide, a repeated request must not ask them again.
     let key_ttl = limits::KEY_TTL.max(request.expires_in);
     let digest = request.digest.clone();
-    let reply = insert(txn, request, requested_by, None)?;
+    let reply = insert(txn, request, requested_by, None, None)?;
     txn.put_key_record(idempotency_key, reply.key.clone(), digest, key_ttl)?;
     Ok(reply)
 }
@@ -41,6 +41,7 @@ pub(super) fn insert(
     request: RequestApproval,
     requested_by: String,
     parent: Option<String>,
+    parent_step: Option<String>,
 ) -> TransactionResult<ApprovalRef> {
     let key = txn.allocate_key::<ApprovalRecord>(&request.id, |record| &record.id)?;
     let session = match &txn.call.actor {
@@ -71,6 +72,7 @@ pub(super) fn insert(
         consumed_at: None,
         parent,
         outlasts_downtime: None,
+        parent_step,
     };
 
     txn.put(&key, &approval)?;

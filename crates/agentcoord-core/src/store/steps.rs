@@ -181,7 +181,7 @@ fn build_step(key: &str, record: &StepRecord, value: Option<String>) -> Result<S
         until: record.deadline().lease,
         deadline: record.deadline(),
         retried_at: None,
-        fingerprint: record.fingerprint.clone(),
+        identity: record.identity.clone(),
     })
 }
 

@@ -16,6 +16,7 @@ use crate::{check, limits};
 /// - `every_attempts_reason_is_kept`.
 /// - `a_refusal_parks_the_task_instead_of_cleaning_up`; `a_refused_subtask_is_parked_to_spare_its_parent`.
 /// - `a_parked_task_keeps_its_turn_and_its_key`.
+/// - `a_retry_waits_for_as_long_as_its_failure_asks`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailTask {
     /// The task's short ID.
@@ -35,6 +36,9 @@ pub struct FailTask {
     /// blocked until a person retries or cancels it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_refusal: bool,
+    /// The shortest delay before a retry, in milliseconds, whatever the backoff.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub min_delay: Option<u64>,
 }
 
 impl FailTask {
@@ -49,6 +53,7 @@ impl FailTask {
             chance: pick_chance(),
             audit,
             is_refusal: false,
+            min_delay: None,
         }
     }
 }
@@ -69,6 +74,7 @@ impl Verb for FailTask {
         IdPrefix::parse("id", &self.key)?;
         check::nonblank_text("reason", &self.reason, limits::NOTE_BYTES)?;
         check::range("chance", self.chance.into(), 0, MAX_CHANCE.into())?;
+        check::range("min_delay", self.min_delay.unwrap_or(0), 0, limits::DURATION)?;
         check::nonblank_text("audit", &self.audit, limits::BLOB_BYTES)
     }
 }

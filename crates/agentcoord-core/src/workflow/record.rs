@@ -6,6 +6,7 @@ use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
+use super::StepIdentity;
 use crate::ids::Id;
 use crate::string_enum::string_enum;
 use crate::table::{Entry, Range, Record, Table, index, record};
@@ -138,8 +139,8 @@ record! {
         /// The short IDs of its approval or subtasks, each followed by a comma. Each subtask that ends has the rules
         /// read this, and Lua unpacks one string much faster than thousands.
         targets: String;
-        /// See [`SavedStep::fingerprint`].
-        fingerprint: String;
+        /// See [`SavedStep::identity`].
+        identity: Box<StepIdentity>;
         /// When a sleep ends or a wait times out.
         lease_end: LeaseMs,
         /// The same time on the wall clock.
@@ -194,9 +195,9 @@ pub struct SavedStep {
     pub deadline: Deadline,
     /// When the task was retried by hand, if this step is where it had stopped.
     pub retried_at: Option<WallMs>,
-    /// A digest of a Python step's function and arguments.
+    /// The digests of a Python step's function and arguments.
     #[doc(hidden)]
-    pub fingerprint: Option<String>,
+    pub identity: Option<Box<StepIdentity>>,
 }
 
 impl SavedStep {
@@ -214,7 +215,7 @@ impl SavedStep {
             until: NEVER,
             deadline: NEVER.into(),
             retried_at: None,
-            fingerprint: None,
+            identity: None,
         }
     }
 

@@ -66,6 +66,7 @@ impl Run<'_> {
             key: self.claim.key.clone(),
             token: self.claim.token,
             approval: approval.seal(),
+            step: None,
         }
     }
 

@@ -66,6 +66,23 @@ pub async fn backoff_is_jittered(scene: Scene) {
     }
 }
 
+/// Checks that a retry is due after the longer of its backoff and the delay that its failure has asked for.
+pub async fn a_retry_waits_for_as_long_as_its_failure_asks(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    for (min_delay, delay) in [(500, 1_000), (90_000, 90_000)] {
+        let key = ada.create(task_with_backoff(1_000, 3_000, 5)).await;
+        let claim = expect_claimed(ada.claim_id(&key).await.expect("pending"));
+        let fail = FailTask {
+            min_delay: Some(min_delay),
+            ..FailTask::new(key.clone(), claim.token, "busy".to_owned(), true, "{}".to_owned())
+        };
+        ada.run(fail).await.expect("claimed");
+
+        let now = scene.clock().read().wall;
+        assert_eq!(scene.task(&key).await.next_attempt_at, Some(now + delay));
+    }
+}
+
 /// Checks that after its backoff, a task goes to a waiting agent and is claimed ahead of newer tasks.
 pub async fn task_keeps_its_place_after_backoff(scene: Scene) {
     let ada = scene.agent("ada").await;

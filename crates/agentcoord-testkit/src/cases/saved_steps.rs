@@ -7,7 +7,7 @@ use agentcoord_core::op::decode;
 use agentcoord_core::record::StepRecord;
 use agentcoord_core::table::Table;
 use agentcoord_core::task::{NewTask, ProgressTask, RedriveTask, TaskStatus, WaitCause};
-use agentcoord_core::workflow::{KnownSteps, RedoStep, SaveStep, SaveSteps, StepKind};
+use agentcoord_core::workflow::{KnownSteps, RedoStep, SaveStep, SaveSteps, StepIdentity, StepKind};
 use agentcoord_core::{Error, limits};
 
 use super::history::{PRUNE_ALL, prune};
@@ -134,23 +134,30 @@ pub async fn saved_steps_outlive_their_claim(scene: Scene) {
     assert_eq!(values, [("plan", Some("1")), ("draft/ü", Some("2"))]);
 }
 
-/// Checks that a fingerprint is read back with its step.
-pub async fn a_step_keeps_its_fingerprint(scene: Scene) {
+/// Checks that an identity is read back with its step.
+pub async fn a_step_keeps_its_identity(scene: Scene) {
     let ada = scene.agent("ada").await;
     let run = ada.start_workflow().await;
-    let save = |fingerprint: &str| {
-        let mut request = run.save_request(StepKind::Step { order: 0 }, "draft");
-        request.fingerprint = Some(fingerprint.to_owned());
+    let identity = |largest: u64| StepIdentity {
+        label: Some("draft".to_owned()),
+        function: 7,
+        arguments: vec![StepIdentity::ANY, largest],
+        is_complete: true,
+        ..StepIdentity::default()
+    };
+    let save = |identity: StepIdentity| {
+        let mut request = run.save_request(StepKind::Step { order: 0 }, "draft#1");
+        request.identity = Some(Box::new(identity));
         request.with_value("2".to_owned())
     };
 
     run.save("plan", "1").await;
-    assert_invalid(ada.run(save("12\n34")).await, "fingerprint");
-    ada.run(save("1234")).await.expect("claimed");
+    assert_invalid(ada.run(save(identity(1 << 53))).await, "digest");
+    ada.run(save(identity((1 << 53) - 1))).await.expect("claimed");
 
     let steps = run.steps().await;
-    let fingerprints = Vec::from_iter(steps.iter().map(|step| step.fingerprint.as_deref()));
-    assert_eq!(fingerprints, [None, Some("1234")]);
+    let identities = Vec::from_iter(steps.iter().map(|step| step.identity.as_deref()));
+    assert_eq!(identities, [None, Some(&identity((1 << 53) - 1))]);
     assert_eq!(steps[0].deadline, steps[1].deadline);
 }
 
@@ -217,6 +224,34 @@ pub async fn asking_again_cancels_the_earlier_request(scene: Scene) {
     assert_eq!((steps.len(), &steps[0].value), (1, &None));
     assert_eq!(steps[0].targets, [third]);
     assert!(!scene.has_blob(&outcome.blobs()[0].name).await);
+}
+
+/// Checks that two steps can each have a request for one kind of action, and that each request names its own step.
+pub async fn another_step_asks_about_the_same_kind_of_action(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let run = ada.start_workflow().await;
+    let first = run.ask("publish").await;
+    let mut request = run.ask_request("publish");
+    request.step = Some("publish#2".to_owned());
+    let second = ada.run(request).await.expect("claimed").key;
+
+    let steps = run.steps().await;
+    for (key, step) in [(first, "publish"), (second, "publish#2")] {
+        let approval = scene
+            .store()
+            .approvals()
+            .find(&id_prefix(&key))
+            .await
+            .expect("it exists");
+        assert_eq!(approval.status, ApprovalStatus::Pending);
+        assert_eq!(approval.action_type, "publish");
+        assert_eq!(approval.origin().map(|origin| origin.step), Some(step));
+        assert!(
+            steps
+                .iter()
+                .any(|saved| saved.name == step && saved.targets == [key.clone()])
+        );
+    }
 }
 
 /// Checks a restart with more steps and subtasks than one transaction usually changes.

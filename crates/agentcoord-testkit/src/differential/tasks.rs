@@ -165,6 +165,7 @@ impl Generator {
         let chance = u32::try_from(self.random.below(1_001)).unwrap_or(0);
 
         let body = FailTask {
+            min_delay: None,
             key,
             token,
             reason: "no luck".to_owned(),

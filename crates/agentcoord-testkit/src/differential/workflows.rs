@@ -15,7 +15,7 @@ use agentcoord_core::task::{
 };
 use agentcoord_core::workflow::{
     AskApproval, CallLogRecord, DiscardSteps, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SaveSteps,
-    SendToTask, SpawnSubtasks, StepKind, StoredKind, Wait,
+    SendToTask, SpawnSubtasks, StepIdentity, StepKind, StoredKind, Wait,
 };
 
 use super::flow::CLEANUP_TAG;
@@ -245,7 +245,16 @@ impl Generator {
         approval.payload = self.maybe(2, "{}".to_owned());
 
         let approval = approval.seal();
-        self.encode(actor, AskApproval { key, token, approval })
+        let step = (approval.expires_in % 3 == 0).then(|| format!("{}#2", approval.action_type));
+        self.encode(
+            actor,
+            AskApproval {
+                key,
+                token,
+                approval,
+                step,
+            },
+        )
     }
 
     /// Saves a few steps, some of which may belong to other claims.
@@ -303,7 +312,13 @@ impl Generator {
             }
         };
         body.took = timeout;
-        body.fingerprint = (timeout >= 10_000).then(|| format!("f{timeout}"));
+        body.identity = (timeout >= 10_000).then(|| {
+            Box::new(StepIdentity {
+                function: timeout,
+                arguments: vec![timeout],
+                ..StepIdentity::default()
+            })
+        });
         body
     }
 

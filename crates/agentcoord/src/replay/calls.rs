@@ -6,6 +6,7 @@ use std::sync::Arc;
 use agentcoord_core::limits;
 use agentcoord_core::workflow::{SavedStep, check_name};
 
+use super::course::call_digest;
 use super::log::{Fault, Role};
 use super::open_calls::{Caller, Delivery, Method, OpenCall, Opened, Poller};
 use super::{Replay, Stage, WorkflowError};
@@ -18,7 +19,8 @@ impl Replay {
         if self.find_clashing_wait(method).is_none() {
             self.require_running(caller.enclosing.is_some())?;
         }
-        if let Some(reason) = self.find_misuse(method, name, caller.enclosing.as_deref()) {
+        let name = &self.choose_name(method, name, &mut caller);
+        if let Some(reason) = self.find_misuse(method, name, &caller) {
             return Err(self.refuse(name, reason));
         }
 
@@ -47,9 +49,11 @@ impl Replay {
         is_concurrent |= !method.is_wait() && self.open.concurrent_scopes.contains(&caller.enclosing);
 
         self.names.taken.insert(name.to_owned());
-        if let Some(fingerprint) = caller.fingerprint.take() {
-            *self.course.digest_counts.entry(fingerprint.digest.clone()).or_default() += 1;
-            self.course.fingerprints.insert(name.to_owned(), fingerprint);
+        if let Some(description) = caller.description.take() {
+            if let Some(digest) = call_digest(&description.identity) {
+                *self.course.digest_counts.entry(digest).or_default() += 1;
+            }
+            self.matching.descriptions.insert(name.to_owned(), description);
         }
 
         let tries = self.names.tries.entry(name.to_owned()).or_default();
@@ -75,6 +79,7 @@ impl Replay {
             self.record_blocked_wait(name);
         }
         Ok(Opened {
+            name: name.to_owned(),
             id,
             after_cancelled: self.open.last_cancelled.take(),
             has_neighbors,
@@ -96,7 +101,7 @@ impl Replay {
     }
 
     /// Returns why a call can't be made.
-    fn find_misuse(&self, method: Method, name: &str, enclosing: Option<&str>) -> Option<String> {
+    fn find_misuse(&self, method: Method, name: &str, caller: &Caller) -> Option<String> {
         if let Err(error) = check_name(name) {
             return Some(error.to_string());
         }
@@ -104,12 +109,17 @@ impl Replay {
             let place = self
                 .find_section(name)
                 .map(|section| format!(", first in section `{section}`"));
+            let advice = match (method, caller.poller) {
+                (Method::Step, Poller::Python) => "decorate its function with `@step`, and call that instead",
+                (Method::Step, _) => "give each of those steps a key of its own, as in `.key(item.id)`",
+                _ => "add its item's ID or its turn to the name",
+            };
             return Some(format!(
-                "the step name `{name}` was used twice in one run{}; in a loop, number it, as in `{name}-1` and `{name}-2`",
+                "the step name `{name}` was used twice in one run{}; {advice}",
                 place.unwrap_or_default()
             ));
         }
-        if let Some(step) = enclosing.filter(|_| method.is_wait()) {
+        if let Some(step) = caller.enclosing.as_ref().filter(|_| method.is_wait()) {
             return Some(format!(
                 "`{name}` waits inside step `{step}`, which would have to run again afterwards; move it out of the step"
             ));
@@ -148,11 +158,18 @@ impl Replay {
         }
 
         if let Some(fault) = self.history.replay_failure(name, &id) {
+            self.check_saved_call(name, true)?;
             return Ok((Some(fault), None));
         }
+        self.check_saved_call(name, false)?;
         self.check_arguments(name)?;
         self.open.get_mut(name).has_result = saved.is_some();
         Ok((None, saved))
+    }
+
+    /// Returns whether an open step has nothing to replay, and so would run.
+    pub(crate) fn is_new(&self, name: &str) -> bool {
+        !self.history.earlier.contains_key(name) && !self.history.has_failure_to_replay(name)
     }
 
     /// Returns whether an earlier run has been past a wait, and no retry has reopened it.
@@ -252,14 +269,19 @@ impl Replay {
             self.history.add_members(name, &call.members);
             self.names.taken.remove(name);
             self.names.new.remove(name);
-            self.history.mark_seen(&call.id, now);
+            self.release_name(name);
+            self.history.mark_seen(&call.id, now, call.caller.place.clone());
             // If the handler drops a wait now, as `try_join!` does, it's because of this failure and not a race.
             if call.delivery == Delivery::Due {
                 self.waits.blocked.clear();
                 self.excuse_open_waits();
             }
         } else if call.method == Method::Step {
-            self.history.record_reaction(name, &call);
+            self.record_reaction(name, &call);
+        } else if call.method == Method::Approval && self.waits.unsuccessful.values().any(|wait| wait == name) {
+            // Python's `gather` leaves the approvals behind a denied one open while the handler deals with it. They may
+            // not have been open yet when a replay read the denial.
+            self.excuse_open_waits();
         }
         self.record_delivery(name, &call);
         self.history.order.next_call(call.scope())

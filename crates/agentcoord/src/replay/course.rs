@@ -1,20 +1,31 @@
 //! Stops a run that has left the course of the earlier ones, before it acts or completes.
 //!
-//! Most differences are harmless, such as a new step or a timestamp in a prompt. These three aren't:
+//! Most differences are harmless, such as a new step or an edited prompt. [`super::matching`] deals with the
+//! steps that are known by their arguments. Apart from those, three differences aren't harmless:
 //!
 //! - The run has skipped a *gate*, which is an approval that wasn't granted, and that no earlier run has moved past.
 //! - A saved step now has the arguments of another one, as in a loop whose order has changed.
 //! - A new step has the function and the arguments of a saved one that the run hasn't made, as after a rename.
 
-use super::fingerprint::Fingerprint;
+use agentcoord_core::workflow::StepIdentity;
+
 use super::open_calls::Method;
 use super::{Replay, WorkflowError};
 use crate::failure::Failure;
 
+/// The digests of a named step's function and arguments.
+pub(super) type CallDigest = (u64, Vec<u64>);
+
+/// Returns the digest by which a step is compared with the others. Only those with names and arguments are.
+pub(super) fn call_digest(identity: &StepIdentity) -> Option<CallDigest> {
+    (identity.label.is_none() && !identity.arguments.is_empty())
+        .then(|| (identity.function, identity.arguments.clone()))
+}
+
 impl Replay {
     /// Returns why an open call mustn't act yet. The reason may go away as other branches of the handler catch up.
     pub(crate) fn find_divergence(&self, name: &str) -> Option<Failure> {
-        self.find_reordering().or_else(|| {
+        self.find_reordering().or_else(|| self.find_rival(name)).or_else(|| {
             // `--resume` overrules both, so a person has to see both.
             let reasons = [self.find_rename(name), self.find_skipped_gate(name)];
             let reasons: Vec<String> = reasons.into_iter().flatten().collect();
@@ -51,7 +62,7 @@ impl Replay {
         }
     }
 
-    fn has_reached(&self, name: &str) -> bool {
+    pub(super) fn has_reached(&self, name: &str) -> bool {
         self.names.tries.contains_key(name)
     }
 
@@ -95,8 +106,8 @@ impl Replay {
 
     /// Lists the saved steps that had the function and the arguments that this run has given a call.
     fn list_lookalikes(&self, name: &str) -> &[String] {
-        let fingerprint = self.course.fingerprints.get(name);
-        let saved = fingerprint.and_then(|fingerprint| self.history.by_digest.get(&fingerprint.digest));
+        let digest = self.given_identity(name).and_then(call_digest);
+        let saved = digest.and_then(|digest| self.history.by_digest.get(&digest));
         saved.map_or(&[], Vec::as_slice)
     }
 
@@ -105,28 +116,32 @@ impl Replay {
     pub(super) fn drop_reached_lookalikes(&mut self, name: &str) {
         let is_replayed = |saved: &String| self.has_reached(saved) && !self.has_changed(saved);
         if self.list_lookalikes(name).iter().all(is_replayed)
-            && let Some(fingerprint) = self.course.fingerprints.get(name)
+            && let Some(digest) = self.given_identity(name).and_then(call_digest)
         {
-            self.history.by_digest.remove(&fingerprint.digest);
+            self.history.by_digest.remove(&digest);
         }
     }
 
-    fn saved_fingerprint(&self, name: &str) -> Option<Fingerprint> {
-        Fingerprint::read(self.history.earlier.get(name)?)
+    fn given_identity(&self, name: &str) -> Option<&StepIdentity> {
+        self.matching.descriptions.get(name).map(|call| &call.identity)
+    }
+
+    /// Returns what this run has given a saved step, and what it was saved with.
+    fn compare(&self, name: &str) -> Option<(&StepIdentity, &StepIdentity)> {
+        let saved = self.history.identity(name).filter(|_| self.history.is_saved(name));
+        self.given_identity(name).zip(saved)
     }
 
     /// Returns whether this run has given a saved step another function or other arguments.
     fn has_changed(&self, name: &str) -> bool {
-        let given = self.course.fingerprints.get(name);
-        given
-            .zip(self.saved_fingerprint(name))
-            .is_some_and(|(given, saved)| given.digest != saved.digest)
+        self.compare(name)
+            .is_some_and(|(given, saved)| given.function != saved.function || !saved.fits(given, false))
     }
 
     /// Notes that a saved step's arguments have changed. Fails if it has swapped them with a step that came before it.
     pub(super) fn check_arguments(&mut self, name: &str) -> Result<(), WorkflowError> {
-        let pair = self.course.fingerprints.get(name).zip(self.saved_fingerprint(name));
-        if !pair.is_some_and(|(given, saved)| given.digest != saved.digest && given.has_same_function(&saved)) {
+        let pair = self.compare(name);
+        if !pair.is_some_and(|(given, saved)| given.function == saved.function && !saved.fits(given, false)) {
             return Ok(());
         }
 
@@ -175,11 +190,11 @@ impl Replay {
     }
 
     fn find_rename(&self, name: &str) -> Option<String> {
-        let fingerprint = self.course.fingerprints.get(name)?;
+        let given = self.given_identity(name)?;
         // One answer covers a whole loop.
         let accepted = self.history.accepted_call();
-        let accepted = accepted.and_then(|call| self.course.fingerprints.get(call));
-        if accepted.is_some_and(|accepted| accepted.has_same_function(fingerprint)) {
+        let accepted = accepted.and_then(|call| self.given_identity(call));
+        if accepted.is_some_and(|accepted| accepted.function == given.function) {
             return None;
         }
 
@@ -190,10 +205,10 @@ impl Replay {
                  come from a loop, keep its order the same, by making its list in a step"
             )
         } else {
-            let is_complete = |saved: &str| self.saved_fingerprint(saved).is_some_and(|saved| saved.is_complete);
+            let is_complete = |saved: &str| self.history.identity(saved).is_some_and(|saved| saved.is_complete);
             let mut unreached = lookalikes.iter().filter(|saved| !self.has_reached(saved));
             let saved = unreached.find(|saved| is_complete(saved.as_str()))?;
-            if !fingerprint.is_complete || self.history.has_failed(name) {
+            if !given.is_complete || self.history.has_failed(name) {
                 return None;
             }
             format!(
@@ -206,21 +221,23 @@ impl Replay {
         Some(format!("{reason}. If it's meant to be another call, run {resume}"))
     }
 
-    /// Returns the fingerprint to save a call with.
-    pub(crate) fn encode_fingerprint(&self, name: &str) -> Option<String> {
-        let mut fingerprint = self.course.fingerprints.get(name)?.clone();
+    /// Returns the identity to save a call with.
+    pub(crate) fn identity_to_save(&self, name: &str) -> Option<StepIdentity> {
+        let mut identity = self.given_identity(name)?.clone();
+        identity.is_nested = self.open.get(name).scope().is_some();
+        if identity.key.is_some() {
+            (identity.arguments, identity.timeless) = Default::default();
+        }
 
         // A healthy replay may make another call that looks the same without reaching this one first: if this one is
         // inside a step that has been saved, or if the other one was running beside it.
-        let is_repeated = self.course.digest_counts[&fingerprint.digest] > 1;
-        let has_twin = is_repeated
+        let digest = call_digest(&identity);
+        let count = digest.as_ref().and_then(|digest| self.course.digest_counts.get(digest));
+        let has_twin = count.is_some_and(|count| *count > 1)
             && self.open.calls.iter().any(|(other, call)| {
-                let twin = self.course.fingerprints.get(other);
-                other != name && !call.has_result && twin.is_some_and(|twin| twin.digest == fingerprint.digest)
+                other != name && !call.has_result && self.given_identity(other).and_then(call_digest) == digest
             });
-        if has_twin || self.open.get(name).scope().is_some() {
-            fingerprint.is_complete = false;
-        }
-        Some(fingerprint.encode())
+        identity.is_complete &= !has_twin && !identity.is_nested;
+        Some(identity)
     }
 }

@@ -6,7 +6,7 @@ use agentcoord_core::record::TaskRecord;
 use agentcoord_core::workflow::FailureSite;
 
 use super::Replay;
-use super::open_calls::Poller;
+use super::open_calls::{OpenCall, Poller};
 use crate::failure::{Failure, RetryPolicy};
 
 impl Replay {
@@ -74,18 +74,21 @@ impl Replay {
         self.history.set_ended_by(steps.iter().chain(&waits).cloned().collect());
 
         let reaction = self.find_reacting_step(&waits);
-        let undo = self.find_undo(&failure).map(|(_, undo, _)| undo.to_owned());
-        self.history.set_reaction(reaction.clone().or(undo));
-        if let Some(mistake) = self.find_undo_mistake(&failure) {
-            self.history.forget_unsettled();
-            return mistake;
-        }
+        let undo = self.find_undo(failure.causes()).map(str::to_owned);
+        self.history.set_reaction(reaction.clone().or(undo.clone()));
+        let final_after = undo.filter(|_| failure.is_retry());
 
         self.history.forget_escaped(failure.causes());
         let unsettled = self.history.forget_unsettled();
         let failed_step = steps.into_iter().next().or(unsettled);
         if let Some(step) = failed_step.as_ref().filter(|_| failure.is_retry()) {
             self.history.charge(self.context.attempt, step);
+        }
+
+        if let Some(undo) = final_after {
+            self.history.set_advice(None);
+            let reason = format!("{failure} (this isn't retried, because step `{undo}` has reacted to it)");
+            return failure.into_fatal(reason);
         }
 
         let advice = match waits.first() {
@@ -101,7 +104,9 @@ impl Replay {
         self.history.set_advice(advice.clone());
         let failure = match advice {
             // The program has chosen any other reason, and may rely on it.
-            Some(advice) if failure.is_retry() => Failure::retry(format!("{failure} ({advice})")),
+            Some(advice) if failure.is_retry() => {
+                Failure::retry(format!("{failure} ({advice})")).with_min_delay(failure.min_delay())
+            }
             _ => failure,
         };
 
@@ -121,33 +126,39 @@ impl Replay {
         failure.causes().iter().filter(is_subtask).cloned().collect()
     }
 
-    /// Looks for a step that has reacted to the escaped error, and so may have undone what a retry will skip. Returns the
-    /// step that failed, that step, and the one to go back to.
-    fn find_undo(&self, failure: &Failure) -> Option<(&str, &str, &str)> {
-        let (step, (undo, poller)) = self.history.find_reaction(failure.causes())?;
-        // In concurrent Rust, the next step may just as well be another branch's.
-        let is_evidence = *poller == Poller::Python || self.open.concurrent_scopes.is_empty();
-        if !is_evidence {
-            return None;
+    /// Records which errors a finished step is a reaction to.
+    pub(super) fn record_reaction(&mut self, step: &str, call: &OpenCall) {
+        let errors = match call.caller.poller {
+            Poller::Python => call.handled_failures.clone(),
+            Poller::Handler | Poller::Spawned => self.history.list_failures_before(call),
+        };
+        for error in errors {
+            let is_next_try = self
+                .history
+                .find_failure(&error)
+                .is_some_and(|(_, tried)| tried.step == step);
+            // Waits have their own rule.
+            if !is_next_try && !self.waits.unsuccessful.contains_key(&error) {
+                self.reactions
+                    .entry(error)
+                    .or_insert_with(|| (step.to_owned(), call.caller.poller));
+            }
         }
-        Some((step, undo, self.history.find_work_before(undo)?))
     }
 
-    /// Refuses an automatic retry after such a step, unless a person has said that it undoes nothing.
-    fn find_undo_mistake(&self, failure: &Failure) -> Option<Failure> {
-        let (step, undo, undone) = self.find_undo(failure)?;
-        if !failure.is_retry() || self.history.accepted_call() == Some(undo) {
-            return None;
-        }
+    /// Returns a step that has reacted to an escaping error, and so may have undone what a retry would skip.
+    fn find_undo(&self, causes: &[String]) -> Option<&str> {
+        let (undo, poller) = causes.iter().find_map(|cause| self.reactions.get(cause))?;
 
-        let reason = format!(
-            "the error of step `{step}` escaped after step `{undo}` had run. If `{undo}` undid an earlier step, a retry \
-             wouldn't repeat that step, so raise a fatal error instead, and go back to it, as in {}. If it only logs or \
-             alerts, make it a plain call instead of a step, and run {}. The error was: {failure}",
-            self.redo_command(undone),
-            self.resume_command()
-        );
-        Some(Failure::refusal(undo, reason))
+        // In concurrent Rust, the next step may just as well be another branch's.
+        let is_evidence = *poller == Poller::Python || self.open.concurrent_scopes.is_empty();
+        (is_evidence && self.history.has_work_before(undo)).then_some(undo)
+    }
+
+    /// Returns whether a retryable error with these causes stays retryable if it ends the handler now.
+    pub(crate) fn would_retry(&self, causes: &[String]) -> bool {
+        let failure = Failure::retry("").with_cause_ids(causes.to_vec());
+        self.find_undo(causes).is_none() && self.list_failed_subtasks(&failure).is_empty()
     }
 
     /// Returns the step that has reacted to the denial or the timeout that ended the run.

@@ -27,9 +27,11 @@ pub(crate) enum Event<'a> {
 impl Replay {
     pub(crate) fn record(&mut self, name: &str, event: Event<'_>) {
         match event {
-            Event::Saved => self
-                .history
-                .record_saved(name, self.open.get(name).method.stored_kind()),
+            Event::Saved => {
+                self.reset_tries(name);
+                self.history
+                    .record_saved(name, self.open.get(name).method.stored_kind());
+            }
             Event::Failed { fault, causes } => self.record_fault(name, fault, causes),
             Event::Decided { id, status } => {
                 self.history.record_decided(name);
@@ -39,8 +41,6 @@ impl Replay {
                 }
                 if status != ApprovalStatus::Approved {
                     self.waits.unsuccessful.insert(id.to_owned(), name.to_owned());
-                    // Python's `gather` leaves the approvals behind this one open while the handler deals with it.
-                    self.excuse_open_waits();
                 }
             }
             Event::Answered(number) => {
@@ -64,6 +64,9 @@ impl Replay {
             return;
         }
 
+        self.reset_tries(name);
+        self.record_unsaved(name);
+
         let now = self.advance_clock();
         let call = self.open.get(name);
         let mut tried = FailedTry {
@@ -78,7 +81,7 @@ impl Replay {
             opened_at: call.opened_at,
             seen_at: Some(now),
             is_new: true,
-            reaction: None,
+            place: None,
         };
         // A saved result that has lost a race has to lose it in later runs too.
         let is_own_outcome = call.has_started || (was_held && call.has_result && call.is_concurrent);
@@ -111,7 +114,7 @@ impl Replay {
     pub(super) fn cancel_unstarted(&mut self, tried: FailedTry) -> bool {
         let call = &tried.calls[0];
         if self.history.replay_failure(&tried.step, call).is_some() {
-            self.history.mark_seen(call, tried.seen_at.unwrap_or(self.clock));
+            self.history.mark_seen(call, tried.seen_at.unwrap_or(self.clock), None);
         } else if self.history.is_saved(&tried.step) {
             return false;
         } else {
@@ -134,11 +137,11 @@ impl Replay {
     /// Fails the task, because running a step again could repeat what the handler has done about its failure.
     pub(crate) fn refuse_failure(&mut self, step: &str, reason: &str) -> WorkflowError {
         let reason = format!(
-            "its earlier failure can't be rebuilt ({reason}); catch that error inside the step. To then repeat the step \
-             and everything after it, run {}",
+            "step `{step}`: its earlier failure can't be rebuilt ({reason}); catch that error inside the step. To then \
+             repeat the step and everything after it, run {}",
             self.redo_command(step)
         );
-        self.fail_task(step, reason)
+        self.halt_with(Failure::refusal(step, reason))
     }
 
     /// Records that a wait can't go ahead yet, if it's next and any steps are running.

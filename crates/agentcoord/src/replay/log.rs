@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use agentcoord_core::time::millis;
+use agentcoord_core::workflow::StepIdentity;
 use serde::{Deserialize, Serialize};
 
-use super::open_calls::Poller;
+use super::open_calls::Place;
 use crate::failure::{Failure, PANIC_PREFIX, RetryPolicy};
 
 /// What a replay needs besides the saved steps.
@@ -50,6 +51,26 @@ pub(super) struct CallLog {
     /// Whether a run has been restarted after a [stall](super::turns), and no call has acted since.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) was_restarted_for_stall: bool,
+    /// The identities of the Python steps that have failed, or are waiting for their next try.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) unsaved: BTreeMap<String, StepIdentity>,
+    /// The identities of the calls that a person has allowed to keep a saved step, by that step.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) kept: BTreeMap<String, StepIdentity>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) doubt: Option<Doubt>,
+    /// How many of its own [tries](super::tries) each unfinished step has used.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) tries: BTreeMap<String, u32>,
+}
+
+/// The last stop for a step that may have changed.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Doubt {
+    /// The call that was refused.
+    pub(super) call: String,
+    /// The saved steps that `--resume` lets the handler keep.
+    pub(super) steps: BTreeSet<String>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -136,9 +157,9 @@ pub(super) struct FailedTry {
     pub(super) seen_at: Option<u64>,
     #[serde(skip)]
     pub(super) is_new: bool,
-    /// The first step that this run has finished in reaction to it.
+    /// Where a Rust handler has made its call.
     #[serde(skip)]
-    pub(super) reaction: Option<(String, Poller)>,
+    pub(super) place: Option<Place>,
 }
 
 impl FailedTry {

@@ -5,7 +5,7 @@
 //!
 //! | Operation | Answers |
 //! |---|---|
-//! | [`open`](Replay::open) | May the handler make this call? |
+//! | [`open`](Replay::open) | May the handler make this call? If its name may repeat, [`matching`] picks the one to save it under. |
 //! | [`look_up`](Replay::look_up) | What has an earlier run saved for it? |
 //! | [`find_divergence`](Replay::find_divergence) | Has the run left the [`course`] of the earlier ones? |
 //! | [`start`](Replay::start) | May it act? The [draft](History::draft) of the call log has to be stored first. |
@@ -20,18 +20,20 @@ mod course;
 mod ending;
 pub(crate) mod error;
 mod events;
-mod fingerprint;
 mod handover;
 mod history;
 mod log;
+mod matching;
 mod open_calls;
 mod order;
 mod sections;
 mod state;
 #[cfg(test)]
 mod tests;
+mod tries;
 mod turns;
 
+use std::collections::HashMap;
 use std::fmt::Display;
 
 use agentcoord_system::quote::shell_quote;
@@ -43,12 +45,16 @@ pub use self::history::EarlierCalls;
 pub(crate) use self::history::History;
 use self::log::FailedTry;
 pub(crate) use self::log::Fault;
+pub use self::matching::Description;
+use self::matching::Matching;
+pub(crate) use self::matching::with_suffix;
 use self::open_calls::OpenCalls;
 pub use self::open_calls::{Caller, Method};
-pub(crate) use self::open_calls::{Opened, Poller};
+pub(crate) use self::open_calls::{Opened, Place, Poller};
 pub(crate) use self::order::ORDERED_BY_LOG;
 pub(crate) use self::state::{Context, Stage};
 use self::state::{Course, Names, Turns, Waits};
+pub use self::tries::delay_after;
 pub(crate) use self::turns::Turn;
 use crate::failure::{Failure, RetryPolicy};
 
@@ -68,6 +74,9 @@ pub(crate) struct Replay {
     names: Names,
     waits: Waits,
     course: Course,
+    matching: Matching,
+    /// The first step that has reacted to each error, by the ID of the call that raised it, or by Python's own.
+    reactions: HashMap<String, (String, Poller)>,
     pub(crate) turns: Turns,
     /// The steps that were cancelled before the history had been loaded.
     early_cancellations: Vec<FailedTry>,
@@ -85,6 +94,7 @@ impl Replay {
     pub(crate) fn load(&mut self, history: History) {
         self.history = history;
         self.history.begin_attempt(self.context.attempt);
+        self.index_earlier_calls();
         self.advance(Stage::Replaying);
 
         for tried in std::mem::take(&mut self.early_cancellations) {
@@ -115,8 +125,10 @@ impl Replay {
 
     /// Describes a mistake that stops the task until a person has retried it. `call` is empty if no call is to blame.
     fn refusal(&self, call: &str, reason: impl Display) -> Failure {
-        let command = format!("agentcoord tasks retry {}", self.context.task);
-        Failure::refusal(call, format!("{reason}. Once the handler is fixed, run `{command}`"))
+        Failure::refusal(
+            call,
+            format!("{reason}. Once the handler is fixed, run {}", self.retry_command()),
+        )
     }
 
     /// Ends the run with a [refusal](Replay::refusal).
@@ -160,6 +172,10 @@ impl Replay {
     fn advance_clock(&mut self) -> u64 {
         self.clock += 1;
         self.clock
+    }
+
+    pub(crate) fn retry_command(&self) -> String {
+        format!("`agentcoord tasks retry {}`", self.context.task)
     }
 
     /// Returns the command with which a person overrules a refusal.

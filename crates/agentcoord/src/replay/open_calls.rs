@@ -1,11 +1,12 @@
 //! What a replay knows about the calls that are in progress.
 
 use std::collections::{BTreeSet, HashSet};
+use std::panic::Location;
 
 use agentcoord_core::workflow::{StepKind, StoredKind};
 use hashlink::LinkedHashMap;
 
-use super::fingerprint::Fingerprint;
+use super::Description;
 
 /// The method of [`Task`](crate::Task) that a handler has called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,13 +66,23 @@ pub struct Caller {
     /// Whether it's in a thread or Tokio task of its own, which can't know its enclosing step.
     pub is_detached: bool,
     pub(crate) poller: Poller,
-    pub(crate) fingerprint: Option<Fingerprint>,
+    /// A Python step's function and arguments.
+    pub description: Option<Description>,
+    pub(crate) place: Option<Place>,
 }
 
-impl Caller {
-    /// Describes a Python step's function and arguments. `is_complete` says that it has some, and that none is left out.
-    pub fn identify(&mut self, function: &str, arguments: &str, is_complete: bool) {
-        self.fingerprint = Some(Fingerprint::new(function, arguments, is_complete));
+/// What a Rust step has in common with the same step in another round of a loop.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Place {
+    location: &'static Location<'static>,
+    /// Its name, without any digits. A helper may make quite different steps from one line, but names them differently.
+    stem: String,
+}
+
+impl Place {
+    pub(crate) fn new(location: &'static Location<'static>, name: &str) -> Self {
+        let stem = name.replace(|character: char| character.is_ascii_digit(), "");
+        Self { location, stem }
     }
 }
 
@@ -88,6 +99,8 @@ pub(crate) enum Poller {
 
 /// A call that has just been opened.
 pub(crate) struct Opened {
+    /// The name that it's saved under.
+    pub(crate) name: String,
     /// Identifies this try, as the cause of a failure.
     pub(crate) id: String,
     /// The ID of the step that the handler cancelled just before, if any.
@@ -176,7 +189,7 @@ pub(crate) struct OpenCall {
     pub(super) has_result: bool,
     /// The calls that a section's function has made in this run.
     pub(super) members: BTreeSet<String>,
-    /// The IDs of the calls whose exceptions Python was handling when it made this one.
+    /// The IDs of the errors that Python has made this call in reaction to.
     pub(crate) handled_failures: Vec<String>,
 }
 

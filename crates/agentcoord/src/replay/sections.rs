@@ -37,6 +37,7 @@ impl Replay {
 
         let members = std::mem::take(&mut call.members);
         self.history.set_members(name, members);
+        self.retire_names(&self.history.members(name));
     }
 
     /// Treats the calls inside a saved section as made.
@@ -48,6 +49,7 @@ impl Replay {
     /// Treats calls as made, because a saved result stands for them.
     pub(crate) fn mark_done(&mut self, calls: BTreeSet<String>) {
         self.history.order.pass_saved_section(&calls);
+        self.retire_names(&calls);
 
         for name in calls {
             // Otherwise, a later call that reused the name would silently get this one's result.

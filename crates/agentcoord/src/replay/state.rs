@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use super::fingerprint::Fingerprint;
+use super::course::CallDigest;
 use super::open_calls::Method;
 
 /// The facts that are fixed for the whole run.
@@ -58,10 +58,8 @@ pub(super) struct Waits {
 /// How this run's Python steps compare with the saved ones.
 #[derive(Default)]
 pub(super) struct Course {
-    /// By the name of their call.
-    pub(super) fingerprints: HashMap<String, Fingerprint>,
     /// How many calls have had each digest.
-    pub(super) digest_counts: HashMap<String, u32>,
+    pub(super) digest_counts: HashMap<CallDigest, u32>,
     /// The saved calls whose arguments have changed, and now match another saved call's.
     pub(super) moved: Vec<String>,
 }

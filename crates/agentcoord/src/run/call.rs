@@ -22,7 +22,6 @@ pub struct Call {
     pub(super) run: Arc<Run>,
     pub(super) opened: Opened,
     pub(crate) method: Method,
-    name: String,
     /// When it began to act, which a replayed call never does.
     started_at: OnceLock<Instant>,
     /// Whether its event loop has [reported](Call::record_pulse) since the last tick. `None` if no reports are expected.
@@ -44,7 +43,9 @@ impl Drop for CancelOnDrop<'_> {
 
 impl fmt::Debug for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Call").field("name", &self.name).finish_non_exhaustive()
+        f.debug_struct("Call")
+            .field("name", &self.name())
+            .finish_non_exhaustive()
     }
 }
 
@@ -56,7 +57,6 @@ impl Call {
             run: Arc::clone(run),
             opened,
             method,
-            name: name.to_owned(),
             started_at: OnceLock::new(),
             has_pulse: Mutex::default(),
             mark: OnceLock::new(),
@@ -65,7 +65,7 @@ impl Call {
 
     /// Runs the call for a Rust handler, which has to poll it. The other calls can tell if it doesn't.
     pub(crate) fn watch<F: Future + Unpin>(&self, work: F) -> impl Future<Output = F::Output> {
-        self.run.watches.add(&self.name).run(work)
+        self.run.watches.add(self.name()).run(work)
     }
 
     /// Like [`Call::watch`], but records a cancellation if the handler drops the future.
@@ -79,7 +79,7 @@ impl Call {
     /// Returns the step's name.
     #[must_use]
     pub fn name(&self) -> &str {
-        &self.name
+        &self.opened.name
     }
 
     /// Identifies this try of the step, as the cause of a failure.
@@ -97,7 +97,7 @@ impl Call {
     /// Returns whether another call's outcome could reach the handler first.
     #[must_use]
     pub fn is_concurrent(&self) -> bool {
-        self.run.replay().open.get(&self.name).is_concurrent
+        self.run.replay().open.get(self.name()).is_concurrent
     }
 
     /// Returns whether this call's exception should be saved without its bulky parts.
@@ -108,17 +108,39 @@ impl Call {
 
     /// Ends the run, and makes the task fail without a retry.
     pub fn fail_task(&self, reason: impl Display) -> WorkflowError {
-        self.run.replay().fail_task(&self.name, reason)
+        self.run.replay().fail_task(self.name(), reason)
+    }
+
+    /// Like [`Call::fail_task`], for a reason that says how to continue.
+    pub fn stop_task(&self, reason: impl Display) -> WorkflowError {
+        let refusal = Failure::refusal(self.name(), format!("step `{}`: {reason}", self.name()));
+        self.run.replay().halt_with(refusal)
+    }
+
+    /// Returns whether this step has nothing to replay. The earlier calls have to have been read.
+    #[must_use]
+    pub fn is_new(&self) -> bool {
+        self.run.replay().is_new(self.name())
+    }
+
+    /// Records what a step's function has changed: an argument, and the captured variables at these positions.
+    pub fn record_changes(&self, argument: Option<String>, variables: &[usize]) {
+        self.run.replay().record_changes(self.name(), argument, variables);
+    }
+
+    /// Returns the command that retries the task.
+    pub(crate) fn retry_command(&self) -> String {
+        self.run.replay().retry_command()
     }
 
     /// Adds a warning about this call to the task.
     pub(crate) fn warn(&self, warning: impl Display) {
-        self.run.replay().warn(&format!("step `{}`: {warning}", self.name));
+        self.run.replay().warn(&format!("step `{}`: {warning}", self.name()));
     }
 
     /// Returns the command that retries the task from this call.
     pub(crate) fn redo_command(&self) -> String {
-        self.run.replay().redo_command(&self.name)
+        self.run.replay().redo_command(self.name())
     }
 
     /// Makes an error fatal if another attempt would only repeat it, and snoozes the task if Redis is full.
@@ -128,8 +150,8 @@ impl Call {
                 error @ (Error::Invalid { .. } | Error::NotFound { .. } | Error::Refused { .. }),
             ) => self.fail_task(error),
             WorkflowError::Backend(error) if is_out_of_memory(&error) => {
-                let reason = format!("Redis is too full to start `{}`", self.name);
-                tracing::warn!(%error, "`{}` can't start, so its task will try again later", self.name);
+                let reason = format!("Redis is too full to start `{}`", self.name());
+                tracing::warn!(%error, "`{}` can't start, so its task will try again later", self.name());
                 let snooze = Failure::snooze(Duration::from_millis(limits::FULL_SNOOZE), reason);
                 self.run.replay().halt_with(snooze)
             }
@@ -139,10 +161,10 @@ impl Call {
 
     /// Records that the call is about to do something that no earlier run has finished.
     pub(crate) fn start(&self) -> Result<(), WorkflowError> {
-        self.run.replay().start(&self.name)?;
+        self.run.replay().start(self.name())?;
         self.started_at.get_or_init(Instant::now);
         if let Some(stream) = self.run.stream.get() {
-            stream.record_start(&self.name);
+            stream.record_start(self.name());
         }
         Ok(())
     }
@@ -155,16 +177,16 @@ impl Call {
     /// Records what has happened to the call.
     pub(crate) fn record(&self, event: Event<'_>) {
         match (self.run.stream.get(), &event) {
-            (Some(stream), Event::Saved) => stream.record_saved(&self.name),
-            (Some(stream), Event::Failed { .. }) => stream.record_failure(&self.name),
+            (Some(stream), Event::Saved) => stream.record_saved(self.name()),
+            (Some(stream), Event::Failed { .. }) => stream.record_failure(self.name()),
             _ => {}
         }
-        self.run.replay().record(&self.name, event);
+        self.run.replay().record(self.name(), event);
     }
 
-    /// Records that Python has made the call while it was handling the exceptions of the calls with these IDs.
+    /// Records that Python has made the call in reaction to the errors with these IDs.
     pub fn record_handling(&self, failures: Vec<String>) {
-        self.run.replay().open.get_mut(&self.name).handled_failures = failures;
+        self.run.replay().open.get_mut(self.name()).handled_failures = failures;
     }
 
     /// Records that a step's function has raised an exception. `causes` are the IDs of the calls that led to it.
@@ -174,7 +196,7 @@ impl Call {
 
     /// Records whether a wait's message has fitted its type. Fails if an earlier run has found otherwise, and gone on.
     pub fn record_reading(&self, problem: Option<&str>) -> Result<(), WorkflowError> {
-        self.run.replay().check_reading(&self.name, problem)
+        self.run.replay().check_reading(self.name(), problem)
     }
 
     /// Records that the handler has given up on a step.
@@ -190,15 +212,15 @@ impl Call {
     /// Gives up on the failure that has been replayed, so that the step runs again. If that isn't allowed, this fails
     /// the task.
     pub fn discard_failure(&self, reason: &str) -> Result<(), WorkflowError> {
-        self.run.replay().discard_failure(&self.name, reason)
+        self.run.replay().discard_failure(self.name(), reason)
     }
 }
 
 impl Drop for Call {
     fn drop(&mut self) {
         // Once it's closed, another call may take its name.
-        self.run.watches.remove(&self.name);
-        let next = self.run.replay().close(&self.name);
+        self.run.watches.remove(self.name());
+        let next = self.run.replay().close(self.name());
         self.run.held.wake(next.as_deref());
         self.run.changed.notify_waiters();
     }

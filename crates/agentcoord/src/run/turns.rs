@@ -45,6 +45,7 @@ impl Call {
                     (last_clock, ticks) = (replay.clock, 0);
                 }
                 if ticks >= REFUSAL_TICKS {
+                    replay.record_doubts(self.name());
                     return Err(replay.halt_with(refusal));
                 }
             }

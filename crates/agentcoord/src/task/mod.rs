@@ -481,6 +481,7 @@ impl Task {
         let reason = failure.reason().to_owned();
         Ok(Some(FailTask {
             is_refusal: failure.refused_call().is_some(),
+            min_delay: failure.min_delay().map(agentcoord_core::time::millis),
             ..FailTask::new(self.key(), self.token(), reason, retry, audit)
         }))
     }

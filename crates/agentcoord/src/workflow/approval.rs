@@ -87,7 +87,7 @@ impl Task {
         let decision = match standing {
             Some((_, decision)) if decision.status != ApprovalStatus::Pending => decision,
             Some((asked, _)) => self.wait_for_votes(call, &asked).await?,
-            None => self.wait_for_votes(call, &self.ask(request).await?).await?,
+            None => self.wait_for_votes(call, &self.ask(call, request).await?).await?,
         };
 
         call.record(Event::Decided {
@@ -108,17 +108,19 @@ impl Task {
         })
     }
 
-    async fn ask(&self, mut request: RequestApproval) -> Result<Asked> {
+    async fn ask(&self, call: &Call, mut request: RequestApproval) -> Result<Asked> {
         let client = self.creating_client();
         request.signed |= client.connection().config().approvers.is_some();
         let approval = request.seal();
         let digest = approval.digest.clone();
+        let step = (call.name() != approval.action_type).then(|| call.name().to_owned());
 
         let reply = client
             .run(AskApproval {
                 key: self.id().to_owned(),
                 token: self.token(),
                 approval,
+                step,
             })
             .await?;
         Ok(Asked::by_task(reply.key, self.id(), digest))

@@ -6,7 +6,7 @@ use agentcoord_core::{Error, boxed, limits};
 use tokio::time::timeout;
 
 use super::WorkflowError;
-use crate::replay::Method;
+use crate::replay::{Caller, Method, Place};
 use crate::run::Call;
 use crate::task::Task;
 
@@ -36,7 +36,22 @@ impl Task {
         name: &str,
         run: impl FnOnce(Call) -> F,
     ) -> Result<T, WorkflowError> {
-        let outcome = async { run(self.open_call(method, name, self.find_caller())?).await };
+        self.call_from(None, method, name, run).await
+    }
+
+    /// The same, for a call that knows its place in the handler.
+    pub(super) async fn call_from<T, F: Future<Output = Result<T, WorkflowError>>>(
+        &self,
+        place: Option<Place>,
+        method: Method,
+        name: &str,
+        run: impl FnOnce(Call) -> F,
+    ) -> Result<T, WorkflowError> {
+        let caller = Caller {
+            place,
+            ..self.find_caller()
+        };
+        let outcome = async { run(self.open_call(method, name, caller)?).await };
         let error = match outcome.await {
             Ok(value) => return Ok(value),
             Err(error) => error,

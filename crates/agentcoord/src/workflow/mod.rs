@@ -29,6 +29,7 @@ mod results;
 mod section;
 mod sleep;
 pub(crate) mod step;
+mod step_builder;
 mod subtask_list;
 mod subtasks;
 mod wait;
@@ -41,13 +42,14 @@ use agentcoord_core::{Result, Store, boxed, limits};
 use agentcoord_system::polling::keep_polling;
 pub use approval::TaskApprovalBuilder;
 pub use messages::{ReceiveBuilder, SendBuilder};
+pub use step_builder::Step;
 pub use subtasks::SubtasksBuilder;
 
 use crate::backend::connection::streams::StreamWriter;
 pub use crate::replay::error::{ApprovalOutcome, WorkflowError};
 use crate::replay::{Caller, Context, History, Replay};
 #[doc(hidden)]
-pub use crate::replay::{EarlierCalls, Method};
+pub use crate::replay::{Description, EarlierCalls, Method, delay_after};
 use crate::run::{Call, Run, WorkerMode, save_alone};
 use crate::session::CoordinationClient;
 use crate::task::Task;
@@ -74,6 +76,38 @@ impl Task {
         self.within_session(async { Ok(self.load(self.patient_client()).await?) })
             .await?;
         Ok(self.run().replay().history.list_earlier(prefix))
+    }
+
+    /// Reads what earlier runs have saved, so that a `@step` call can be matched as soon as it's opened.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn load_earlier_calls(&self) -> Result<(), WorkflowError> {
+        if self.is_new {
+            return Ok(());
+        }
+        self.within_session(async { Ok(self.load(self.patient_client()).await?) })
+            .await
+    }
+
+    /// Lists the digests of the `@step` functions that earlier runs have called. Those have to have been read.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn list_step_functions(&self) -> Vec<u64> {
+        self.run().replay().list_step_functions().into_iter().collect()
+    }
+
+    /// Returns whether the handler would run again if an error with these causes ended it now.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn would_retry(&self, causes: &[String]) -> bool {
+        self.counted_attempts() < self.detail().task.max_attempts && self.run().replay().would_retry(causes)
+    }
+
+    /// Returns whether an earlier run has saved a call that this one has yet to finish.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_replaying(&self) -> bool {
+        self.run().replay().is_replaying()
     }
 
     /// Counts the calls whose names start with `prefix` as reached, along with those between them.
@@ -261,7 +295,7 @@ impl Task {
     fn save_request(&self, call: &Call, kind: StepKind) -> SaveStep {
         let task = self.detail().task.id.clone();
         let mut request = SaveStep::new(task, self.token(), kind, call.name().to_owned());
-        request.fingerprint = self.run().replay().encode_fingerprint(call.name());
+        request.identity = self.run().replay().identity_to_save(call.name()).map(Box::new);
         request
     }
 

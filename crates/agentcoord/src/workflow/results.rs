@@ -63,12 +63,16 @@ impl Call {
         }
 
         let alternative = if was_optional {
-            ""
+            String::new()
         } else {
-            ". To continue without the result, make its type optional"
+            format!(
+                " To continue without its result, make its type optional, and run {}.",
+                self.retry_command()
+            )
         };
-        Err(self.fail_task(format!(
-            "{problem}. The call has happened, so an ordinary retry won't repeat it. To repeat it, run {}{alternative}",
+        Err(self.stop_task(format!(
+            "{problem}. The call has happened, so an ordinary retry won't repeat it.{alternative} To repeat it once \
+             it's fixed, run {}",
             self.redo_command()
         )))
     }

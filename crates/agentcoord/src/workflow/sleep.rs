@@ -27,7 +27,7 @@ impl Task {
     ///
     /// # Errors
     /// These end the run, so a worker drops the handler instead of returning them:
-    /// - `Fatal` if this run has already used the name, or if the wait is inside a step, beside another wait, or under
+    /// - `Fatal` if the wait is inside a step, beside another wait, or under
     ///   one of the task's locks. A wait first lets the running steps finish, so it also fails, after a minute, if you've
     ///   stopped polling one of them, such as the pinned loser of a race, or a `buffered` step in the body of a loop.
     /// - `Backend` if the claim has been lost.

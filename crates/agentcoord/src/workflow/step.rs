@@ -1,7 +1,8 @@
 //! Runs a function once, and saves its result or its failure.
 
-use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::panic::{AssertUnwindSafe, Location, resume_unwind};
 use std::pin::pin;
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
@@ -10,18 +11,20 @@ use agentcoord_core::workflow::StepKind;
 use agentcoord_core::{Error, Result, boxed, json};
 use agentcoord_util::duration::millis;
 use futures_util::FutureExt;
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::task::LocalKey;
 use tracing::{Instrument, info_span};
 
 use crate::failure::{Failure, FailureCause};
-use crate::replay::{Caller, Event, Fault, Method, ORDERED_BY_LOG, Poller, Stage};
+use crate::replay::{Caller, Event, Fault, Method, ORDERED_BY_LOG, Place, Poller, Replay, Stage};
 use crate::run::{Call, TICK};
 use crate::session::Mark;
 use crate::task::Task;
 use crate::workflow::WorkflowError;
 use crate::workflow::results::allows_null;
+use crate::workflow::step_builder::{Step, StepPlan, name_with_key};
 
 tokio::task_local! {
     /// The claim and the name of the step whose function is running.
@@ -47,6 +50,13 @@ pub enum SavedOutcome {
     Exception(String),
 }
 
+/// Fails a try that takes too long.
+async fn limit_time<T>(limit: Option<Duration>, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    let Some(limit) = limit else { return work.await };
+    let timed = tokio::time::timeout(limit, work).await;
+    timed.unwrap_or_else(|_| Err(Failure::retry(format!("timed out after {limit:?}"))))
+}
+
 impl Task {
     /// Calls `function` and saves its result, unless the task has already saved a step with this name.
     ///
@@ -57,6 +67,9 @@ impl Task {
     /// If the step fails and the handler carries on, later runs get the same error. If the handler returns the error,
     /// the next attempt calls `function` again, and the task gets its attempts back once that succeeds. The same goes
     /// for a panic.
+    ///
+    /// In a loop, give each step a [`key`](Step::key). A step can also have its own [`retries`](Step::retries) and
+    /// [`timeout`](Step::timeout).
     ///
     /// Steps may run side by side, in `join!`, `select!`, a buffered stream or a `JoinSet`. Later runs get their
     /// results in the same order.
@@ -80,7 +93,7 @@ impl Task {
     /// `Failed` if `function` fails. You can then try the step again under the same name.
     ///
     /// The other errors end the run, so a worker drops the handler instead of returning them:
-    /// - `Fatal` if this run has already used the name, if the saved result isn't a `T`, or if the task has more than
+    /// - `Fatal` if this run has already used the name and the key, if the saved result isn't a `T`, or if the task has more than
     ///   25,000 steps.
     /// - `Fatal` if the result isn't JSON or exceeds 8 MiB. The step still counts as done, so an ordinary retry fails
     ///   again, unless you've since made `T` an `Option`.
@@ -90,39 +103,116 @@ impl Task {
     /// If you drop the future, the result may not be saved. `try_join!` does that to the other steps when one fails, so
     /// use `join!` for steps that cost money. If the handler carries on, as after a timeout, the step stays pending in
     /// later runs until it's dropped again.
-    pub async fn step<T, E, F>(&self, name: impl AsRef<str>, function: impl FnOnce() -> F) -> Result<T, WorkflowError>
+    #[track_caller]
+    pub fn step<T, E, F, G>(
+        &self,
+        name: impl AsRef<str>,
+        function: G,
+    ) -> Step<G, impl Future<Output = Result<T, WorkflowError>>>
     where
+        G: FnOnce() -> F,
         F: IntoFuture<Output = Result<T, E>>,
         T: Serialize + DeserializeOwned,
         E: Into<Failure>,
     {
-        let step = |call: Call| async move {
-            let run = pin!(async {
-                if let Some(saved) = self.replay_in_rust(&call).await? {
-                    return Ok(saved);
-                }
+        let place = Place::new(Location::caller(), name.as_ref());
+        let plan = Arc::new(Mutex::new(Some(StepPlan {
+            name: name.as_ref().to_owned(),
+            key: None,
+            function,
+            retries: None,
+            timeout: None,
+        })));
 
-                // If this ended in its first poll, `select!` would never open a rival that an earlier run has let win.
-                tokio::task::yield_now().await;
+        let shared = Arc::clone(&plan);
+        let future = Box::pin(async move {
+            let plan = shared.lock().take().expect("a future only starts once");
+            let name = match &plan.key {
+                Some(key) => name_with_key(&plan.name, key),
+                None => plan.name.clone(),
+            };
+            let step = |call| self.run_step(call, plan);
+            self.call_from(Some(place), Method::Step, &name, step).await
+        });
+        Step { plan, future }
+    }
 
+    async fn run_step<T, E, F, G>(&self, call: Call, plan: StepPlan<G>) -> Result<T, WorkflowError>
+    where
+        G: FnOnce() -> F,
+        F: IntoFuture<Output = Result<T, E>>,
+        T: Serialize + DeserializeOwned,
+        E: Into<Failure>,
+    {
+        let call = &call;
+        let run = pin!(async move {
+            if let Some(saved) = self.replay_in_rust(call).await? {
+                return Ok(saved);
+            }
+
+            // If this ended in its first poll, `select!` would never open a rival that an earlier run has let win.
+            tokio::task::yield_now().await;
+
+            let mut function = plan.function;
+            loop {
+                let next = plan.retries.map(|(retries, copy)| (retries, copy(&function)));
                 let span = info_span!("step", name = call.name(), task = self.id());
-                let running = async { function().await }.instrument(span);
+                let running = async move { function().await }.instrument(span);
                 let running = ENCLOSING_STEP.scope((self.token(), call.name().to_owned()), running);
                 // The error needn't be `Send`, so it can't be kept across an await.
                 let encode = running.map(|result| match result {
                     Ok(value) => Ok(json::encode("result", &value)),
                     Err(error) => Err(error.into()),
                 });
-                let returned = AssertUnwindSafe(encode).catch_unwind().await;
-                self.finish_in_rust(&call, returned, allows_null::<T>).await
-            });
+                let returned = AssertUnwindSafe(limit_time(plan.timeout, encode)).catch_unwind().await;
 
-            match call.run_cancellable(run).await? {
-                Ok(json) => call.decode_result(&json),
-                Err(panic) => resume_unwind(panic),
+                let failure = returned.as_ref().ok().and_then(|result| result.as_ref().err());
+                let min_delay = failure.filter(|failure| failure.is_retry()).map(Failure::min_delay);
+                if let Some(((retries, copy), delay)) = next.zip(min_delay)
+                    && self.wait_for_retry(call, retries, delay).await?
+                {
+                    function = copy;
+                } else {
+                    return self.finish_in_rust(call, returned, allows_null::<T>).await;
+                }
             }
+        });
+
+        match call.run_cancellable(run).await? {
+            Ok(json) => call.decode_result(&json),
+            Err(panic) => resume_unwind(panic),
+        }
+    }
+
+    /// Waits for the next try of a step whose function has failed. Returns `false` if it has had its last one.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn wait_for_retry(
+        &self,
+        call: &Call,
+        retries: u32,
+        min_delay: Option<Duration>,
+    ) -> Result<bool, WorkflowError> {
+        let (min_delay, holds_lock) = (min_delay.unwrap_or_default(), self.find_held_lock().is_some());
+        let planned = self
+            .run()
+            .replay()
+            .plan_retry(call.name(), retries, min_delay, holds_lock);
+        let Some(delay) = planned? else { return Ok(false) };
+
+        if let Some(stream) = self.run().stream.get() {
+            stream.record_start(call.name());
+        }
+        let wait = async {
+            tokio::select! {
+                () = tokio::time::sleep(delay) => {}
+                () = self.run().wait_until(Replay::is_over) => return Ok(false),
+                () = self.lost() => {}
+            }
+            self.claim_check.require(self.client(), self.id(), self.token()).await?;
+            Ok(true)
         };
-        self.call_in_rust(Method::Step, name.as_ref(), step).await
+        self.within_session(wait).await
     }
 
     /// Returns the saved result or panic of this try of a step, if there is one.
@@ -314,7 +404,8 @@ impl Task {
             section: self.read_enclosing(&ENCLOSING_SECTION),
             is_detached,
             poller: if is_detached { Poller::Spawned } else { Poller::Handler },
-            fingerprint: None,
+            description: None,
+            place: None,
         }
     }
 

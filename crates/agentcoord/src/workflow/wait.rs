@@ -40,13 +40,20 @@ impl Task {
         Ok(saved)
     }
 
-    fn check_locks(&self, call: &Call) -> Result<(), WorkflowError> {
+    /// Returns a path that the handler has locked, if there is one.
+    pub(super) fn find_held_lock(&self) -> Option<String> {
         let locks = self.client().held_locks();
         let held = match locks.find_in_lane(&self.owner().lane) {
             None if self.is_in_worker() => locks.find_taken_by(self.token()),
             held => held,
         };
-        let Some(path) = held else { return Ok(()) };
+        held.map(|path| path.to_string())
+    }
+
+    fn check_locks(&self, call: &Call) -> Result<(), WorkflowError> {
+        let Some(path) = self.find_held_lock() else {
+            return Ok(());
+        };
         Err(call.fail_task(format!(
             "a task can't keep its lock on {path} while it waits; release the lock first, and take it again afterwards"
         )))

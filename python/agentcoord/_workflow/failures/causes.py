@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import sys
 from collections.abc import Sequence
 
@@ -9,11 +10,20 @@ from ...errors import Denied, Fatal, Snooze, TaskFailed
 
 # The attribute that says which tries of steps have raised an exception.
 MARK = "_agentcoord_step"
+# The attribute that identifies any exception that a step has been made during.
+TAG = "_agentcoord_tag"
+
+_tags = itertools.count(1)
 
 
 def mark(error: BaseException, *call_ids: str) -> None:
     # This also works for a frozen dataclass.
     vars(error)[MARK] = call_ids
+
+
+def tag(error: BaseException) -> str:
+    """Returns an ID for an exception, which needn't come from a step."""
+    return str(vars(error).setdefault(TAG, f"exception {next(_tags)}"))
 
 
 def mark_timeout(error: BaseException, call_id: str) -> None:
@@ -35,8 +45,11 @@ def group_members(error: BaseException) -> Sequence[BaseException]:
     return getattr(error, "exceptions", ()) if is_group else ()
 
 
-def find_causes(error: BaseException | None) -> list[str]:
-    """Returns the IDs of the failed steps, denied approvals and failed subtasks that have led to an exception."""
+def find_causes(error: BaseException | None, *, with_tags: bool = False) -> list[str]:
+    """Returns the IDs of the failed steps, denied approvals and failed subtasks that have led to an exception.
+
+    `with_tags` adds those of the exceptions on the way that have one.
+    """
     causes: list[str] = []
     seen: set[int] = set()
     pending = [error]
@@ -47,6 +60,8 @@ def find_causes(error: BaseException | None) -> list[str]:
             continue
         seen.add(id(error))
 
+        if with_tags and TAG in vars(error):
+            causes.append(vars(error)[TAG])
         if found := _identify(error):
             causes += found
         elif not isinstance(error, Fatal):

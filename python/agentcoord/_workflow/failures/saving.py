@@ -16,7 +16,7 @@ from typing import Any
 from ..._json import ExactFloat
 from ..._native import Credentials
 from .aws import find_service
-from .causes import MARK, group_members
+from .causes import MARK, TAG, group_members
 from .classes import name_class
 from .credentials import find_credentials, names_credential, redact_url
 
@@ -145,7 +145,8 @@ class _Encoder:
         text = self._redact(str(error))
         self._texts.append(text)
 
-        fields = {name: self._encode_attribute(name, item) for name, item in vars(error).items() if name != MARK}
+        own = {name: item for name, item in vars(error).items() if name not in (MARK, TAG)}
+        fields = {name: self._encode_attribute(name, item) for name, item in own.items()}
         # requests and botocore wrap urllib3's errors, which have the request's path.
         if identify(type(error))[0] == "urllib3" and "url" in fields:
             fields["url"] = self._encode_url(error.url)

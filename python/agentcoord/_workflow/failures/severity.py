@@ -45,6 +45,14 @@ def is_permanent(error: BaseException) -> bool:
     return _PERMANENT in vars(error)
 
 
+def find_retry_delay(error: BaseException) -> float | None:
+    """Returns how many seconds have to pass at least before an error is retried, or `None` if it mustn't be."""
+    inner = unwrap(error)
+    if not isinstance(inner, Exception) or isinstance(inner, Snooze) or is_fatal(inner) or is_permanent(inner):
+        return None
+    return 0
+
+
 def unwrap(error: BaseException) -> BaseException:
     """Returns the exception that counts, out of those that a task group has wrapped."""
     return max(map(unwrap, group_members(error)), key=_severity, default=error)

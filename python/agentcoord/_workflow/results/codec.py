@@ -117,9 +117,7 @@ class ResultCodec:
         except TypeError as error:
             self.step.fail_task(f"{error}. Its result is saved, so retrying the task won't repeat the call")
         except InvalidInput as error:
-            self.step.fail_task(
-                f"{error}; make the type accept it, or repeat the call with `agentcoord tasks retry --from-step`"
-            )
+            self.step.fail_task(f"{error}; make the type accept it, or repeat the call with `--from-step`")
 
     def _try_encoding_in_bulk(self, result: object) -> str | None:
         """Encodes a result with objects in it, if it comes back identical without any remedies."""

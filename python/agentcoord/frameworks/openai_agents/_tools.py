@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import functools
 import inspect
 import json
 from collections.abc import Awaitable, Callable
@@ -45,7 +46,8 @@ def wrap_tool(steps: AgentSteps, tool: Tool) -> Tool:
     original = _require_replayable(tool)
 
     async def invoke(context: ToolContext[Any], arguments: str) -> object:
-        return await steps.save(tool.name, lambda: _call_tool(original, context, arguments), context.tool_call_id)
+        call = functools.partial(_call_tool, original, context, arguments)
+        return await steps.save(tool.name, call, context.tool_call_id, watched=("context", context.context))
 
     # Errors and timeouts are handled inside the step, which saves the error message that the model sees.
     durable = sdk.set_function_tool_failure_error_function(copy.copy(original), None)

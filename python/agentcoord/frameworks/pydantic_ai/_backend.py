@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from pydantic_ai import RunContext, RunUsage
+from pydantic_ai import RunContext
 from pydantic_ai.durable_exec import (
     DurableOperationId,
     EventStreamHandlerId,
@@ -59,7 +59,7 @@ class StepBackend(JournalCallableOperationBackend[None]):
                     # A reply that was streamed may come wrapped, with its output mode.
                     return reply if streaming else reply.get("response", reply)
                 case ToolsetCallToolId() if ctx and ctx.tool_name:
-                    return await self._call_tool(ctx.tool_name, call, ctx.tool_call_id, ctx.usage)
+                    return await self._call_tool(ctx.tool_name, call, ctx)
                 case _:
                     is_optional = isinstance(operation_id, EventStreamHandlerId)
                     call_id = ctx.tool_call_id if ctx else None
@@ -67,12 +67,12 @@ class StepBackend(JournalCallableOperationBackend[None]):
         finally:
             record_durable_unit(executed=has_run)
 
-    async def _call_tool(self, tool: str, function: Function, call_id: str | None, usage: RunUsage) -> object:
+    async def _call_tool(self, tool: str, function: Function, ctx: RunContext[Any]) -> object:
         """A tool that runs another agent adds to the usage, which a replay would otherwise forget."""
 
         def read_totals() -> dict[str, Any]:
             # A replay counts these itself.
-            return describe_usage(usage) | {"tool_calls": 0}
+            return describe_usage(ctx.usage) | {"tool_calls": 0}
 
         async def call() -> object:
             before = read_totals()
@@ -80,9 +80,9 @@ class StepBackend(JournalCallableOperationBackend[None]):
             after = read_totals()
             return result | {_USAGE_KEY: after} if after != before and isinstance(result, dict) else result
 
-        result = await self._steps.save(tool, call, call_id)
+        result = await self._steps.save(tool, call, ctx.tool_call_id, watched=("deps", ctx.deps))
         if isinstance(result, dict) and _USAGE_KEY in result:
-            catch_up(usage, result.pop(_USAGE_KEY))
+            catch_up(ctx.usage, result.pop(_USAGE_KEY))
         return result
 
 

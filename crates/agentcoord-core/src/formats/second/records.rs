@@ -171,7 +171,8 @@ pub(super) fn decode_step(name: &str, record: &KeyRecord, task: &str) -> Result<
         took: fields.get(5).and_then(|took| took.parse().ok()).unwrap_or(0),
         blob: blob.to_owned(),
         targets: record.key.clone(),
-        fingerprint: fields.get(7).map(|text| (*text).to_owned()),
+        // Its digest can't be compared with today's, so the step is only known by its name.
+        identity: None,
         lease_end: Some(until.parse().map_err(corrupt)?).filter(|until| *until < NEVER),
         wall_end: fields.get(6).and_then(|at| at.parse().ok()),
         kept: None,

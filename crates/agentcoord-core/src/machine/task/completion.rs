@@ -133,7 +133,7 @@ fn fail_task(
     if request.retry && attempts < task.max_attempts {
         let pause = task.backoff.unwrap_or_default().pause(attempts, request.chance);
         end_claim(txn, key, &mut task)?;
-        delay_task(txn, &mut task, pause);
+        delay_task(txn, &mut task, pause.max(request.min_delay.unwrap_or(0)));
         return enqueue(txn, key, task);
     }
 

@@ -34,13 +34,14 @@ pub(super) fn ask(txn: &mut Transaction<'_>, request: AskApproval) -> Transactio
     let (key, task) = task::require_claim(txn, &request.key, request.token)?;
     steps::record_history(txn, &key, &task)?;
     let requested_by = txn.require_principal()?;
-    let mut request = request.approval;
+    let (step, mut request) = (request.step, request.approval);
 
-    let record_key = step_key(&task.id, StoredKind::Approval.word(), &request.action_type);
+    let name = step.as_ref().unwrap_or(&request.action_type);
+    let record_key = step_key(&task.id, StoredKind::Approval.word(), name);
     cancellation::cancel_request(txn, &record_key)?;
 
     request.key = None;
-    let reply = approval::insert(txn, request, requested_by, Some(key.clone()))?;
+    let reply = approval::insert(txn, request, requested_by, Some(key.clone()), step)?;
 
     let record = StepRecord {
         targets: format!("{},", reply.key),

@@ -38,7 +38,7 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> 
         },
         total: request.total,
         blob: request.blob.as_ref().map(Id::to_string).unwrap_or_default(),
-        fingerprint: request.fingerprint,
+        identity: request.identity,
         ..earlier.unwrap_or_default()
     };
     put_step(txn, &key, &task.id, &record_key, record)?;

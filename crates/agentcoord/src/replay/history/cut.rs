@@ -58,6 +58,15 @@ impl History {
         log.places.retain(|_, name| saved.contains(name));
         log.ordered_by_log.retain(|name| saved.contains(name));
         log.sections.retain(|section, _| !calls.contains(section));
+        log.kept.retain(|name, _| saved.contains(name));
+        let failed: HashSet<&String> = log
+            .entries
+            .iter()
+            .filter_map(Entry::as_failure)
+            .map(|tried| &tried.step)
+            .collect();
+        log.unsaved.retain(|name, _| failed.contains(name));
+        log.tries.clear();
         log.charges.clear();
         log.forgotten.clear();
         log.unusable.clear();

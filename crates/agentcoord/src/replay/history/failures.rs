@@ -5,7 +5,7 @@
 
 use super::History;
 use crate::replay::log::{Entry, FailedTry, Fault, Outcome, Role};
-use crate::replay::open_calls::{OpenCall, Poller};
+use crate::replay::open_calls::{OpenCall, Place};
 
 const MAX_QUOTED_CHARS: usize = 200;
 
@@ -60,18 +60,19 @@ impl History {
             .any(|(_, name)| self.denied.contains(name) || self.answered.contains(name))
     }
 
-    /// Records which failures a finished step is a reaction to.
-    pub(in crate::replay) fn record_reaction(&mut self, step: &str, call: &OpenCall) {
-        for tried in self.failures_mut().filter(|tried| tried.step != step) {
-            let is_reaction = match call.caller.poller {
-                Poller::Python => tried.is_among(&call.handled_failures),
-                // Rust has no `except`, so all that's known is which came first.
-                Poller::Handler | Poller::Spawned => tried.was_seen_before(call.opened_at),
-            };
-            if is_reaction && tried.reaction.is_none() {
-                tried.reaction = Some((step.to_owned(), call.caller.poller));
-            }
-        }
+    /// Lists the IDs of the failures that a Rust step may be a reaction to. Rust has no `except`, so that's all those
+    /// that came first, unless the step is the same one in a later round of a loop.
+    pub(in crate::replay) fn list_failures_before(&self, call: &OpenCall) -> Vec<String> {
+        let seen = self
+            .failures()
+            .filter(|(_, tried)| tried.was_seen_before(call.opened_at));
+        let elsewhere = seen.filter(|(_, tried)| tried.place.is_none() || tried.place != call.caller.place);
+        elsewhere.flat_map(|(_, tried)| tried.calls.clone()).collect()
+    }
+
+    pub(in crate::replay) fn has_failure_to_replay(&self, step: &str) -> bool {
+        self.failures()
+            .any(|(_, tried)| tried.step == step && tried.calls.len() < tried.count)
     }
 
     /// Logs a call that's about to act, behind the failures that the handler had seen when it made the call.
@@ -136,12 +137,12 @@ impl History {
     }
 
     /// Records when the handler received a call's failure, if it had one.
-    pub(in crate::replay) fn mark_seen(&mut self, call: &str, now: u64) {
+    pub(in crate::replay) fn mark_seen(&mut self, call: &str, now: u64, place: Option<Place>) {
         if let Some(tried) = self
             .failures_mut()
             .find(|tried| tried.calls.last().is_some_and(|id| id == call))
         {
-            tried.seen_at = Some(now);
+            (tried.seen_at, tried.place) = (Some(now), place);
         }
     }
 
@@ -174,13 +175,6 @@ impl History {
     pub(in crate::replay) fn escaped_steps(&self, causes: &[String]) -> Vec<String> {
         let escaped = self.failures().filter(|(_, tried)| tried.is_among(causes));
         escaped.map(|(_, tried)| tried.step.clone()).collect()
-    }
-
-    /// Returns a step whose failure has escaped and would be forgotten, and the reaction to that failure.
-    pub(in crate::replay) fn find_reaction(&self, causes: &[String]) -> Option<(&str, &(String, Poller))> {
-        self.failures()
-            .filter(|(index, tried)| tried.is_among(causes) && !self.is_before_answer(*index))
-            .find_map(|(_, tried)| Some((tried.step.as_str(), tried.reaction.as_ref()?)))
     }
 
     /// Forgets the failures that have escaped, unless a denial has followed them, and the cancellations next to those.

@@ -4,6 +4,7 @@ mod cut;
 mod failures;
 mod formats;
 mod gates;
+mod identities;
 mod implied_order;
 mod sections;
 
@@ -15,7 +16,7 @@ use agentcoord_core::record::TaskRecord;
 use agentcoord_core::workflow::{CallLogRecord, FailureSite, SavedStep, StepKind, StoredKind};
 use agentcoord_core::{Error, Result, json, limits};
 
-use super::fingerprint::Fingerprint;
+use super::course::{CallDigest, call_digest};
 use super::log::{CallLog, Fault, Outcome};
 use super::order::Order;
 
@@ -41,7 +42,7 @@ pub(crate) struct History {
     /// The first of those that's a step or a list of subtasks.
     first_work: Option<String>,
     /// The names of the saved Python steps, by the digest of their function and arguments.
-    pub(super) by_digest: HashMap<String, Vec<String>>,
+    pub(super) by_digest: HashMap<CallDigest, Vec<String>>,
     /// The approvals that no earlier run has moved past.
     gates: Vec<String>,
     /// The steps whose results have been sent. If one is cancelled then, it may be saved all the same.
@@ -104,7 +105,7 @@ impl History {
             if matches!(step.kind, StepKind::Step { .. } | StepKind::Subtasks { .. }) {
                 history.first_work.get_or_insert_with(|| step.name.clone());
             }
-            if let Some(Fingerprint { digest, .. }) = Fingerprint::read(step) {
+            if let Some(digest) = step.identity.as_deref().and_then(call_digest) {
                 history.by_digest.entry(digest).or_default().push(step.name.clone());
             }
         }
@@ -167,6 +168,7 @@ impl History {
     }
 
     fn encode(&mut self) -> Result<String> {
+        self.prune_identities();
         self.log.order = Some(self.order.to_stored());
         let entries = json::encode("call log", &self.log)?;
         if entries.len() > limits::STEP_BYTES {
@@ -263,9 +265,9 @@ impl History {
         }
     }
 
-    /// Returns the first call that a step could have undone.
-    pub(super) fn find_work_before(&self, step: &str) -> Option<&str> {
-        self.first_work.as_deref().filter(|first| *first != step)
+    /// Returns whether there's an earlier call that a step could have undone.
+    pub(super) fn has_work_before(&self, step: &str) -> bool {
+        self.first_work.as_deref().is_some_and(|first| first != step)
     }
 
     /// Returns the call whose refusal a person has overruled with `--resume`.

@@ -177,7 +177,8 @@ impl Player {
             section: name.rsplit_once('.').map(|(outer, _)| outer.to_owned()),
             is_detached: self.poller == Poller::Spawned,
             poller: self.poller,
-            fingerprint: None,
+            description: None,
+            place: None,
         };
         let id = self.replay.open(method, name, caller)?.id;
         self.replay.open.get_mut(name).handled_failures = self.handled.clone();

@@ -11,6 +11,7 @@ mod many_steps;
 mod messages;
 mod races;
 mod sections;
+mod step_options;
 mod steps;
 mod streams;
 mod subtasks;

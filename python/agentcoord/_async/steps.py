@@ -1,0 +1,118 @@
+"""Runs a step's function, or replays its outcome."""
+
+from __future__ import annotations
+
+import sys
+from typing import TYPE_CHECKING, Any
+
+from .. import _native
+from .._awaiting import call_within, ending_if_stuck, hand_over, pause, require_decided, resolve, run, run_in_turn
+from .._worker.asyncio_pool import Handler
+from .._workflow.failures.severity import find_retry_delay, unwrap
+from .._workflow.identities.description import Description
+from .._workflow.run import Postponed, Run, current_run
+from .._workflow.steps import OpenStep, StepCall, import_codec, is_failure, record_failure, replay_failure
+from .._workflow.telemetry import report_step
+
+if TYPE_CHECKING:
+    from .._workflow.results.codec import ResultCodec
+    from ..aio import Task
+
+
+def as_run(handler: Handler[Task]) -> Handler[Task]:
+    """Lets `@step` find a handler's task, and ends the handler with the error that has postponed a step, if any."""
+
+    async def handle(task: Task) -> object:
+        state, result = task._run, None
+        state.entry = sys._getframe().f_code
+        current_run.set(state)
+        try:
+            with ending_if_stuck(state):
+                result = await handler(task)
+        except BaseException as error:
+            if not isinstance(unwrap(error), Postponed):
+                raise
+
+        if state.postponing_error is None:
+            return result
+        try:
+            raise state.postponing_error
+        finally:
+            # Its traceback includes this frame. That cycle would keep the handler's locals alive.
+            state.postponing_error = Postponed()
+
+    return handle
+
+
+async def run_step(state: Run, call: StepCall, description: Description) -> Any:
+    with OpenStep(state, call.name, description) as step:
+        codec = import_codec()(step, step.name, call.cls, call.function, call.args, call.kwargs)
+        if (saved := await replay(state, step)) is not None:
+            return codec.decode(saved)
+
+        await require_decided(state.task)
+        with report_step(state.task, call.name):
+            codec.check_call()
+            try:
+                result = await _keep_trying(call, step)
+            except BaseException as error:
+                if is_failure(error):
+                    await run_in_turn(step, step.wait_for_turn())
+                    await hand_over(state, step)
+                    record_failure(step, error)
+                raise
+
+            description.record_changes(step)
+            state.has_new_steps = True
+            return await save(state, codec, result)
+
+
+async def run_unsaved(call: StepCall) -> Any:
+    """Calls a `@step` function outside a task, or inside another step."""
+    return await _keep_trying(call, None)
+
+
+async def _keep_trying(call: StepCall, step: _native.Step | None) -> object:
+    failures = 0
+    while True:
+        try:
+            if call.timeout is None:
+                return await resolve(call.function(*call.args, **call.kwargs))
+            return await call_within(call.name, call.timeout, lambda: call.function(*call.args, **call.kwargs))
+        except Exception as error:
+            failures += 1
+            delay = find_retry_delay(error) if call.retries and is_failure(error) else None
+            if delay is None or not await _wait_for_retry(call, step, failures, delay):
+                raise
+
+
+async def _wait_for_retry(call: StepCall, step: _native.Step | None, failures: int, min_delay: float) -> bool:
+    if step is not None:
+        return await run(step.wait_for_retry(call.retries, min_delay))
+    if failures <= call.retries:
+        await pause(max(_native.Step.delay_after(failures), min_delay))
+    return failures <= call.retries
+
+
+async def replay(state: Run, step: _native.Step) -> str | None:
+    """Returns a saved result, or raises a saved exception. If there's neither, the function has to be called."""
+    call = step.replay()
+    # Just after a save, this usually finishes at once, without a switch to another thread.
+    is_finished = step.can_replay_in_memory and call.poll()
+    saved, failure = call.take() if is_finished else await run_in_turn(step, call)
+    while failure is not None:
+        await hand_over(state, step)
+        replay_failure(state.task, step, failure)
+        saved, failure = await run_in_turn(step, step.replay())
+
+    if saved is not None:
+        await hand_over(state, step)
+    return saved
+
+
+async def save(state: Run, codec: ResultCodec, result: object) -> object:
+    # Saving comes first, so that a mistake in the type doesn't lose the result.
+    saved = codec.encode(result)
+    await run_in_turn(codec.step, codec.step.save(saved))
+    await hand_over(state, codec.step)
+    return codec.decode(saved)

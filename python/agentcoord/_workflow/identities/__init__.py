@@ -1,0 +1,1 @@
+"""What tells one call of a step's function from another."""

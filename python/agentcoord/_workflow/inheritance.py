@@ -1,0 +1,64 @@
+"""Lets `@step` find its task in the threads and pools that a handler uses, which don't inherit context variables."""
+
+from __future__ import annotations
+
+import functools
+import threading
+from collections.abc import Callable
+from typing import Any
+
+from .run import current_run
+from .steps import scope_variables
+
+
+@functools.cache
+def follow_threads() -> None:
+    """Changes nothing for the code outside a task."""
+    from concurrent.futures import ThreadPoolExecutor  # Importing it up front would slow down startup.
+
+    start, submit = threading.Thread.start, ThreadPoolExecutor.submit
+
+    @functools.wraps(start)
+    def start_in_task(self: threading.Thread) -> None:
+        if current_run.get() is not None:
+            run = _bind(self.run)
+
+            def run_once() -> None:
+                # The thread would otherwise be part of a cycle.
+                del vars(self)["run"]
+                run()
+
+            vars(self)["run"] = run_once
+        start(self)
+
+    @functools.wraps(submit)
+    def submit_in_task(self: ThreadPoolExecutor, function: Any, /, *args: Any, **kwargs: Any) -> Any:
+        # A subclass may pickle the function, in order to run it in another interpreter.
+        if current_run.get() is None or type(self).__name__ == "InterpreterPoolExecutor":
+            return submit(self, function, *args, **kwargs)
+
+        bound = _bind(function)
+        # This may start one of the pool's threads, which goes on to serve other tasks.
+        token = current_run.set(None)
+        try:
+            return submit(self, bound, *args, **kwargs)
+        finally:
+            current_run.reset(token)
+
+    threading.Thread.start = start_in_task  # type: ignore[method-assign]
+    ThreadPoolExecutor.submit = submit_in_task  # type: ignore[method-assign, assignment]
+
+
+def _bind(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Makes a function run in the caller's task, step and section."""
+    scope = [(variable, variable.get()) for variable in scope_variables]
+
+    def call(*args: Any, **kwargs: Any) -> Any:
+        tokens = [variable.set(value) for variable, value in scope]
+        try:
+            return function(*args, **kwargs)
+        finally:
+            for token in tokens:
+                token.var.reset(token)
+
+    return call

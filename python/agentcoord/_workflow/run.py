@@ -1,0 +1,75 @@
+"""What this package keeps about one run of a handler, or one claim of a task."""
+
+from __future__ import annotations
+
+import functools
+import time
+from collections.abc import Callable
+from contextvars import ContextVar
+from types import CodeType, FrameType
+
+from .. import _native
+from .._bridge.calls import run
+from ..errors import Suspended
+from .failures.reactions import Failures
+from .stack import list_frames
+
+
+class Postponed(Suspended):
+    """Ends a handler without making the call that has raised it."""
+
+
+class Run:
+    entry: CodeType | None = None
+    """The code that has called the handler, if a worker is running it."""
+    postponing_error: BaseException | None = None
+    """The error that's ending the handler, once a step has been left for a later attempt because of it."""
+    has_new_steps = False
+    """Whether it has saved a step, which no replay has been through yet."""
+    on_stray_suspension: Callable[[], None] | None = None
+    """Called when `Suspended` is raised in another branch, from where it may never reach the handler."""
+    only_replays = False
+    """Whether the handler is stopped once it has passed its last saved call."""
+
+    def __init__(self, task: _native.Task) -> None:
+        self.task = task
+        self.began = time.time()
+
+    @functools.cached_property
+    def failures(self) -> Failures:
+        return Failures()
+
+    @functools.cached_property
+    def saved_functions(self) -> list[int]:
+        """The digests of the `@step` functions that earlier runs have called."""
+        # A worker reads them before it calls the handler.
+        if self.entry is None:
+            run(self.task.load_earlier_calls())
+        return self.task.list_step_functions()
+
+    @functools.cached_property
+    def changed_variables(self) -> dict[int, object]:
+        """The captured variables that steps have changed, or their values, by `id`."""
+        return {}
+
+    @functools.cached_property
+    def nameless_objects(self) -> dict[object, tuple[str, list[Callable[[], object]]]]:
+        """The first `@step` call with each identity, and its objects that have no ID."""
+        return {}
+
+    def record_suspension(self) -> None:
+        if self.on_stray_suspension is not None and not list_frames(self.entry)[1]:
+            self.on_stray_suspension()
+
+    def postpone(self) -> Postponed:
+        self.record_suspension()
+        return Postponed()
+
+    def list_main_frames(self, step: _native.Step) -> list[FrameType] | None:
+        """Returns the handler's frames, unless the step is in a thread or an asyncio task that it has started."""
+        frames, is_complete = list_frames(self.entry)
+        return frames if is_complete or (self.entry is None and not step.is_concurrent) else None
+
+
+current_run: ContextVar[Run | None] = ContextVar("agentcoord run", default=None)
+"""The run that a `@step` function belongs to."""

@@ -1,0 +1,80 @@
+"""Finds the handler's own frames on the stack, and the statements that they're in."""
+
+from __future__ import annotations
+
+import functools
+import linecache
+import sys
+from collections.abc import Iterator
+from types import CodeType, FrameType
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    import ast
+
+# These only pass calls and exceptions on.
+_GO_BETWEENS = {"agentcoord", "contextlib"}
+
+
+def list_frames(entry: CodeType | None) -> tuple[list[FrameType], bool]:
+    """Lists the frames of the current branch, from the inside out. Also returns whether they lead up to `entry`."""
+    frames = []
+    frame: FrameType | None = sys._getframe(1)
+
+    while frame is not None and frame.f_code is not entry:
+        module = frame.f_globals.get("__name__") or ""
+        # Whatever has started the event loop isn't part of this asyncio task.
+        if module in ("asyncio.events", "asyncio.runners"):
+            break
+        if module.partition(".")[0] not in _GO_BETWEENS:
+            frames.append(frame)
+        frame = frame.f_back
+    return frames, frame is not None and frame.f_code is entry
+
+
+def list_statements(code: CodeType, line: int) -> list[tuple[ast.AST, str]] | None:
+    """Lists a function's statements around a line, from the outside in, each with the part that has the line.
+
+    An `except` clause counts as a statement inside its `try`. Returns `None` if the source isn't available.
+    """
+    if code.co_name in ("<lambda>", "<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"):
+        return []
+    if (module := _parse(code.co_filename)) is None:
+        return None
+
+    path = list(_descend(module, line))
+    for depth, (node, part) in reversed(list(enumerate(path))):
+        # The file may have changed since it was imported.
+        if part == "body" and getattr(node, "name", None) == code.co_name and _first_line(node) == code.co_firstlineno:
+            return path[depth + 1 :]
+    return path if code.co_name == "<module>" else None
+
+
+def spans(nodes: list[ast.stmt], line: int) -> bool:
+    return bool(nodes) and nodes[0].lineno <= line <= (nodes[-1].end_lineno or 0)
+
+
+def _descend(node: ast.AST, line: int) -> Iterator[tuple[ast.AST, str]]:
+    for part in ("body", "handlers", "orelse", "finalbody", "cases"):
+        for child in getattr(node, part, ()):
+            # A `case` has no position of its own.
+            if spans([child] if part != "cases" else child.body, line):
+                yield node, part
+                yield from _descend(child, line)
+                return
+    yield node, ""
+
+
+def _first_line(function: ast.AST) -> int:
+    return min(node.lineno for node in [function, *getattr(function, "decorator_list", ())])  # type: ignore[union-attr]
+
+
+@functools.lru_cache(maxsize=64)
+def _parse(path: str) -> ast.Module | None:
+    import ast  # Importing it up front would slow down startup.
+
+    try:
+        lines = linecache.getlines(path)
+        return ast.parse("".join(lines)) if lines else None
+    except (SyntaxError, ValueError):
+        return None
