@@ -1,6 +1,7 @@
 //! `python`: lints, type-checks and tests the Python package in a new virtual environment.
 
 pub(crate) mod blocking;
+pub(crate) mod frameworks;
 pub(crate) mod versions;
 
 use std::path::{Path, PathBuf};
@@ -12,6 +13,9 @@ use crate::{command, prerequisites, report, setup};
 
 /// The packages that build the wheel and check types.
 const BUILD_TOOLS: [&str; 3] = ["maturin", "mypy", "pyright"];
+
+/// The directory that the wheel is built in.
+const WHEELS: &str = "target/python/wheels";
 
 /// With more processes than this, a run would only be waiting for its slowest test.
 const MAX_TEST_PROCESSES: usize = 16;
@@ -77,6 +81,8 @@ pub(crate) const PACKAGE: Suite = Suite {
 /// The tests for the adapters and examples that use agent frameworks, which are large downloads.
 pub(crate) const FRAMEWORKS: Suite = Suite {
     packages: &[
+        "autogen-agentchat",
+        "autogen-ext[openai]",
         "claude-agent-sdk",
         "fastmcp-slim[server]",
         "langchain-openai",
@@ -263,7 +269,7 @@ fn count_test_processes() -> usize {
 }
 
 fn install_wheel() -> Result<()> {
-    let wheels = command::root().join("target/python/wheels");
+    let wheels = command::root().join(WHEELS);
     if wheels.exists() {
         // The wheel is found by being the only file in this directory.
         std::fs::remove_dir_all(&wheels)?;
@@ -282,7 +288,11 @@ fn install_wheel() -> Result<()> {
     ];
     let environment = environment();
     command::run(environment.program("pip").args(build).arg(&wheels).envs(quick))?;
-    let wheel = std::fs::read_dir(&wheels)?
+    install_built_wheel(&environment)
+}
+
+fn install_built_wheel(environment: &Environment) -> Result<()> {
+    let wheel = std::fs::read_dir(command::root().join(WHEELS))?
         .next()
         .context("pip did not build a wheel")??
         .path();

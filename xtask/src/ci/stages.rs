@@ -5,7 +5,7 @@ use anyhow::Result;
 use crate::agents::{self, Which};
 use crate::python::{
     DEPLOYMENT, FRAMEWORKS, Install, LOCAL_MODEL, PACKAGE, ROLLING_UPGRADE, SUPPORT_PAGE, WEB, download_model,
-    run_rolling_upgrade, versions,
+    frameworks, run_rolling_upgrade, versions,
 };
 use crate::{
     api, browser, code_size, dist, docs, github, installers, lint, lua, macos, old_git, prerequisites, promtool,
@@ -103,7 +103,7 @@ pub(super) static STAGES: &[Stage] = &[
     Stage::new(Tier::Full, "wheel", || PACKAGE.test(Install::Wheel, &[])).after(|| PACKAGE.prepare()),
     Stage::new(Tier::Full, "deployment", || DEPLOYMENT.test(Install::Wheel, &[])).after(|| DEPLOYMENT.prepare()),
     Stage::new(Tier::Full, "python-versions", versions::test).after(versions::prepare),
-    Stage::new(Tier::Full, "frameworks", || FRAMEWORKS.test(Install::Wheel, &[])).after(|| FRAMEWORKS.prepare()),
+    Stage::new(Tier::Full, "frameworks", frameworks::test).after(frameworks::prepare),
     Stage::new(Tier::Full, "support-page", || {
         SUPPORT_PAGE.test(Install::Workspace, &[])
     })
