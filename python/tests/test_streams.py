@@ -14,7 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 import pytest
-from agentcoord import CoordinationClient, InvalidInput, LeaseLost, NotFound, aio
+from agentcoord import CoordinationClient, InvalidInput, LeaseLost, NotFound, aio, step
 from clients import PATIENCE, async_test
 from operations import Service
 
@@ -241,3 +241,40 @@ def test_purging_a_namespace_removes_its_streams(home, agentcoord, monkeypatch):
 
         agentcoord("store", "purge", "--yes", "--namespace", "shop")
         assert "stream" not in service.redis("keys", "*")
+
+
+@pytest.mark.parametrize(
+    ("emitted", "result", "shown"),
+    [
+        (["It's $4", "It's $4", "0."], "It's $40.", ["It's $40."]),
+        (["It's", Source(7), "It's $40."], "It's $40.", [{"page": 7}, "It's $40."]),
+        (["It's $4", "0."], "It's $40.", ["It's $4", "0."]),
+        (["It's $4", "0."], "$40", ["It's $4", "0."]),
+        (["It's $4", "0."], "", ["It's $4", "0."]),
+    ],
+)
+def test_a_false_start_inside_a_step_is_reset(coord, emitted, result, shown):
+    def write(task):
+        for value in emitted:
+            task.emit(value)
+        return result
+
+    task_id = coord.create_task("reply")
+    coord.work(lambda task: task.step("write", write, task), until_empty=True)
+    assert [chunk.value for chunk in coord.stream(task_id) if chunk.kind == "value"] == shown
+
+
+def test_an_earlier_try_is_not_a_false_start(coord):
+    outages = [ConnectionError()]
+
+    @step(retries=1)
+    def write(task):
+        task.emit("It's $4")
+        if outages:
+            raise outages.pop()
+        task.emit("0.")
+        return "It's $40."
+
+    task_id = coord.create_task("reply")
+    coord.work(lambda task: write(task), until_empty=True)
+    assert [chunk.value for chunk in coord.stream(task_id) if chunk.kind == "value"] == ["It's $4", "0."]

@@ -54,7 +54,7 @@ async def run_step(state: Run, call: StepCall, description: Description) -> Any:
         with report_step(state.task, call.name):
             codec.check_call()
             try:
-                result = await _keep_trying(call, step)
+                result = await _keep_trying(call, step, state)
             except BaseException as error:
                 if is_failure(error):
                     await run_in_turn(step, step.wait_for_turn())
@@ -62,6 +62,7 @@ async def run_step(state: Run, call: StepCall, description: Description) -> Any:
                     record_failure(step, error)
                 raise
 
+            state.streams.finish(step.name, result)
             description.record_changes(step)
             state.has_new_steps = True
             return await save(state, codec, result)
@@ -72,7 +73,7 @@ async def run_unsaved(call: StepCall) -> Any:
     return await _keep_trying(call, None)
 
 
-async def _keep_trying(call: StepCall, step: _native.Step | None) -> object:
+async def _keep_trying(call: StepCall, step: _native.Step | None, state: Run | None = None) -> object:
     failures = 0
     while True:
         try:
@@ -80,6 +81,8 @@ async def _keep_trying(call: StepCall, step: _native.Step | None) -> object:
                 return await resolve(call.function(*call.args, **call.kwargs))
             return await call_within(call.name, call.timeout, lambda: call.function(*call.args, **call.kwargs))
         except Exception as error:
+            if state is not None and step is not None:
+                state.streams.forget(step.name)
             failures += 1
             delay = find_retry_delay(error) if call.retries and is_failure(error) else None
             if delay is None or not await _wait_for_retry(call, step, failures, delay):

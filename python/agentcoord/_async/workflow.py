@@ -102,7 +102,7 @@ class WorkflowMethods:
         the step's context. Raises `LeaseLost` once the worker knows that it has lost the task, for example after a
         cancellation.
         """
-        self._task.emit(find_enclosing_step(self._task), _json.encode("value", value, has_shape=False) or "null")
+        self._run.streams.emit(find_enclosing_step(self._task), value)
 
     @overload
     async def section(

@@ -54,7 +54,7 @@ def run_step(state: Run, call: StepCall, description: Description) -> Any:
         with report_step(state.task, call.name):
             codec.check_call()
             try:
-                result = _keep_trying(call, step)
+                result = _keep_trying(call, step, state)
             except BaseException as error:
                 if is_failure(error):
                     run_in_turn(step, step.wait_for_turn())
@@ -62,6 +62,7 @@ def run_step(state: Run, call: StepCall, description: Description) -> Any:
                     record_failure(step, error)
                 raise
 
+            state.streams.finish(step.name, result)
             description.record_changes(step)
             state.has_new_steps = True
             return save(state, codec, result)
@@ -72,7 +73,7 @@ def run_unsaved(call: StepCall) -> Any:
     return _keep_trying(call, None)
 
 
-def _keep_trying(call: StepCall, step: _native.Step | None) -> object:
+def _keep_trying(call: StepCall, step: _native.Step | None, state: Run | None = None) -> object:
     failures = 0
     while True:
         try:
@@ -80,6 +81,8 @@ def _keep_trying(call: StepCall, step: _native.Step | None) -> object:
                 return resolve(call.function(*call.args, **call.kwargs))
             return call_within(call.name, call.timeout, lambda: call.function(*call.args, **call.kwargs))
         except Exception as error:
+            if state is not None and step is not None:
+                state.streams.forget(step.name)
             failures += 1
             delay = find_retry_delay(error) if call.retries and is_failure(error) else None
             if delay is None or not _wait_for_retry(call, step, failures, delay):

@@ -95,7 +95,7 @@ class WorkflowMethods:
         the step's context. Raises `LeaseLost` once the worker knows that it has lost the task, for example after a
         cancellation.
         """
-        self._task.emit(find_enclosing_step(self._task), _json.encode("value", value, has_shape=False) or "null")
+        self._run.streams.emit(find_enclosing_step(self._task), value)
 
     def section(
         self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs

@@ -13,6 +13,7 @@ from .._bridge.calls import run
 from ..errors import Suspended
 from .failures.reactions import Failures
 from .stack import list_frames
+from .streams import Streams
 
 
 class Postponed(Suspended):
@@ -34,6 +35,7 @@ class Run:
     def __init__(self, task: _native.Task) -> None:
         self.task = task
         self.began = time.time()
+        self.streams = Streams(task)
 
     @functools.cached_property
     def failures(self) -> Failures:
