@@ -180,7 +180,7 @@ class Definition(Generic[P, R, A]):
     def result(self, outcome: TaskOutcome) -> R:
         """Like `TaskOutcome.result`, but returns the type that the handler declares."""
         text = parse.instance(TaskOutcome, "outcome", outcome)._require_json()
-        return cast(R, self._parameters.read("return", f"the result of task {outcome.id}", text))
+        return cast(R, self._parameters.read_result(f"the result of task {outcome.id}", text))
 
     def _make_task_handle(self, task_id: str) -> TaskHandle[R]:
         return self.using()._make_task_handle(task_id)

@@ -1,7 +1,7 @@
 """Types of the native module (`crates/agentcoord-python/`)."""
 
 import builtins
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import datetime
 from typing import Any, Generic, NoReturn, TypedDict, TypeVar, type_check_only
 
@@ -108,6 +108,8 @@ class _Notes(TypedDict, total=False):
     """A definition that the handler has enqueued outside a step."""
     calls: Any
     """An asyncio handler's `WatchedCalls`."""
+    encode_result: Callable[[object], str | None]
+    """Encodes the result of a definition's handler."""
 
 class Task:
     @property

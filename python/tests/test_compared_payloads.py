@@ -26,10 +26,14 @@ DEPLOYS = [
 ]
 
 
-@pytest.mark.parametrize("build", [lambda payload, key: NewTask("Answer", payload=payload, key=key), "definition"])
+def define_answer(payload, key):
+    def answer(task, payload: type(payload)): ...
+
+    return define()(answer).new(payload, key=key)
+
+
+@pytest.mark.parametrize("build", [lambda payload, key: NewTask("Answer", payload=payload, key=key), define_answer])
 def test_a_key_ignores_only_a_new_field_that_is_unset_and_constant(coord, build, caplog):
-    if build == "definition":
-        build = define(name="answer")(lambda task, payload: None).new
     first = coord.create_task(build(mail(), key="mail/1"))
 
     for number, (payload, is_same) in enumerate(DEPLOYS):

@@ -67,9 +67,12 @@ def test_a_typed_argument_keeps_its_class(coord):
 
 
 def test_a_key_survives_a_new_default_in_an_arguments_class(coord):
-    loose = define(name="loose")(lambda task, account, entry: None).using(key="entry")
-    newer = make_dataclass("Debit", [("cents", int), ("currency", str, "usd")])
-    assert coord.create_task(loose.new("acme", Debit(5))) == coord.create_task(loose.new("acme", newer(5)))
+    def create(cls):
+        def enter(task, account, entry: cls): ...
+
+        return coord.create_task(define()(enter).using(key="entry").new("acme", cls(5)))
+
+    assert create(Debit) == create(make_dataclass("Debit", [("cents", int), ("currency", str, "usd")]))
 
 
 def test_a_queued_task_runs_after_a_deploy_adds_parameters_with_defaults(coord):
@@ -106,8 +109,9 @@ def test_a_worker_with_other_parameters_leaves_the_task_for_a_retry(coord, older
         lambda task, customer, order=0, currency="usd": "ran",
         lambda task, currency="usd", order=0: "ran",
         lambda task, currency="usd": "ran",
+        lambda task, customer, currency="usd": "ran",
     ],
-    ids=["inserted", "swapped", "removed"],
+    ids=["inserted", "swapped", "removed", "renamed"],
 )
 def test_a_payload_never_reaches_another_parameter(coord, newer):
     task_id = coord.create_task(bill.new(7, backoff=0))
@@ -118,7 +122,7 @@ def test_a_payload_never_reaches_another_parameter(coord, newer):
     assert coord.tasks.get(task_id).result == "7 usd"
 
 
-def test_the_first_parameter_can_be_renamed_while_keys_and_parents_refer_to_its_tasks(coord):
+def test_a_parameter_can_be_added_while_keys_and_parents_refer_to_its_tasks(coord):
     versions = [bill]
 
     @define()
@@ -127,7 +131,7 @@ def test_the_first_parameter_can_be_renamed_while_keys_and_parents_refer_to_its_
 
     keyed, parent = coord.create_tasks([bill.using(key="7").new(7), split.new()])
     coord.work(split, limit=1)
-    versions.append(define(name="bill")(lambda task, order_id, express=False: order_id))
+    versions.append(define(name="bill")(lambda task, order, express=False: order))
 
     assert coord.create_task(versions[-1].using(key="7").new(7)) == keyed
     coord.work([split, versions[-1]], until_done=True)

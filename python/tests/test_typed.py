@@ -55,6 +55,10 @@ class Puppy(Dog):
     weeks: int
 
 
+# Its name doesn't lead back to it, so it can't be inferred.
+LocalDog = make_dataclass("Dog", [("name", str)], namespace={"__qualname__": "<locals>.Dog"})
+
+
 class Page(BaseModel, Generic[T]):
     items: list[T]
 
@@ -194,15 +198,7 @@ CHANGED_BY_JSON = [
 
 
 @pytest.mark.parametrize(("cls", "value"), CHANGED_BY_JSON)
-def test_a_result_that_json_would_change_needs_its_exact_type(coord, cls, value):
-    task_id = coord.create_task("quote")
-    vague = tuple[Risk, Any] if type(value) is tuple else list if isinstance(value, list | tuple) else dict
-    for function in [lambda: value, lambda: pytest.fail(), returning(vague, None)]:
-        assert coord.work(lambda task, function=function: task.step("get", function), until_empty=True).failed == 1
-        assert "Its result is saved" in coord.tasks.get(task_id).error
-        coord.retry_task(task_id)
-
-    assert repr(coord.claim_task().step("get", returning(cls, None))) == repr(value)
+def test_a_result_that_json_would_change_comes_back_as_its_declared_type(coord, cls, value):
     assert repr(run_twice(coord, lambda task: task.step("get", returning(cls, value)))) == repr(value)
     assert repr(run_twice(coord, lambda task: task.section("get", returning(cls, value)))) == repr(value)
 
@@ -214,9 +210,6 @@ class Report(BaseModel):
 @pytest.mark.parametrize(
     ("cls", "value", "missing", "as_json"),
     [
-        (dict, {7: "a"}, "has a key of type int, which", {"7": "a"}),
-        (dict[str, str], {7: "a"}, "has a key of type int, which", {"7": "a"}),
-        (dict[str, Any], {"day": NOON.date(), "ids": {7}}, "has set, which", {"day": "2030-01-02", "ids": [7]}),
         (defaultdict[str, int], defaultdict(lambda: 5, a=1), "has defaultdict(<lambda>), which", {"a": 1}),
         (Report, Report(details={"n": Counter("a")}), "Counter in `details`", {"details": {"n": {"a": 1}}}),
         (Report, Report(details={"by": {7: 1}}), "int in `details`", {"details": {"by": {"7": 1}}}),
@@ -314,10 +307,10 @@ def test_a_plain_result_ignores_its_annotation(coord, caplog, cls):
 @pytest.mark.parametrize(
     ("function", "advice"),
     [
-        (lambda: Dog("Rex"), "task.step_as"),
-        (returning("Connection", Dog("Rex")), "task.step_as"),
-        (returning(Cat, Dog("Rex")), "has Dog, which its type doesn't restore"),
-        (returning(Puppy, Dog("Rex")), "doesn't fit Puppy (weeks: Field required); make the type accept it"),
+        (lambda: LocalDog("Rex"), "task.step_as"),
+        (returning("Connection", LocalDog("Rex")), "task.step_as"),
+        (returning(Cat, LocalDog("Rex")), "has Dog, which its type doesn't restore"),
+        (returning(Puppy, LocalDog("Rex")), "doesn't fit Puppy (weeks: Field required); make the type accept it"),
     ],
 )
 def test_a_result_survives_a_mistake_in_its_type(coord, function, advice):

@@ -230,18 +230,21 @@ def test_a_class_that_the_reader_would_have_to_guess_is_an_error(coord, cls, val
     with pytest.raises(Fatal, match=problem):
         new_task(coord, payload=value).payload_as(cls)
     with pytest.raises(Fatal, match=problem):
-        new_task(coord).step("get", returning(cls, value))
+        new_task(coord).step_as(cls, "get", lambda: value)
 
 
-def test_a_subclass_that_loses_no_stored_field_is_allowed(coord):
+def test_a_subclass_is_refused_even_if_it_loses_no_stored_field(coord):
     plain = create_model("Plain", __base__=Update)(name="a")
     cached = create_model("Cached", __base__=Update, cache=(dict, Field(exclude=True)))(name="a", cache={7: 1})
     order = create_model("Order", part=Update)
 
     for value in (plain, cached):
-        assert new_task(coord, payload=value).payload_as(Update | Debit).name == "a"
-        assert new_task(coord, payload=order(part=value)).payload_as(order).part.name == "a"
-        assert run_twice(coord, lambda task, value=value: task.step("get", returning(Update, value))).name == "a"
+        with pytest.raises(Fatal, match="would come back as a Update; add it to the type"):
+            new_task(coord, payload=value).payload_as(Update | Debit)
+        with pytest.raises(InvalidInput, match="comes back as Update"):
+            new_task(coord, payload=order(part=value))
+        with pytest.raises(Fatal, match="which its type doesn't restore"):
+            new_task(coord).step("get", returning(Update, value))
 
 
 def test_an_excluded_field_is_allowed(coord):

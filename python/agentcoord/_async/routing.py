@@ -120,6 +120,7 @@ async def _call(definition: Definition[Any, Any], task: Task, tag: str) -> objec
         raise Fatal(f"{error}; make the type accept it and retry the task, or create a new one") from None
 
     if tag == definition.name or definition._call_cleanup is None:
+        task._task.notes["encode_result"] = definition._parameters.encode_result
         return require_finished(tag, await definition.function(task, *payload, **arguments))
 
     ended = await run(task._task.ended_task())

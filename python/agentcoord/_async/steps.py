@@ -46,7 +46,7 @@ def as_run(handler: Handler[Task]) -> Handler[Task]:
 
 async def run_step(state: Run, call: StepCall, description: Description) -> Any:
     with OpenStep(state, call.name, description) as step:
-        codec = import_codec()(step, step.name, call.cls, call.function, call.args, call.kwargs)
+        codec = import_codec()(state.task, step, step.name, call.cls, call.function, call.args, call.kwargs)
         if (saved := await replay(state, step)) is not None:
             return codec.decode(saved)
 

@@ -86,7 +86,6 @@ class TaskBuilder(Generic[A, R]):
         return self._make_task_handle(ids[0])
 
     def _encode(self, new: NewTask, trace_context: str | None) -> list[dict[str, object]]:
-        self._parameters.require_declared(new.payload, new._arguments or {})
         if new.key is None and (task := find_running_task()):
             record_enqueued(task, self._fields["_definition"])
         return [encode(new, trace_context)]

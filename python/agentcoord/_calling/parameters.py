@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import functools
-import json
 from collections.abc import Callable
 from inspect import Parameter, Signature, iscoroutine
 from typing import Any
 
 from .. import _json
 from .._typed.annotations import evaluate_annotation, read_signature
-from .._typed.plain import has_plain_type, is_plain_type, is_vague_type
+from .._typed.classes import list_members
+from .._typed.plain import SCALARS, has_plain_type, is_plain_type, is_vague_type
+from .._typed.trailer import find_shape, replace_shape
 from ..errors import InvalidInput
+
+_RESULT = "the handler's result"
 
 
 class Parameters:
@@ -59,23 +62,76 @@ class Parameters:
         if self.first is not None and self.first.name in arguments:
             payload = arguments.pop(self.first.name)
             stores_none = payload is None and self.default is not None and self.default is not Parameter.empty
-            self.read_payload(_json.encode_input("payload", payload) or ("null" if stores_none else None))
+            [returned] = self.read_payload(_json.encode_input("payload", payload) or ("null" if stores_none else None))
+            self._require_whole(self.first.name, payload, returned)
         if self._rest is not None:
             arguments.update(arguments.pop(self._rest.name, {}))
 
-        self.read_arguments(_json.encode_input("arguments", arguments or None))
+        for name, returned in self.read_arguments(_json.encode_input("arguments", arguments or None)).items():
+            self._require_whole(name, arguments[name], returned)
         return {"payload": payload, "_stores_none": stores_none, "_arguments": arguments or None}
 
-    def require_declared(self, payload: object, arguments: dict[str, object]) -> None:
-        """Refuses a value that would arrive as another type, such as a `Decimal` as a float, unless one is declared."""
-        for name, value in ({self.first.name: payload, **arguments} if self.first else arguments).items():
-            try:
-                json.dumps(value)
-            except TypeError as error:
-                cls = self._resolve_type(self._find_parameter(name))
-                if is_plain_type(cls) and is_vague_type(cls):
-                    message = f"`{name}` wouldn't reach {self._name} as it is: {error}"
-                    raise TypeError(f"{message}; annotate the parameter with its full type, or pass JSON") from None
+    def _require_whole(self, name: str, value: object, returned: object) -> None:
+        if losses := self._describe_losses(self._find_parameter(name), value, returned):
+            message = f"`{name}` wouldn't reach {self._name} as it is: {losses}"
+            raise TypeError(f"{message}; annotate the parameter with its full type, or pass JSON")
+
+    def _describe_losses(self, parameter: str, value: object, returned: object) -> str:
+        if type(value) in SCALARS:
+            return ""
+
+        from .._typed.changes import KEY_PREFIX, summarize, try_listing_changes
+
+        cls = self._resolve_type(parameter)
+        losses = [each for each in try_listing_changes(value, returned, lambda: list_members(cls)) if each.lost_type]
+        if is_plain_type(cls) and not is_vague_type(cls):
+            # Declaring `float` for a `Decimal` asks for a conversion. But a lookup would silently miss a converted key.
+            losses = [each for each in losses if each.lost_type.startswith(KEY_PREFIX)]
+        return summarize(losses)
+
+    def encode_result(self, result: object) -> str | None:
+        """Adds the result's own type if the declared one wouldn't restore it. Raises an error if neither would."""
+        if result is None:
+            return None
+        if simple := _json.encode_simple(result):
+            return simple
+
+        from .._typed.changes import try_listing_changes
+
+        text = _json.encode(_RESULT, result) or "null"
+        plain = _json.decode(text)
+        return self._make_restorable(result, text, plain) if try_listing_changes(result, plain, tuple) else text
+
+    def _make_restorable(self, result: object, text: str, plain: object) -> str:
+        from .._typed.decoding import has_pydantic
+        from .._typed.inferring import add_type, try_inferring
+
+        shape = find_shape(text) or {}
+        try:
+            problem = self._describe_losses("return", result, self.read("return", _RESULT, text))
+        except InvalidInput as error:
+            problem = str(error)
+        except TypeError:
+            # This process can't read the declared type. A reader either can, or gets the same error.
+            inferred = try_inferring(result, plain, shape)
+            return replace_shape(text, inferred.shape) if inferred else text
+
+        if not problem:
+            return text
+        if not has_pydantic():
+            # There's no way to check it here, and the reader may only want the JSON.
+            return replace_shape(text, add_type(result, shape))
+        if inferred := try_inferring(result, plain, shape):
+            return replace_shape(text, inferred.shape)
+        raise TypeError(f"{_RESULT} wouldn't come back as it is: {problem}; declare its exact type, or return JSON")
+
+    def read_result(self, subject: str, text: str | None) -> Any:
+        if "type" not in (shape := find_shape(text or "") or {}):
+            return self.read("return", subject, text)
+
+        from .._typed.inferring import read_inferred
+
+        return read_inferred(subject, _json.decode(text), shape)
 
     def are_optional(self) -> bool:
         return all(each.default is not each.empty for each in filter(None, [self.first, *self.named.values()]))
@@ -89,8 +145,7 @@ class Parameters:
         self.check_payload(payload)
         if payload is not None and self.first is not None and created_for:
             old, new = created_for[0], self.first.name
-            # If neither version knows the other's name, the parameter has only been renamed.
-            if old in self.named or new in created_for[1:]:
+            if old != new:
                 message = f"the task can't run because its payload is `{old}`, but this worker's {self._name} takes"
                 advice = f"keep `{old}` first until such tasks have finished"
                 raise InvalidInput(f"{message} `{new}` first; {advice}", field="payload", given=old, allowed=new)

@@ -121,6 +121,7 @@ def _call(definition: Definition[Any, Any], task: Task, tag: str) -> object:
         raise Fatal(f"{error}; make the type accept it and retry the task, or create a new one") from None
 
     if tag == definition.name or definition._call_cleanup is None:
+        task._task.notes["encode_result"] = definition._parameters.encode_result
         return require_finished(tag, definition.function(task, *payload, **arguments))
 
     ended = run(task._task.ended_task())

@@ -58,7 +58,7 @@ class WorkflowMethods:
         In a loop, use `@step` instead.
 
         A plain result comes back as decoded JSON, so a tuple becomes a list. One that JSON would change, such as a
-        model, an enum or a dict with integer keys, comes back as the function's return type, which needs pydantic.
+        model, an enum or a dict with integer keys, comes back as its own class, which needs pydantic.
 
         If the step fails and the handler carries on, later runs get the same exception. If the exception ends the
         handler, the next attempt calls `function` again. If it then succeeds, the attempts that failed in this step
@@ -75,7 +75,7 @@ class WorkflowMethods:
     ) -> T:
         """Like `step`, but always reads the result as `cls`, which can be any type that pydantic supports.
 
-        Use it for a function without a return type, such as a lambda, or to convert its result.
+        Use it to convert a function's result, or if its class is defined inside a function.
         """
         return cast(T, self._run_step(cls, name, function, args, kwargs))
 
@@ -119,7 +119,7 @@ class WorkflowMethods:
         inside get no prefix, so you can wrap existing code, but they still have to be unique in the task.
         """
         with open_section(self._run, name, describe_section(self._run, function, args, kwargs)) as step:
-            codec = import_codec()(step, name, None, function, args, kwargs)
+            codec = import_codec()(self._task, step, name, None, function, args, kwargs)
             with record_cancellation(step):
                 if (saved := replay(self._run, step)) is not None:
                     return cast(T, codec.decode(saved))

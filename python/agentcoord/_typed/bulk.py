@@ -117,7 +117,7 @@ def try_restoring(values: Column, declared: Members, stored: Column, shape: Shap
     if not shape:
         return True
     types: set[Any] = set(map(type, values))
-    if len(types) != 1 or not shape.keys() <= {"class", "unset", "fields", "items", "order"}:
+    if len(types) != 1 or not shape.keys() <= {"class", "unset", "fields", "items", "order", "type"}:
         return False
 
     [cls] = types

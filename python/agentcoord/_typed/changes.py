@@ -5,13 +5,15 @@ from __future__ import annotations
 import logging
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from datetime import datetime, time
 from decimal import Decimal
 from enum import Enum
-from functools import partial
+from functools import cache, partial
 from itertools import chain
 from typing import Any, NamedTuple, get_args
 
+from . import arrays, providers
 from .annotations import read_hints
 from .classes import (
     SEQUENCES,
@@ -56,6 +58,13 @@ def list_changes(before: object, after: object, path: str = "", declared: Declar
     return list(_find_changes(before, after, path, declared))
 
 
+def try_listing_changes(before: object, after: object, declared: Declared) -> list[Change]:
+    # Comparing runs the program's own code. An error there is no reason to refuse a value.
+    with suppress(Exception):
+        return list_changes(before, after, declared=cache(declared))
+    return []
+
+
 def name_type(value: object) -> str:
     """A `defaultdict` with another factory behaves differently, so it counts as another type."""
     if isinstance(value, defaultdict):
@@ -94,6 +103,9 @@ def _find_changes(before: Any, after: Any, path: str, declared: Declared) -> Ite
 
     if _is_declared_as_base(before, after, declared):
         needs_class = is_record = False
+    elif arrays.is_numpy(cls):
+        yield from _compare_arrays(before, after, path)
+        return
     elif _is_special_container(before) and not needs_class and name_type(before) != name_type(after):
         yield _judge_new_type(before, after, path)
 
@@ -155,7 +167,9 @@ def _judge_new_type(before: Any, after: Any, path: str) -> Change:
 
     if has_fields(old) and has_fields(new):
         lost = [name for name in list_fields(old).keys() - list_fields(new).keys() if not is_excluded(before, name)]
-        return harmful._replace(is_other_class=True) if lost or not issubclass(old, new) else harmless
+        # A program's own subclass may override a method. An SDK's only adds type arguments.
+        is_equivalent = not lost and issubclass(old, new) and providers.is_model(old)
+        return harmless if is_equivalent else harmful._replace(is_other_class=True)
     # The program's own annotation or validator has converted it.
     if old in (*SCALARS, dict, list) or not isinstance(after, str | int | float | list | dict):
         return harmless
@@ -163,6 +177,16 @@ def _judge_new_type(before: Any, after: Any, path: str) -> Change:
     keeps_data = has_fields(old) or isinstance(before, SEQUENCES) or (issubclass(old, Enum) and before == after)
     keeps_data |= isinstance(before, dict) and not hasattr(before, "__missing__")
     return harmless if path and keeps_data else harmful
+
+
+def _compare_arrays(before: Any, after: Any, path: str) -> Iterator[Change]:
+    name = name_type(before)
+    if type(before) is not type(after):
+        # A `float64` is a `float`, so it loses no data.
+        lost_type = "" if isinstance(before, float | str) else name
+        yield Change(path, f"{name} comes back as {name_type(after)}", lost_type)
+    elif (before.dtype, before.shape, before.tolist()) != (after.dtype, after.shape, after.tolist()):
+        yield Change(path, f"{name} comes back with another value", name)
 
 
 def _compare_dicts(before: dict[Any, Any], after: dict[Any, Any], path: str, declared: Declared) -> Iterator[Change]:
@@ -194,7 +218,7 @@ def _is_equal(before: object, after: object) -> bool:
     try:
         return bool(before == after)
     except Exception:
-        # Some values, such as arrays, can't be compared. That's no reason for a warning.
+        # Some values can't be compared. That's no reason for a warning.
         return True
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import functools
 import operator
+import sys
 from collections import deque
 from types import SimpleNamespace, UnionType
 from typing import Annotated, Any, TypeVar, Union, get_args, get_origin
@@ -24,6 +25,15 @@ def get_class(cls: Any) -> Any:
 
 def get_label(cls: object) -> str:
     return getattr(get_class(cls), "__name__", "")
+
+
+def look_up(module: str, qualname: str) -> type | None:
+    """Finds a class among those that have already been imported."""
+    found: object = sys.modules.get(module)
+    for part in qualname.split("."):
+        # `getattr` could make a lazy module import something.
+        found = getattr(found, "__dict__", {}).get(part)
+    return found if isinstance(found, type) else None
 
 
 def has_fields(cls: object) -> bool:

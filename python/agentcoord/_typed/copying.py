@@ -7,6 +7,7 @@ import dataclasses
 from collections import deque
 from typing import Any
 
+from .arrays import is_numpy
 from .classes import has_fields
 from .iterables import has_iterable, settle
 from .plain import SCALARS
@@ -26,7 +27,8 @@ def capture(value: Any, copies: dict[int, tuple[object, object]]) -> Any:
         return cls([capture(item, copies) for item in value])
     if has_fields(cls):
         return copies[id(value)][1] if id(value) in copies else _capture_object(value, copies)
-    return copy.deepcopy(value) if isinstance(value, dict | list | tuple | set | deque | bytearray) else value
+    is_mutable = isinstance(value, dict | list | tuple | set | deque | bytearray) or is_numpy(cls)
+    return copy.deepcopy(value) if is_mutable else value
 
 
 def _capture_object(value: Any, copies: dict[int, tuple[object, object]]) -> object:

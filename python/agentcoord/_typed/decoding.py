@@ -68,7 +68,7 @@ def _build_adapter(cls: Any, description: str) -> tuple[TypeAdapter[Any], bool]:
     if isinstance(cls, str | dict):
         # pydantic would take these for a forward reference and a schema.
         raise TypeError(f"cls must be a type, such as a dataclass, not {type(cls).__name__}")
-    if not _has_pydantic():
+    if not has_pydantic():
         raise TypeError(f"reading {description} needs pydantic 2.11 or later; run `pip install --upgrade pydantic`")
 
     from pydantic import TypeAdapter
@@ -89,7 +89,7 @@ def _build_adapter(cls: Any, description: str) -> tuple[TypeAdapter[Any], bool]:
     return adapter, needs_settling
 
 
-def _has_pydantic() -> bool:
+def has_pydantic() -> bool:
     try:
         from pydantic import VERSION
     except ImportError:

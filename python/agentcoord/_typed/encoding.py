@@ -19,7 +19,7 @@ from types import GenericAlias, NoneType
 from typing import Any
 from uuid import UUID
 
-from . import providers
+from . import arrays, providers
 from .iterables import adapt_schema, has_iterable, settle
 from .plain import MERGED_KEYS, SCALARS
 
@@ -54,6 +54,8 @@ def _find_converter(cls: Any) -> Callable[[Any], object]:
         return lambda moment: moment.isoformat()
     if issubclass(cls, UUID | PurePath):
         return str
+    if arrays.is_numpy(cls):
+        return arrays.convert
 
     if hasattr(cls, "get_secret_value"):
         raise TypeError(f"a {cls.__name__} would be stored in plain text; leave it out, and read it where it's needed")

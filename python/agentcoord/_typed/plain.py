@@ -26,6 +26,11 @@ def is_vague_type(cls: object) -> bool:
     return any(map(is_vague_type, arguments)) if arguments else cls not in SCALARS
 
 
+def is_vague_json(cls: object) -> bool:
+    """Returns whether a type is both plain and vague, as `Any` and `list[dict]` are."""
+    return is_plain_type(cls) and is_vague_type(cls)
+
+
 def has_plain_type(value: Any, cls: object) -> bool:
     """Returns whether decoded JSON has such a type."""
     origin, arguments = get_origin(cls) or cls, get_args(cls) or (Any,)

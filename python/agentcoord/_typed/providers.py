@@ -63,6 +63,11 @@ def rebuild(cls: Any, fields: Any, read_output: Callable[[object, object], objec
     return model
 
 
+def list_outputs(models: list[Any]) -> list[object]:
+    """Returns the structured output in these responses."""
+    return [getattr(part, name) for part in _find_models(models) for name in _OUTPUT_FIELDS & part.model_fields_set]
+
+
 def _find_models(value: object) -> Iterator[Any]:
     if isinstance(value, list):
         for item in value:

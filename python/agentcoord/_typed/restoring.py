@@ -13,6 +13,8 @@ A shape is a JSON object. All its members are optional:
 | `items`, `order` | The distinct shapes of a container's items and, if there are several, which one each item has. |
 | `keys` | The `items` and `order` of a dictionary's keys, or of a set's members. |
 | `zone` | The time zone of a `datetime` or a `time`. |
+| `dtype`, `dimensions` | The type of numpy's array or scalar, and an empty array's size along each axis. |
+| `type` | In a result, its own type, if the declared one wouldn't restore it. See `inferring`. |
 | `standard` | Whether the class is one of `STANDARD_TYPES`, which can come back even where any type is allowed. |
 | `floats` | In a step's result, whether all its numbers with a fraction are floats, whose digits needn't be kept. |
 | `required` | In a step's result, the types that didn't come back in the first run. |
@@ -29,7 +31,7 @@ from uuid import UUID
 from zoneinfo import ZoneInfo
 
 from ..errors import InvalidInput
-from . import providers
+from . import arrays, providers
 from .bulk import Shape, try_restoring
 from .changes import is_pure_json, list_changes, list_key_types, warn_once
 from .classes import (
@@ -120,6 +122,8 @@ class _Reader:
     def _restore(self, value: Any, declared: Members, plain: Any, shape: Shape) -> Any:
         if try_restoring([value], declared, [plain], shape):
             return value
+        if "dtype" in shape and self._is_exact:
+            return arrays.rebuild(plain, shape)
 
         plain = shape.get("value", plain)
         cls = select_member(declared, shape["class"]) if "class" in shape else None
@@ -132,7 +136,7 @@ class _Reader:
             # pydantic has made an empty `BaseModel` of it, which is of no use to anyone.
             return self._read_undeclared(plain, shape)
         elif "class" in shape and has_fields(type(value)) and not providers.is_model(type(value)):
-            _check_class(self._name, shape["class"].partition("[")[0], value, declared, plain)
+            _check_class(self._name, shape["class"].partition("[")[0], value, declared, plain, self._is_exact)
 
         if "keys" in shape:
             value = self._restore_keys(value, declared, plain, shape["keys"])
@@ -235,8 +239,11 @@ class _Reader:
             return value
 
 
-def _check_class(name: str, written: str, value: Any, declared: Members, plain: object) -> None:
-    """A reader may have its own class for the JSON, so another name is only suspect in a union, or for a subclass."""
+def _check_class(name: str, written: str, value: Any, declared: Members, plain: object, is_compared: bool) -> None:
+    """A reader may have its own class for the JSON, so another name is only suspect in a union, or for a subclass.
+
+    `is_compared` says that the writer reads this part back, and deals with any subclass that it finds there.
+    """
     cls: Any = type(value)
     label, fields, stored = get_label(cls), list_fields(cls), get_stored_fields(cls, plain)
     classes = [other for other in declared if has_fields(get_class(other))]
@@ -245,10 +252,11 @@ def _check_class(name: str, written: str, value: Any, declared: Members, plain: 
         if _list_rivals(value, tuple(other for other in classes if get_label(other) == written), plain):
             _refuse(name, f"has a {written}, which fits several classes of that name", _TAG_ADVICE)
     elif _has_subclass(cls, written):
-        if lost := sorted(stored.keys() - fields.keys() - (getattr(value, "model_extra", None) or {}).keys()):
-            problem = f"has a {written}, which would come back as a {label} without `{'`, `'.join(lost)}`"
+        lost = sorted(stored.keys() - fields.keys() - (getattr(value, "model_extra", None) or {}).keys())
+        if lost or not is_compared:
+            without = f" without `{'`, `'.join(lost)}`" if lost else ""
+            problem = f"has a {written}, which would come back as a {label}{without}"
             _refuse(name, problem, f"add it to the type, as in `{label} | {written}`")
-        warn_once(f"{written} comes back as {label}, because the type that it's read as has no {written}")
     elif len(classes) > 1:
         # A tag identifies a class even after it has been renamed.
         origins: set[object] = {get_origin(member) for field in fields.keys() & stored for member in fields[field]}

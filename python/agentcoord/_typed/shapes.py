@@ -16,6 +16,7 @@ from typing import Any, TypeVar, get_args
 from zoneinfo import ZoneInfo
 
 from ..errors import InvalidInput
+from . import arrays
 from .bulk import Shape, describe_in_bulk, is_identical, join_item_shapes, list_unset
 from .changes import Change, is_pure_json, list_changes
 from .classes import (
@@ -55,6 +56,8 @@ class _Describer:
         cls: Any = type(value)
         if cls in SCALARS or (cls in (list, dict) and is_pure_json(value) and value == plain):
             return {}
+        if arrays.is_numpy(cls):
+            return arrays.describe(value) if is_thorough else {}
         if is_thorough and not is_any_model and (shape := _try_describing_in_bulk(value, plain)):
             return shape
         if has_fields(cls):

@@ -30,6 +30,10 @@ def encode_trailer(shape: dict[str, Any]) -> str:
     return _MARK + f"{int.from_bytes(data, 'big'):0{len(data) * 8}b}".translate(_TO_WHITESPACE)
 
 
+def replace_shape(text: str, shape: dict[str, Any]) -> str:
+    return text.rstrip(" \t") + encode_trailer(shape)
+
+
 def find_shape(text: str) -> dict[str, Any] | None:
     """Returns the shape at the end of a JSON text, if it has one."""
     trailer = text[len(text.rstrip(" \t")) :]

@@ -24,7 +24,9 @@ def after_return(task: Task, result: object) -> Ending:
     """Completes the task, unless the result can't be stored. Another attempt wouldn't help with that."""
     try:
         require_awaited(task)
-        return Ending.complete(_json.encode("the handler's result", result))
+        # A definition knows which type its result will be read as.
+        encode = task.notes.get("encode_result")
+        return Ending.complete(encode(result) if encode else _json.encode("the handler's result", result))
     except Exception as error:
         return after_raise(task, Fatal(error))
 

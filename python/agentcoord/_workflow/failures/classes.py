@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import sys
+from ..._typed.classes import look_up
 
 # The attribute that marks a stand-in, and holds the name of the class that it passes for.
 _STAND_IN = "_agentcoord_stand_in"
@@ -14,7 +14,7 @@ def name_class(cls: type) -> list[str]:
         return list(vars(cls)[_STAND_IN])
 
     name = [cls.__module__, cls.__qualname__]
-    if _look_up(*name) is cls:
+    if look_up(*name) is cls:
         return name
     return name + [f"{base.__module__}.{base.__qualname__}" for base in cls.__mro__[1:]]
 
@@ -23,7 +23,7 @@ def find_class(name: list[str]) -> type | None:
     """Returns the class that `name_class` gives this name, if there's exactly one."""
     module, qualname, *ancestors = name
     if not ancestors:
-        return _look_up(module, qualname)
+        return look_up(module, qualname)
 
     # A function may have created it, or it may have taken another's name, as in Pydantic AI.
     matches: set[type] = set()
@@ -43,11 +43,3 @@ def create_stand_in(base: type, name: list[str], members: dict[str, object]) -> 
     module, qualname, *_ = name
     identity = {"__module__": module, "__qualname__": qualname, _STAND_IN: name}
     return type(qualname.rpartition(".")[2], (base,), members | identity)
-
-
-def _look_up(module: str, qualname: str) -> type | None:
-    found: object = sys.modules.get(module)
-    for part in qualname.split("."):
-        # `getattr` could make a lazy module import something.
-        found = getattr(found, "__dict__", {}).get(part)
-    return found if isinstance(found, type) else None

@@ -2,29 +2,31 @@
 
 A plain result, which JSON doesn't change, is saved as it is, and comes back as decoded JSON, whatever its function
 declares. Any other result is labelled with the name of its class, so that a replay can tell the two apart. A label only
-ever selects one of the types that the program has declared, or one of `STANDARD_TYPES`.
+ever selects one of the types that the program has declared, or one of `STANDARD_TYPES`. If none of those would restore
+the result, its own type is saved with it.
 """
 
 from __future__ import annotations
 
-import functools
 import inspect
+import shlex
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from types import MethodType
-from typing import Any
+from typing import Any, NoReturn
 
 from ... import _json, _native
 from ..._typed import classes, providers
 from ..._typed.bulk import Shape, describe_in_bulk, is_identical
-from ..._typed.changes import Change, is_pure_json, list_changes
+from ..._typed.changes import Change, is_pure_json, try_listing_changes
 from ..._typed.classes import get_label
-from ..._typed.decoding import check_type
+from ..._typed.decoding import check_type, has_pydantic
 from ..._typed.encoding import has_one_json_form
-from ..._typed.plain import SCALARS
+from ..._typed.inferring import add_type, read_inferred, try_inferring
+from ..._typed.plain import SCALARS, is_vague_json
 from ..._typed.restoring import STANDARD_TYPES, read_with_shape
-from ..._typed.trailer import encode_trailer, find_shape
+from ..._typed.trailer import encode_trailer, find_shape, replace_shape
 from ...errors import InvalidInput
 from .annotations import find_return_type, list_members, list_type_arguments
 from .changes import Required, describe_missing, list_required, warn_about_changes
@@ -46,6 +48,7 @@ class Unstorable:
 class ResultCodec:
     """Encodes and decodes the result of one step. Any problem fails the task, since a retry would only repeat it."""
 
+    task: _native.Task
     step: _native.Step
     name: str
     cls: object
@@ -115,9 +118,16 @@ class ResultCodec:
             self._require_types(result, shape.get("required", []))
             return result
         except TypeError as error:
-            self.step.fail_task(f"{error}. Its result is saved, so retrying the task won't repeat the call")
+            self._stop(str(error))
         except InvalidInput as error:
-            self.step.fail_task(f"{error}; make the type accept it, or repeat the call with `--from-step`")
+            self._stop(f"{error}; make the type accept it")
+
+    def _stop(self, problem: str) -> NoReturn:
+        retry = f"agentcoord tasks retry {self.task.id}"
+        self.step.stop_task(
+            f"{problem}. Its result is saved, so once that's fixed, `{retry}` won't repeat the call. If you change "
+            f"what the function returns instead, run `{retry} --from-step {shlex.quote(self.name)}`"
+        )
 
     def _try_encoding_in_bulk(self, result: object) -> str | None:
         """Encodes a result with objects in it, if it comes back identical without any remedies."""
@@ -127,6 +137,8 @@ class ResultCodec:
             shape, types = describe_in_bulk(result)
             if not shape:
                 return None
+            if self._is_vague():
+                shape = add_type(result, shape)
 
             if all(map(has_one_json_form, types)):
                 encoded = _json.dump(result, label)
@@ -145,7 +157,8 @@ class ResultCodec:
         encoded = _json.convert("its result", result, label=get_label(type(result)))
         label, plain = _json.split_label(encoded.decode())
         if label is None:
-            if not self._compare(result, plain):
+            changes = self._compare(result, plain)
+            if not changes or not (any(change.lost_type for change in changes) or has_pydantic()):
                 self.returned = plain if self.cls is None else _UNREAD
                 return encoded.text
             label = get_label(type(result))
@@ -158,29 +171,48 @@ class ResultCodec:
         shape = find_shape(text) or {}
         try:
             returned = self._read(label, plain, shape)
-        except TypeError:
+        except Exception as error:
+            if inferred := self._try_own_type(result, text, plain, shape):
+                return inferred
             # `decode` will report this. Whichever type the program then declares has to restore the result.
-            return _add_required(text, shape, list_required(result, self._compare(result, plain)))
-        except Exception:
-            # `decode` will report this too.
+            if isinstance(error, TypeError):
+                return _add_required(text, shape, list_required(result, self._compare(result, plain)))
             return text
 
         changes = self._compare(result, returned)
         if self.cls is not None:
             # `step_as` is meant to convert values, such as a dict to a model.
             changes = [change for change in changes if change.place]
-        if required := list_required(result, changes):
+
+        required = list_required(result, changes)
+        needs_own_type = required or (changes and self._is_vague())
+        if needs_own_type and (inferred := self._try_own_type(result, text, plain, shape)):
+            return inferred
+        if required:
             return _add_required(text, shape, required)
 
+        self._accept(returned, changes)
+        return text
+
+    def _try_own_type(self, result: object, text: str, plain: object, shape: Shape) -> str | None:
+        if self.cls is not None or (inferred := try_inferring(result, plain, shape, self._list_hints())) is None:
+            return None
+        self._accept(inferred.returned, inferred.changes)
+        return replace_shape(text, inferred.shape)
+
+    def _accept(self, returned: object, changes: list[Change]) -> None:
         if changes:
             warn_about_changes(self.name, changes)
         self.returned = returned
-        return text
 
     def _read(self, label: str | None, plain: object, shape: Shape) -> Any:
-        hints = list_type_arguments([*self.args, *self.kwargs.values()])
-        cls = self._choose_type(label)
-        return read_with_shape(cls, "its saved result", plain, shape, hints, is_exact=self.cls is None)
+        name, hints = "its saved result", self._list_hints()
+        if self.cls is None and "type" in shape:
+            return read_inferred(name, plain, shape, hints)
+        return read_with_shape(self._choose_type(label), name, plain, shape, hints, is_exact=self.cls is None)
+
+    def _list_hints(self) -> tuple[object, ...]:
+        return list_type_arguments([*self.args, *self.kwargs.values()])
 
     def _require_types(self, result: object, required: Required) -> None:
         if self.cls is not None and required:
@@ -198,6 +230,9 @@ class ResultCodec:
             return self.cls
         return find_return_type(self.function, [*self.args, *self.kwargs.values()])
 
+    def _is_vague(self) -> bool:
+        return self.cls is None and is_vague_json(self._find_type())
+
     def _is_optional(self) -> bool:
         return type(None) in list_members(self._find_type())
 
@@ -212,18 +247,14 @@ class ResultCodec:
             return matches[0]
         if is_unknown:
             raise TypeError(
-                f"its function returned a {label} that JSON would change, but has no return type that can be resolved "
-                "at run time; annotate it, or name the type with task.step_as"
+                f"its function returned a {label} that can't be restored from the value alone; give the function a "
+                "return type that can be resolved at run time, or name the type with task.step_as"
             )
         return declared
 
     def _compare(self, before: object, after: object) -> list[Change]:
-        declared = functools.cache(lambda: classes.list_members(self._find_type()))
-        # Comparing runs the program's own code. An error there is no reason to fail a step.
-        with suppress(Exception):
-            return list_changes(before, after, declared=declared)
-        return []
+        return try_listing_changes(before, after, lambda: classes.list_members(self._find_type()))
 
 
 def _add_required(text: str, shape: Shape, required: Required) -> str:
-    return text.rstrip(" \t") + encode_trailer(shape | {"required": required})
+    return replace_shape(text, shape | {"required": required})
