@@ -8,7 +8,6 @@ import signal
 import subprocess
 import sys
 from collections import Counter
-from pathlib import Path
 
 from agentcoord import NewTask
 from oracle.generator import generate
@@ -18,11 +17,13 @@ from seeds import first_seed
 
 FIRST = first_seed(0)
 COUNT = int(os.environ.get("AGENTCOORD_TEST_SEEDS", 1 if "AGENTCOORD_TEST_SEED" in os.environ else 40))
+# The asyncio handlers take longer, because their replays may stall.
+WORKERS = ["blocking", "asyncio-1", "asyncio-2"]
 
 
-def start_worker(client):
-    environment = {**os.environ, "PYTHONPATH": str(Path(__file__).parent)}
-    return subprocess.Popen([sys.executable, "-m", "oracle.worker", client], env=environment)
+def start_worker(name):
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+    return subprocess.Popen([sys.executable, "-m", "oracle.worker", name], env=environment)
 
 
 def send_twice(coord, task_id, text):
@@ -32,7 +33,7 @@ def send_twice(coord, task_id, text):
 
 def run_for_real(coord, task_ids):
     """Votes, replies and replaces dead workers until every task has finished. Returns the number of kills."""
-    workers = {client: start_worker(client) for client in ("blocking", "asyncio")}
+    workers = {name: start_worker(name) for name in WORKERS}
     kills = 0
     try:
         for task_id in task_ids:
@@ -42,10 +43,10 @@ def run_for_real(coord, task_ids):
                 for task in coord.tasks.list(status="scheduled"):
                     if task.waiting_for and task.waiting_for.step.startswith("reply"):
                         send_twice(coord, task.id, task.waiting_for.step)
-                for client, worker in workers.items():
+                for name, worker in workers.items():
                     if worker.poll() is not None:
                         assert worker.returncode == -signal.SIGKILL
-                        workers[client] = start_worker(client)
+                        workers[name] = start_worker(name)
                         kills += 1
     finally:
         for worker in workers.values():
@@ -91,10 +92,13 @@ def test_generated_handlers_behave_as_if_they_ran_straight_through(coord):
         expected = (model.status, model.result, model.unread, count_calls_per_try(model.events))
         actual = (task.status, task.result, task.unread_messages, count_calls_per_try(read_events(task.id)))
         # Every fault of a step passes. Unless there's a message, this check doesn't rely on the model's rules.
-        is_hopeless = model.denials or model.has_failed_subtask or model.count("gave up") or model.has_suspected_undo
+        is_hopeless = model.denials or model.has_failed_subtask or model.count("gave up")
+        is_hopeless = is_hopeless or model.has_final_error or model.has_stopped
         must_recover = task.max_attempts > 3 and not is_hopeless and not model.has_kept_escaped_failure
         is_right = actual == expected and has_right_warnings(task.warnings, programs[seed])
-        is_right &= ("escaped after" in (task.error or "")) == model.has_suspected_undo
+        # A subtask's failure is final with or without a reaction.
+        is_right &= ("has reacted to it" in (task.error or "")) == model.has_final_error or model.has_failed_subtask
+        is_right &= ("has changed" in (task.error or "")) == model.has_stopped
         if not is_right or (must_recover and task.status != "completed"):
             wrong.append(seed)
             print(f"seed {seed}: {programs[seed]}\nexpected {expected}\n but got {actual}")

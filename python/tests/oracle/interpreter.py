@@ -1,14 +1,19 @@
 """Runs a generated handler, with either a real task or the model."""
 
 import asyncio
+import inspect
 import sys
+from contextlib import nullcontext
 
 from agentcoord import Denied, Fatal, NewTask, NoMessage, Snooze, Suspended, TaskFailed
+from agentcoord._workflow.run import Postponed
 
 if sys.version_info < (3, 11):
     from exceptiongroup import ExceptionGroup
 
 FAULTS = {"down": ConnectionError, "missing": KeyError, "snooze": lambda text: Snooze(0.001, text)}
+CLASSES = {"all": Exception, "down": ConnectionError}
+KEYS = {"arguments": None, "key": lambda call, *_: call["name"], "order": "constant"}
 
 
 class World:
@@ -35,6 +40,14 @@ class World:
     def maybe_block_loop(self):
         pass
 
+    def trying(self, _catches=()):
+        """Tells the model that this is the body of a `try`, and which errors may end there."""
+        return nullcontext()
+
+    def reacting(self, _errors):
+        """Tells the model that these steps are made because of errors, although they're outside any `except`."""
+        return nullcontext()
+
 
 class Handler:
     """One run. Its result lists every value and exception that it has seen."""
@@ -47,13 +60,16 @@ class Handler:
     async def run(self):
         try:
             await self.block(self.program["body"])
-        except Exception as error:
-            self.world.record("end of try")
-            # A saved snooze followed by a denial or a message would repeat forever.
-            if self.world.count("end of try") > 30:
-                raise Fatal("endless") from error
+        except (Exception, Postponed) as error:
+            self.end_try(error)
             raise
         return self.seen
+
+    def end_try(self, error):
+        self.world.record("end of try")
+        # A saved snooze followed by a denial or a message would repeat forever.
+        if self.world.count("end of try") > 30:
+            raise Fatal("endless") from error
 
     async def block(self, statements):
         for kind, *arguments in statements:
@@ -86,8 +102,8 @@ class Handler:
             await self.block(body)
 
     def function(self, call, is_alone):
-        # Beside other steps, it would be down to chance which of them were in flight.
-        if is_alone:
+        # Beside other steps, it would be down to chance which of them were in flight. Nor are quick retries saved.
+        if is_alone and "retries" not in call:
             self.world.maybe_crash()
         self.world.record(call["name"])
         number = self.world.count(call["name"])
@@ -98,8 +114,24 @@ class Handler:
             return asyncio.Event().wait()
         raise FAULTS[call["fault"]](f"{call['name']} failed on call {number}")
 
+    def act(self, call, is_alone, _noise):
+        return self.function(call, is_alone)
+
+    async def act_async(self, call, is_alone, _noise=None):
+        if "millis" in call:
+            await self.world.pause(call["millis"])
+        result = self.function(call, is_alone)
+        return await result if inspect.isawaitable(result) else result
+
     def call(self, call, is_alone=False):
-        return self.task.step(call["name"], self.function, call, is_alone)
+        if "function" not in call:
+            return self.task.step(call["name"], self.act_async if "millis" in call else self.function, call, is_alone)
+
+        key = KEYS[call["matched_by"]]
+        function = self.act if self.program["client"] == "blocking" else self.act_async
+        decorated = self.world.decorate(function, name=call["function"], key=key, retries=call.get("retries", 0))
+        # With a key, an argument may change between runs.
+        return decorated(call, is_alone, len(self.world.events) if key else None)
 
     def note(self, outcome):
         # These two have IDs in their text.
@@ -122,14 +154,41 @@ class Handler:
             raise TimeoutError from (cancelled if sys.version_info >= (3, 11) else cancelled.__context__)
 
     async def loop(self, call, tries, sleeps):
-        for number in range(tries - 1):
+        for _ in range(tries - 1):
             try:
                 return await self.step(call)
             except Exception as error:
                 self.note(error)
             if sleeps:
-                await self.sleep(f"{call['name']}-pause-{number}")
+                await self.sleep(f"{call['name']}-pause")
         await self.step(call)
+
+    async def each(self, rounds, report):
+        """Carries on after a failure, and raises the first one at the end. One helper makes all of its steps."""
+        errors = []
+        for before, call, undo, after in rounds:
+            await self.step_if_any(before)
+            try:
+                await self.step_if_any(call)
+                failed = []
+            except ConnectionError as error:
+                failed = [error]
+            errors += failed
+            with self.world.reacting(failed):
+                await self.step_if_any(undo if failed else after)
+
+        with self.world.reacting(errors):
+            await self.step_if_any(report)
+        if errors:
+            raise errors[0]
+
+    async def step_if_any(self, call):
+        if call:
+            await self.step(call)
+
+    async def twins(self, call):
+        """Makes the same call three times at once."""
+        self.note(sorted(await asyncio.gather(*(self.call(call) for _ in range(3)))))
 
     async def gather(self, calls, raises):
         for outcome in await asyncio.gather(*map(self.call, calls), return_exceptions=True):
@@ -137,21 +196,17 @@ class Handler:
                 raise outcome
             self.note(outcome)
 
-    async def batch(self, name, branches, how, raises):
+    async def batch(self, name, branches, how, raises, saves_with):
         """Runs branches of several steps to their ends, saves the order of their results, and then raises."""
         permits = asyncio.Semaphore(2 if how == "semaphore" else len(branches))
         order, outcomes = [], {}
-
-        async def act(call):
-            await self.world.pause(call["millis"])
-            return self.function(call, is_alone=False)
 
         async def run(number, branch):
             async with permits:
                 for call in branch:
                     was_called = self.world.count(call["name"])
                     try:
-                        outcomes[number] = await self.task.step(call["name"], act, call)
+                        outcomes[number] = await self.call(call)
                     except ConnectionError as error:
                         outcomes[number] = error
                         return
@@ -160,7 +215,7 @@ class Handler:
                         self.world.maybe_block_loop()
                         await self.task.progress(call["name"])
 
-        # These two steps settle the failures before and inside the batch, whatever the timing.
+        # These two calls settle the failures before and inside the batch, whatever the timing.
         await self.task.step(f"{name}-before", int)
         running = [asyncio.ensure_future(run(*each)) for each in enumerate(branches)]
         try:
@@ -169,12 +224,15 @@ class Handler:
         finally:
             await asyncio.gather(*running, return_exceptions=True)
         tries = self.world.count("end of try")
-        saved_tries, saved_order = await self.task.step(f"{name}-after", lambda: [tries, order])
+        outcomes = [outcomes[number] for number in sorted(outcomes)]
+        errors = [outcome for outcome in outcomes if isinstance(outcome, Exception)]
+
+        # A step is a reaction to the errors, whereas a section has no effects of its own.
+        with self.world.reacting(errors):
+            saved_tries, saved_order = await getattr(self.task, saves_with)(f"{name}-after", lambda: [tries, order])
         if saved_tries == tries and saved_order != order:
             self.world.record(f"{name}-changed-its-order")
 
-        outcomes = [outcomes[number] for number in sorted(outcomes)]
-        errors = [outcome for outcome in outcomes if isinstance(outcome, Exception)]
         if errors and raises != "nothing":
             raise errors[0] if raises == "first" else ExceptionGroup("some branches failed", errors)
         for outcome in outcomes:
@@ -212,9 +270,12 @@ class Handler:
             self.note(outcome.result())
 
     async def catch(self, body, which, handler, then):
+        """The source of this `except` doesn't show whether it raises again."""
+        caught = CLASSES[which]
         try:
-            await self.block(body)
-        except {"all": Exception, "down": ConnectionError}[which] as error:
+            with self.world.trying(caught):
+                await self.block(body)
+        except caught as error:
             self.note(error)
             await self.block(handler)
             if then == "wrap":
@@ -227,8 +288,18 @@ class Handler:
             if then != "continue":
                 raise
 
+    async def reraise(self, body, which, handler):
+        caught = CLASSES[which]
+        try:
+            with self.world.trying():
+                await self.block(body)
+        except caught:
+            await self.block(handler)
+            raise
+
     async def cleanup(self, body, final):
         try:
-            await self.block(body)
+            with self.world.trying():
+                await self.block(body)
         finally:
             await self.block(final)

@@ -8,7 +8,7 @@ import sys
 import time
 from pathlib import Path
 
-from agentcoord import CoordinationClient, Fatal, aio
+from agentcoord import CoordinationClient, Fatal, aio, step
 
 from .interpreter import Handler, World
 
@@ -33,6 +33,10 @@ class RealWorld(World):
         self.record("opportunity")
         if self.count("opportunity") in self.task.payload["kills"]:
             os.kill(os.getpid(), signal.SIGKILL)
+
+    def decorate(self, function, **options):
+        decorated = step(**options)(function)
+        return make_awaitable(decorated) if self.task.payload["client"] == "blocking" else decorated
 
     async def pause(self, millis):
         await asyncio.sleep(millis / 1000)
@@ -60,13 +64,17 @@ class Blocking:
         self.task = task
 
     def __getattr__(self, name):
-        async def call(*arguments):
-            return getattr(self.task, name)(*arguments)
-
-        return call
+        return make_awaitable(getattr(self.task, name))
 
     async def section(self, name, function):
         return self.task.section(name, lambda: finish(function()))
+
+
+def make_awaitable(function):
+    async def call(*arguments):
+        return function(*arguments)
+
+    return call
 
 
 def finish(coroutine):
@@ -92,16 +100,16 @@ async def handle_async(task):
 LIMIT = 4
 
 
-async def work_async():
-    async with aio.CoordinationClient.session("asyncio") as coord:
+async def work_async(name):
+    async with aio.CoordinationClient.session(name) as coord:
         while True:
             await coord.work(handle_async, "asyncio", limit=LIMIT)
 
 
 if __name__ == "__main__":
     logging.disable()
-    if sys.argv[1] == "asyncio":
-        asyncio.run(work_async())
+    if sys.argv[1].startswith("asyncio"):
+        asyncio.run(work_async(sys.argv[1]))
     with CoordinationClient.session("blocking") as coord:
         while True:
             coord.work(handle_blocking, ["blocking", "part"], limit=LIMIT)
