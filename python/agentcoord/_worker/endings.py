@@ -12,6 +12,7 @@ from .._native import Ending, Task
 from .._workflow.failures.causes import find_causes
 from .._workflow.failures.credentials import find_credentials
 from .._workflow.failures.location import locate
+from .._workflow.failures.providers import find_retry_after
 from .._workflow.failures.severity import is_fatal, is_interruption, is_permanent, unwrap
 from .._workflow.unawaited import ignore_unawaited, require_awaited
 from ..errors import Fatal, InvalidInput, Snooze, TaskLost
@@ -44,7 +45,7 @@ def after_fail(reason: str | BaseException, retry: bool) -> Ending:
     text = parse.reason(reason)
     if isinstance(reason, str):
         return Ending.fail(text, retry)
-    ending = Ending.fail(_redact(text, reason), retry, locate(reason))
+    ending = Ending.fail(_redact(text, reason), retry, locate(reason)).retry_after(find_retry_after(unwrap(reason)))
     return ending.caused_by(find_causes(reason, with_tags=True))
 
 
@@ -81,7 +82,8 @@ def _from_exception(error: BaseException) -> Ending:
 
     # Unlike str(), this names the type, and copes with an exception that can't be printed.
     reason = "".join(traceback.format_exception_only(error))
-    return Ending.fail(_redact(reason, error), retry=not is_permanent(error), location=locate(error))
+    ending = Ending.fail(_redact(reason, error), retry=not is_permanent(error), location=locate(error))
+    return ending.retry_after(find_retry_after(error))
 
 
 def _redact(reason: str, error: BaseException) -> str:

@@ -8,6 +8,7 @@ from itertools import pairwise
 
 from ...errors import Denied, Fatal, NoMessage, Snooze
 from .causes import group_members
+from .providers import find_retry_after, is_fallback_group, is_refusal
 
 _PERMANENT = "_agentcoord_is_permanent"
 
@@ -38,11 +39,14 @@ def is_fatal(error: BaseException) -> bool:
 
 def mark_permanent(error: BaseException) -> None:
     """Has an exception fail its task if it escapes. Unlike `Fatal`, this lets a handler catch it by its class."""
-    vars(unwrap(error))[_PERMANENT] = True
+    vars(error)[_PERMANENT] = True
+    for member in group_members(error):
+        mark_permanent(member)
 
 
 def is_permanent(error: BaseException) -> bool:
-    return _PERMANENT in vars(error)
+    # A handler that snoozes because of a refusal expects something to change in the meantime.
+    return _PERMANENT in vars(error) or (is_refusal(error) and not isinstance(error, Snooze))
 
 
 def find_retry_delay(error: BaseException) -> float | None:
@@ -50,16 +54,17 @@ def find_retry_delay(error: BaseException) -> float | None:
     inner = unwrap(error)
     if not isinstance(inner, Exception) or isinstance(inner, Snooze) or is_fatal(inner) or is_permanent(inner):
         return None
-    return 0
+    return find_retry_after(inner)
 
 
 def unwrap(error: BaseException) -> BaseException:
     """Returns the exception that counts, out of those that a task group has wrapped."""
-    return max(map(unwrap, group_members(error)), key=_severity, default=error)
+    choose = min if is_fallback_group(error) else max
+    return choose(map(unwrap, group_members(error)), key=_severity, default=error)
 
 
 def _severity(error: BaseException) -> tuple[int, float]:
-    """Ranks exceptions that were raised together. A snooze mustn't hide a real failure, and the longest one wins."""
+    """Ranks exceptions that were raised together. A snooze mustn't hide a real failure, and the longest delay wins."""
     if is_interruption(error):
         return 4, 0
     if is_fatal(error) or is_permanent(error):
@@ -67,5 +72,5 @@ def _severity(error: BaseException) -> tuple[int, float]:
     if isinstance(error, Snooze):
         return 1, error.delay
     if isinstance(error, Exception | SystemExit):
-        return 2, 0
+        return 2, find_retry_after(error)
     return 0, 0
