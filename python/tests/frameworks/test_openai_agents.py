@@ -4,6 +4,7 @@ import asyncio
 import json
 import sys
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 
 import agents
@@ -284,6 +285,57 @@ async def test_mcp_calls_are_approved_and_saved(llm, ticket):
 async def test_what_cannot_be_replayed_is_refused_up_front(llm, ticket, handler, advice):
     assert advice in await ticket.fail(handler)
     assert llm.requests == []
+
+
+def load_skill():
+    return agents.Skill("refunds", description="How to refund", markdown="Ask first.")
+
+
+@pytest.mark.parametrize(
+    ("feature", "create"),
+    [
+        ("skills", lambda: [load_skill()]),
+        ("skills", lambda: [agents.lazy(load_skill)]),
+        ("plugins", lambda: [agents.Plugin("shop", skills=(load_skill(),))]),
+        ("skill_config", dict),
+    ],
+)
+@async_test
+async def test_skills_and_plugins_are_refused_by_name(llm, ticket, feature, create):
+    agent = Agent("Support", **{feature: create()})
+    assert f"`{feature}`" in await ticket.fail(partial(run_durably, name="support", agent=agent, input="help"))
+    assert llm.requests == []
+
+
+@async_test
+async def test_a_lazy_tool_that_cannot_be_replayed_is_refused(llm, ticket):
+    assert "use a function tool" in await ticket.fail(run(agents.lazy(lambda: agents.LocalShellTool(executor=str))))
+    assert llm.requests == []
+
+
+@pytest.mark.parametrize("has_run_before", [False, True])
+@async_test
+async def test_lazy_tools_are_approved_and_saved(llm, ticket, has_run_before):
+    async def load_refunds():
+        return [function_tool(refund, needs_approval=True)]
+
+    unused = Agent("Unused", tools=[agents.lazy(lambda: record("loaded in vain"))])
+    tools = [agents.lazy(lambda: function_tool(look_up)), agents.lazy(load_refunds), agents.WebSearchTool()]
+    agent = Agent("Support", instructions=agents.lazy(lambda: "Be brief."), tools=tools, handoffs=[unused])
+    if has_run_before:
+        await agents.Runner.run(agent, "hello")
+
+    async def handle(task):
+        first = await run_durably(task, "first", agent, "help")
+        return (await run_durably(task, "second", first.last_agent, "again")).final_output
+
+    llm.scripts |= {"help": [call("look_up"), call("refund")], "again": [call("look_up", "B")]}
+    await work_once(handle)
+    ticket.vote()
+    assert await ticket.finish(handle) == "done"
+    assert effects() == ["found A", "refunded A", "found B"]
+    assert len(llm.requests) == 5 + has_run_before
+    assert (await agents.Runner.run(agent.clone(), "hello")).final_output == "done"
 
 
 @async_test

@@ -32,6 +32,7 @@ from ...errors import Fatal
 from .._outputs import read_output_leniently
 from .._steps import AgentSteps
 from .._trail import Trail
+from ._copies import copy_agent, require_no_skills
 from ._models import DurableProvider, wrap_model
 from ._results import describe_result, is_whole, rebuild_result
 from ._tools import is_for_worker, wrap_tool
@@ -160,10 +161,10 @@ class _DurableAgents:
         async def get_mcp_tools(run_context: RunContextWrapper[Any]) -> list[Tool]:
             return [wrap_tool(self._steps, tool) for tool in await agent.get_mcp_tools(run_context)]
 
-        durable = copy.copy(agent)
+        require_no_skills(agent)
+        durable = copy_agent(agent, partial(wrap_tool, self._steps))
         self._copies.append((agent, durable))
         durable.model = wrap_model(self._steps, agent.model)
-        durable.tools = [wrap_tool(self._steps, tool) for tool in agent.tools]
         durable.handoffs = [self._wrap_handoff(handoff) for handoff in agent.handoffs]
         durable.get_mcp_tools = get_mcp_tools  # type: ignore[method-assign]
         return durable
@@ -198,4 +199,4 @@ class _DurableAgents:
     def close(self) -> None:
         """Turns the copies back into ordinary agents, so that a result's `last_agent` can start another run."""
         for original, durable in self._copies:
-            durable.__dict__ = vars(original).copy()
+            durable.__dict__ = vars(copy_agent(original, lambda tool: tool))
