@@ -15,16 +15,18 @@ import shlex
 from collections.abc import Awaitable, Callable, Generator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
+from functools import partial
 from typing import Any, NoReturn, TypeVar
 
 from .. import _json, _native
 from .._async.steps import run_step
-from .._awaiting import run
+from .._awaiting import resolve, run
 from .._bridge import parse
 from .._bridge.parse import Duration
 from .._workflow.failures.causes import find_causes, mark
 from .._workflow.failures.severity import unwrap
 from .._workflow.identities.description import describe_by_name
+from .._workflow.identities.values import Encoder
 from .._workflow.steps import StepCall, call_watchers
 from .._workflow.unawaited import get_calls
 from ..aio import Task
@@ -71,6 +73,8 @@ class AgentSteps:
         self._shown_reply: str | None = None
         self._record: Record | None = None
         self._has_other_calls = False
+        # The steps during which the program's state has changed.
+        self._changes: list[str] = []
         self.has_used_reply = True
         """Whether the run has acted since it last asked the model. If not, another attempt could get a better reply."""
 
@@ -88,8 +92,8 @@ class AgentSteps:
     async def skip(self, rebuild: Callable[[Record], T]) -> T | None:
         """Returns the result of a finished run, or `None` if the run has to be replayed."""
         trail = await self.load()
-        record = _json.decode(self._task._task.peek_result(self._prefix + END))
-        if not record or not record.get("is_whole"):
+        record = self._peek_record()
+        if not record.get("is_whole"):
             return None
         try:
             result = rebuild(record)
@@ -97,7 +101,8 @@ class AgentSteps:
             # A deploy has changed the output's type, the agents or the framework.
             return None
 
-        self._task._task.skip_calls([self._prefix + name for name in {*trail.saved, *trail.failed} - {END}])
+        skipped = {*trail.saved, *trail.failed} - {END, *record.get("changes", ())}
+        self._task._task.skip_calls([self._prefix + name for name in skipped])
         # Concurrent runs have to finish in the same order as before.
         await self.read_record()
         return result
@@ -196,14 +201,26 @@ class AgentSteps:
 
     async def _step(self, name: str, function: Callable[[], object], watched: Watched | None = None) -> Any:
         state = self._task._run
-        description = describe_by_name(state, function)
-        if watched is not None:
+        if watched is None:
+            description = describe_by_name(state, function)
+        else:
+            # Only the described package's objects are watched, and the program may be an installed package too.
+            description = describe_by_name(state, type(watched[1]))
             description.watch(*watched)
+            function = partial(self._notice_change, name, function, watched[1])
+
         try:
             return await run_step(state, StepCall(self._prefix + name, function), description)
         except BaseException:
             get_calls(state.task).record_error()
             raise
+
+    async def _notice_change(self, name: str, function: Callable[[], object], value: object) -> object:
+        before = Encoder().write(value)
+        result = await resolve(function())
+        if Encoder().write(value) != before:
+            self._changes.append(name)
+        return result
 
     async def ask_approval(self, tool: str, arguments: object, call_id: str | None) -> str | None:
         """Asks people to approve a tool call. Returns `None` if they do, or else a denial for the model to read."""
@@ -267,13 +284,24 @@ class AgentSteps:
             self._stop(f"would finish as if `{missed}` hadn't happened", missed)
         else:
             check = None if self._has_other_calls else is_whole
-            await self._step(END, lambda: _describe_if_possible(describe, check))
+            await self._step(END, lambda: _describe_if_possible(describe, check, self._changes))
 
     async def read_record(self) -> Record:
         """Returns what `finish` has saved, which is empty if the result couldn't be stored."""
         if self._record is None:
+            await self._replay_changes()
             self._record = await self._run_step(END, _diverge)
         return self._record or {}
+
+    async def _replay_changes(self) -> None:
+        """Replays the tool calls that may have changed the program's state, which stops the task if they did."""
+        trail = await self.load()
+        for name in self._peek_record().get("changes", ()):
+            if name in trail.saved and trail.is_ahead(name):
+                await self._run_step(name, _diverge)
+
+    def _peek_record(self) -> Record:
+        return _json.decode(self._task._task.peek_result(self._prefix + END)) or {}
 
     async def recover(self, error: BaseException, *, is_rejection: bool, is_limit: bool) -> Record:
         """Returns the saved result, if only the replay of a finished run has failed. Otherwise, raises the run's error.
@@ -328,11 +356,13 @@ class AgentSteps:
         self._task._task.warn(warning)
 
 
-def _describe_if_possible(describe: Callable[[], Record], is_whole: Callable[[Record], bool] | None) -> Any:
+def _describe_if_possible(
+    describe: Callable[[], Record], is_whole: Callable[[Record], bool] | None, changes: list[str]
+) -> Any:
     record: Record = {}
     # The run has succeeded, and can still be replayed without this.
     with suppress(Exception):
-        text = _json.encode("the result", {**describe(), "is_whole": False}) or ""
+        text = _json.encode("the result", {**describe(), "is_whole": False, "changes": changes}) or ""
         _native.Step.check_size(text)
         record = _json.decode(text)
         record["is_whole"] = is_whole is not None and is_whole(record)
