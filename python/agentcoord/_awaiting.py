@@ -119,7 +119,7 @@ def ending_if_stuck(state: Run) -> Generator[None, None, None]:
     def notice() -> None:
         loop.call_soon_threadsafe(start_timer)
 
-    state.on_stray_suspension = notice
+    state.on_stray_suspension, state.coroutine = notice, handler and handler.get_coro()
     try:
         yield
     except asyncio.CancelledError:
@@ -127,7 +127,7 @@ def ending_if_stuck(state: Run) -> Generator[None, None, None]:
             raise
         raise Postponed() from None
     finally:
-        state.on_stray_suspension = handler = None
+        state.on_stray_suspension = state.coroutine = handler = None
         for timer in timers:
             timer.cancel()
 

@@ -104,8 +104,8 @@ class Ending:
 class _Notes(TypedDict, total=False):
     worker: tuple[int, Session]
     """The process ID and the session of the worker that runs the task."""
-    enqueued: str
-    """A definition that the handler has enqueued outside a step."""
+    enqueued: dict[str | None, str]
+    """A definition that the handler has enqueued outside a step, by its section."""
     calls: Any
     """An asyncio handler's `WatchedCalls`."""
     encode_result: Callable[[object], str | None]

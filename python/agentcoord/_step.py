@@ -63,9 +63,9 @@ def step(
     It works on functions and methods, with or without `async`, and in the threads and pools that a handler uses.
     Outside a task, or inside another step, the result isn't saved, but `retries` and `timeout` still apply.
 
-    A saved result only goes to a call with the same arguments. If those change between runs, pass `key`, a function that
-    takes the same arguments and returns what identifies the call. With a constant `key`, calls are matched in order.
-    `name` is what the steps are called in the task's history, which is the function's name by default.
+    A saved result only goes to a call with the same arguments. If those change between runs, pass `key`, a function
+    that takes the same arguments and returns what identifies the call. With a constant `key`, calls are matched in
+    order. `name` is what the steps are called in the task's history. It's the function's name by default.
 
     `retries` is how many more times the function is tried before the caller gets its error. `timeout` limits each try,
     and raises `TimeoutError`. Python can't interrupt a call that blocks, so give a blocking client a timeout too.
@@ -144,4 +144,5 @@ def _is_valid_name(name: str) -> bool:
 
 
 def _invalid(field: str, given: object, allowed: str) -> InvalidInput:
-    return InvalidInput(f"invalid {field} {given!r}: expected {allowed}", field=field, given=str(given), allowed=allowed)
+    message = f"invalid {field} {given!r}: expected {allowed}"
+    return InvalidInput(message, field=field, given=str(given), allowed=allowed)

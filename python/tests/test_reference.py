@@ -41,6 +41,7 @@ This page is generated from the package by `python/tests/test_reference.py`.
 """
 SECTIONS = {
     "Sessions, locks and tasks": ["blocking.py", "_new_task.py", "_sync/semaphore.py"],
+    "Steps": ["_step.py"],
     "Streams": ["_sync/chunks.py", "_sync/events.py"],
     "Definitions": ["_definition.py", "_calling/builder.py"],
     "Rate limits": ["_sync/limiter.py"],

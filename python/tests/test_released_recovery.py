@@ -2,6 +2,8 @@
 
 import shutil
 import sqlite3
+import subprocess
+import sys
 import tempfile
 from contextlib import closing
 
@@ -37,9 +39,10 @@ def restore_state_directory(recorded, home, monkeypatch):
     """The directory keeps its id, as if it had never moved, so it still owns its namespace in Redis."""
     state = home / "state"
 
-    # Let the program record this machine and location in the `host` file.
+    # Let a program record this machine and location in the `host` file. Once it has exited, nothing writes there.
     choose_workspace("sqlite", home, monkeypatch)
-    CoordinationClient.session("mover").close()
+    program = "import agentcoord; agentcoord.CoordinationClient.session('mover').close()"
+    subprocess.run([sys.executable, "-c", program], check=True)
     _, location = (state / "host").read_text().split(" ", 1)
 
     shutil.rmtree(state)

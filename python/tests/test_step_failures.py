@@ -129,7 +129,16 @@ async def in_asyncio(task):
         await call_async("close")
 
 
-CLOSING = [in_finally, in_except, in_a_context_manager, in_asyncio]
+def in_a_pool(task):
+    call("open")
+    with ThreadPoolExecutor(1) as pool:
+        try:
+            pool.submit(call, "use").result()
+        finally:
+            pool.submit(call, "close").result()
+
+
+CLOSING = [in_finally, in_except, in_a_context_manager, in_asyncio, in_a_pool]
 
 
 @pytest.mark.parametrize("handler", CLOSING)
@@ -233,6 +242,24 @@ async def undo_in_new_branches(task):
         raise
 
 
+async def undo_a_gather_with_another(task):
+    async def cancel():
+        await call_async("cancel")
+
+    try:
+        await asyncio.gather(call_async("hotel"), call_async("flight"))
+    except ConnectionError:
+        await asyncio.gather(cancel())
+        raise
+
+
+async def undo_held_errors_in_a_thread(task):
+    results = await asyncio.gather(call_async("hotel"), call_async("flight"), return_exceptions=True)
+    if isinstance(results[1], Exception):
+        await asyncio.to_thread(call, "cancel")
+        raise results[1]
+
+
 def undo_for_an_error_between_steps(task):
     book("hotel")
     try:
@@ -244,7 +271,15 @@ def undo_for_an_error_between_steps(task):
 
 @pytest.mark.parametrize(
     "handler",
-    [undo_after_the_block, undo_after_the_loop, undo_after_a_gather, undo_in_new_branches, undo_for_an_error_between_steps],
+    [
+        undo_after_the_block,
+        undo_after_the_loop,
+        undo_after_a_gather,
+        undo_in_new_branches,
+        undo_a_gather_with_another,
+        undo_held_errors_in_a_thread,
+        undo_for_an_error_between_steps,
+    ],
 )
 def test_an_error_that_a_step_has_reacted_to_is_final(coord, handler):
     service.failures["flight"] = 1
@@ -283,9 +318,38 @@ def results_of_a_pool_in_turn(task):
         call(f"store {future.result()[:7]}")
 
 
-@pytest.mark.parametrize("handler", [later_rounds, results_of_a_pool_in_turn])
+async def later_batches(task):
+    results = []
+    for batch in ("ab", "cd"):
+        results += await asyncio.gather(*(call_async(f"index {page}") for page in batch), return_exceptions=True)
+    if errors := [result for result in results if isinstance(result, Exception)]:
+        raise errors[0]
+
+
+async def branches_that_carry_on(task):
+    has_failed = asyncio.Event()
+
+    async def index_later():
+        await has_failed.wait()
+        await call_async("index c")
+
+    await call_async("index a")
+    later = asyncio.ensure_future(index_later())
+    try:
+        await asyncio.gather(call_async("index b"))
+    finally:
+        has_failed.set()
+        await later
+
+
+@pytest.mark.parametrize("handler", [later_rounds, results_of_a_pool_in_turn, later_batches, branches_that_carry_on])
 def test_other_work_is_no_reaction(coord, handler):
     service.failures["index b"] = 1
     task = finish(coord, handler)
     assert (task.status, task.attempt) == ("completed", 2), task.error
     assert [name for name in set(service.calls) if service.calls.count(name) > 1] == ["index b"]
+
+
+def test_a_retry_of_one_round_is_not_stopped_by_a_later_rounds_failure(coord):
+    service.failures.update({"index a": 1, "index b": 1})
+    assert finish(coord, later_rounds).status == "completed"

@@ -226,6 +226,15 @@ def test_objects_are_told_apart_by_their_ids_or_stop_the_task(coord):
     assert "has no `id`" in finish(coord, lambda task: [Agent(role).reply() for role in "de"]).error
 
 
+def test_lambdas_that_look_alike_and_a_shared_iterator_stop_the_task_too(coord):
+    apply, take = step(name="apply")(lambda rule: rule(8)), step(name="take")(lambda rows: next(rows))
+
+    assert finish(coord, lambda task: [apply(lambda cents: cents // 2) for _ in "ab"]).result == [4, 4]
+    rules = [lambda cents: cents // 2, lambda cents: cents + 1]
+    assert "another lambda" in finish(coord, lambda task: [*map(apply, rules)]).error
+    assert "has been read" in finish(coord, lambda task: [*map(take, [iter("ab")] * 2)]).error
+
+
 def test_a_renamed_function_does_not_repeat_its_call(coord):
     from agentcoord._workflow.identities.description import step_functions
 
@@ -331,6 +340,15 @@ def test_captured_variables_built_in_methods_and_other_branches_are_not_blamed(c
         await task.approval("review", "Go on")
 
     assert (finish(coord, handle).status, calls) == ("completed", [0, 1])
+
+
+def test_a_lone_step_is_blamed_although_others_have_run_side_by_side_before(coord):
+    async def handle(task):
+        await asyncio.gather(ask_async("a"), ask_async("b"))
+        await task.step("add", list.append, [], 1)
+        await task.approval("review", "Go on")
+
+    assert "step `add` changed `argument 1`" in finish(coord, handle).error
 
 
 def test_a_workflow_test_finds_a_stop_but_repeats_nothing_after_the_last_step(coord):

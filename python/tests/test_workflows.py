@@ -194,7 +194,7 @@ def test_a_mistake_is_fatal_even_if_it_is_caught_and_loses_no_step(coord):
         "result isn't JSON": lambda task: task.step("bad", object),
         "NaN": lambda task: task.step("bad", float, "nan"),
         "return a reference": lambda task: task.step("bad", lambda: "x" * 2**23),
-        "number your calls": lambda task: task.step("x" * 129, new_text),
+        "use a key instead": lambda task: task.step("x" * 129, new_text),
         "instead of calling it": lambda task: task.step("bad", new_text()),
         "agentcoord.aio": lambda task: task.step("bad", asyncio.sleep, 0),
         "inside step `outer`": lambda task: task.step("outer", task.sleep, "pause", 60),

@@ -167,7 +167,8 @@ def test_no_api_key_reaches_storage(coord, home, url):
         task.approval("go-on", "Go on")
         task.step("escapes", functions[0])
 
-    assert "[redacted] is over its quota" in finish(coord, handle).error
+    # Each retry would wait for as long as the response asks.
+    assert "[redacted] is over its quota" in finish(coord, handle, coord.create_task("job", max_attempts=1)).error
     # Closing the database in this process would drop SQLite's locks.
     stored = subprocess.check_output(["find", home.parent, "-type", "f", "-exec", "cat", "{}", "+"])
     assert b"HTTPStatusError" in stored

@@ -9,7 +9,6 @@ import threading
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import make_dataclass
 from datetime import timedelta
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
@@ -130,12 +129,6 @@ def test_the_tool_loop_pays_for_each_turn_once(coord, provider):
 
     assert coord.wait_task(task_id).result() == "Refunded A; Not allowed: it was delivered"
     assert provider.statuses == [200, 429, 200]
-
-
-def test_a_quote_keeps_its_integer_keys(coord):
-    Order = make_dataclass("Order", [("item", int)])
-    quote = load("quote", Order=Order, get_prices=lambda order: {order.item: 1.5})
-    assert finish(coord, [quote], coord.create_task(quote.new(Order(7)))).result == 1.5
 
 
 def test_notes_are_returned_after_three_quiet_days(home):

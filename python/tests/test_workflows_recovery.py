@@ -10,7 +10,7 @@ from contextlib import suppress
 
 import anyio
 import pytest
-from agentcoord import CoordinationClient, Denied, Fatal, InvalidInput, NewTask, Refused, Snooze, aio
+from agentcoord import CoordinationClient, Denied, Fatal, InvalidInput, NewTask, Snooze, aio
 from clients import PATIENCE
 from conftest import start_redis
 from journeys import Service, finish, run_once

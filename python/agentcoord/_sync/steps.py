@@ -7,7 +7,7 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 from .. import _native
-from .._waiting import call_within, hand_over, pause, require_decided, resolve, run, run_in_turn
+from .._waiting import call_within, ending_if_stuck, hand_over, pause, require_decided, resolve, run, run_in_turn
 from .._worker.thread_pool import Handler
 from .._workflow.failures.severity import find_retry_delay, unwrap
 from .._workflow.identities.description import Description
@@ -28,7 +28,8 @@ def as_run(handler: Handler[Task]) -> Handler[Task]:
         state.entry = sys._getframe().f_code
         current_run.set(state)
         try:
-            result = handler(task)
+            with ending_if_stuck(state):
+                result = handler(task)
         except BaseException as error:
             if not isinstance(unwrap(error), Postponed):
                 raise

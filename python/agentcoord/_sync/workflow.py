@@ -235,7 +235,7 @@ class WorkflowMethods:
             return cast(T, message)
 
     def _receive(self, step: _native.Step, name: str, timeout: Timeout) -> str:
-        with waiting(self._task, step, "receive", name):
+        with waiting(self._run, step, "receive", name):
             received = run_in_turn(step, step.receive(parse.timeout("timeout", timeout)))
 
         if received is None:

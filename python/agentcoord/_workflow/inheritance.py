@@ -7,8 +7,8 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-from .run import current_run
-from .steps import scope_variables
+from .run import Run, current_run
+from .steps import capture_scope
 
 
 @functools.cache
@@ -16,17 +16,18 @@ def follow_threads() -> None:
     """Changes nothing for the code outside a task."""
     from concurrent.futures import ThreadPoolExecutor  # Importing it up front would slow down startup.
 
-    start, submit = threading.Thread.start, ThreadPoolExecutor.submit
+    start = threading.Thread.start
+    submit: Callable[..., Any] = ThreadPoolExecutor.submit
 
     @functools.wraps(start)
     def start_in_task(self: threading.Thread) -> None:
-        if current_run.get() is not None:
-            run = _bind(self.run)
+        if (run := current_run.get()) is not None:
+            bound = _bind(run, self.run)
 
             def run_once() -> None:
                 # The thread would otherwise be part of a cycle.
                 del vars(self)["run"]
-                run()
+                bound()
 
             vars(self)["run"] = run_once
         start(self)
@@ -34,10 +35,10 @@ def follow_threads() -> None:
     @functools.wraps(submit)
     def submit_in_task(self: ThreadPoolExecutor, function: Any, /, *args: Any, **kwargs: Any) -> Any:
         # A subclass may pickle the function, in order to run it in another interpreter.
-        if current_run.get() is None or type(self).__name__ == "InterpreterPoolExecutor":
+        if (run := current_run.get()) is None or type(self).__name__ == "InterpreterPoolExecutor":
             return submit(self, function, *args, **kwargs)
 
-        bound = _bind(function)
+        bound = _bind(run, function)
         # This may start one of the pool's threads, which goes on to serve other tasks.
         token = current_run.set(None)
         try:
@@ -49,9 +50,9 @@ def follow_threads() -> None:
     ThreadPoolExecutor.submit = submit_in_task  # type: ignore[method-assign, assignment]
 
 
-def _bind(function: Callable[..., Any]) -> Callable[..., Any]:
+def _bind(run: Run, function: Callable[..., Any]) -> Callable[..., Any]:
     """Makes a function run in the caller's task, step and section."""
-    scope = [(variable, variable.get()) for variable in scope_variables]
+    scope = capture_scope(run)
 
     def call(*args: Any, **kwargs: Any) -> Any:
         tokens = [variable.set(value) for variable, value in scope]

@@ -6,13 +6,13 @@ import functools
 import time
 from collections.abc import Callable
 from contextvars import ContextVar
-from types import CodeType, FrameType
+from types import CodeType
 
 from .. import _native
 from .._bridge.calls import run
 from ..errors import Suspended
-from .failures.reactions import Failures
-from .stack import list_frames
+from .failures.reactions import Failures, Position
+from .stack import list_frames, list_waiting_frames
 from .streams import Streams
 
 
@@ -23,6 +23,8 @@ class Postponed(Suspended):
 class Run:
     entry: CodeType | None = None
     """The code that has called the handler, if a worker is running it."""
+    coroutine: object = None
+    """That of the handler's asyncio task, while it's running."""
     postponing_error: BaseException | None = None
     """The error that's ending the handler, once a step has been left for a later attempt because of it."""
     has_new_steps = False
@@ -67,10 +69,11 @@ class Run:
         self.record_suspension()
         return Postponed()
 
-    def list_main_frames(self, step: _native.Step) -> list[FrameType] | None:
-        """Returns the handler's frames, unless the step is in a thread or an asyncio task that it has started."""
+    def find_position(self, step: _native.Step) -> Position:
         frames, is_complete = list_frames(self.entry)
-        return frames if is_complete or (self.entry is None and not step.is_concurrent) else None
+        if is_complete or (self.entry is None and not step.is_concurrent):
+            return Position(frames, is_main=True)
+        return Position(list_waiting_frames(self.coroutine, self.entry), is_main=False)
 
 
 current_run: ContextVar[Run | None] = ContextVar("agentcoord run", default=None)

@@ -5,15 +5,18 @@ from __future__ import annotations
 import functools
 import linecache
 import sys
+import time
 from collections.abc import Iterator
 from types import CodeType, FrameType
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     import ast
 
 # These only pass calls and exceptions on.
 _GO_BETWEENS = {"agentcoord", "contextlib"}
+# How many seconds another thread's coroutine gets to reach its next `await`.
+_SUSPENSION_TIME = 1
 
 
 def list_frames(entry: CodeType | None) -> tuple[list[FrameType], bool]:
@@ -32,6 +35,23 @@ def list_frames(entry: CodeType | None) -> tuple[list[FrameType], bool]:
     return frames, frame is not None and frame.f_code is entry
 
 
+def list_waiting_frames(coroutine: object, entry: CodeType | None) -> list[FrameType]:
+    """Like `list_frames`, for a coroutine that's waiting."""
+    # If it has only just started this thread, it's about to wait for it.
+    deadline = time.monotonic() + _SUSPENSION_TIME
+    while getattr(coroutine, "cr_running", False) and time.monotonic() < deadline:
+        time.sleep(0.001)
+
+    frames: list[FrameType] = []
+    while frame := getattr(coroutine, "cr_frame", None) or getattr(coroutine, "gi_frame", None):
+        if frame.f_code is entry:
+            frames.clear()
+        elif (frame.f_globals.get("__name__") or "").partition(".")[0] not in _GO_BETWEENS:
+            frames.append(frame)
+        coroutine = getattr(coroutine, "cr_await", None) or getattr(coroutine, "gi_yieldfrom", None)
+    return frames[::-1]
+
+
 def list_statements(code: CodeType, line: int) -> list[tuple[ast.AST, str]] | None:
     """Lists a function's statements around a line, from the outside in, each with the part that has the line.
 
@@ -43,9 +63,10 @@ def list_statements(code: CodeType, line: int) -> list[tuple[ast.AST, str]] | No
         return None
 
     path = list(_descend(module, line))
-    for depth, (node, part) in reversed(list(enumerate(path))):
+    for depth, (node, _) in reversed(list(enumerate(path))):
         # The file may have changed since it was imported.
-        if part == "body" and getattr(node, "name", None) == code.co_name and _first_line(node) == code.co_firstlineno:
+        is_named_alike = hasattr(node, "decorator_list") and vars(node)["name"] == code.co_name
+        if is_named_alike and _first_line(node) == code.co_firstlineno:
             return path[depth + 1 :]
     return path if code.co_name == "<module>" else None
 
@@ -65,8 +86,8 @@ def _descend(node: ast.AST, line: int) -> Iterator[tuple[ast.AST, str]]:
     yield node, ""
 
 
-def _first_line(function: ast.AST) -> int:
-    return min(node.lineno for node in [function, *getattr(function, "decorator_list", ())])  # type: ignore[union-attr]
+def _first_line(function: Any) -> int:
+    return int(min(node.lineno for node in [function, *function.decorator_list]))
 
 
 @functools.lru_cache(maxsize=64)

@@ -77,18 +77,14 @@ _section = _Enclosing("section")
 # A new asyncio task doesn't know which exception its creator is handling.
 _handled: ContextVar[Handling | None] = ContextVar("agentcoord handled error", default=None)
 
-scope_variables: list[ContextVar[Any]] = [current_run, _step.current, _section.current]
-"""These say which task, step and section the current code is in."""
-
 call_watchers: ContextVar[tuple[Callable[[str], None], ...]] = ContextVar("agentcoord call watchers", default=())
 """These get the name of each step, section and wait."""
 
 
 def record_enqueued(task: _native.Task, definition: str) -> None:
     """Remembers a task that a replay would create again. That's only a mistake if a step or a wait follows."""
-    if _step.get(task) is None and "enqueued" not in task.notes:
-        section = _section.get(task)
-        task.notes["enqueued" if section is None else f"enqueued in {section}"] = definition
+    if _step.get(task) is None:
+        task.notes.setdefault("enqueued", {})[_section.get(task)] = definition
 
 
 def find_handling(run: Run) -> Handling | None:
@@ -100,6 +96,16 @@ def find_handling(run: Run) -> Handling | None:
     from .failures.escaping import will_escape  # Importing `ast` up front would slow down startup.
 
     return Handling(error, will_escape(error, run.entry))
+
+
+def capture_scope(run: Run) -> list[tuple[ContextVar[Any], object]]:
+    """Returns what says which task, step, section and `except` block the current code is in, for another thread."""
+    return [
+        (current_run, run),
+        (_step.current, _step.current.get()),
+        (_section.current, _section.current.get()),
+        (_handled, find_handling(run) or _handled.get()),
+    ]
 
 
 @contextmanager
@@ -130,7 +136,7 @@ def _begin_call(run: Run, kind: str, name: str, description: Description | None)
     require_awaited(task)
     # A section is only skipped once it has finished.
     section = _section.get(task) if kind not in ("step", "section") else None
-    if definition := task.notes.get("enqueued") or (section and task.notes.get(f"enqueued in {section}")):
+    if (enqueued := task.notes.get("enqueued")) and (definition := enqueued.get(None) or enqueued.get(section)):
         task.halt_fatally(
             f"the handler has enqueued {definition} outside a step, and would do so again when it resumes at `{name}`; "
             "enqueue it in a step, or give it a key"
@@ -188,7 +194,7 @@ class OpenStep:
             handled = [*find_handled(handling.error), tag(handling.error)]
 
         if run.failures:
-            self._reacts_to = run.failures.list_reacted(run.list_main_frames(step))
+            self._reacts_to = run.failures.list_reacted(run.find_position(step))
         if handled or self._reacts_to:
             step.record_handling(handled + self._reacts_to)
 
@@ -200,7 +206,7 @@ class OpenStep:
                 if isinstance(error, Suspended):
                     run.record_suspension()
                 elif is_failure(error):
-                    run.failures.add(step.id, run.list_main_frames(step), was_alone=not step.is_concurrent)
+                    run.failures.add(step.id, run.find_position(step))
             elif self._reacts_to:
                 run.failures.remove(self._reacts_to)
         finally:

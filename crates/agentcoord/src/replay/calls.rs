@@ -33,7 +33,7 @@ impl Replay {
                 if is_being_saved && !other.is_concurrent {
                     self.history.order_by_log(other_name);
                 }
-                other.is_concurrent = true;
+                (other.is_concurrent, other.has_overlapped) = (true, true);
                 is_concurrent = true;
                 // It did the same to the earlier calls when it was opened.
                 if other.caller.section == caller.section {
@@ -42,6 +42,7 @@ impl Replay {
             }
         }
 
+        let has_overlapped = is_concurrent;
         if is_concurrent {
             self.open.concurrent_scopes.insert(caller.enclosing.clone());
         }
@@ -65,6 +66,7 @@ impl Replay {
             caller,
             opened_at: self.advance_clock(),
             is_concurrent,
+            has_overlapped,
             was_concurrent: false,
             has_started: false,
             is_held_for_handover: false,

@@ -351,19 +351,12 @@ impl Replay {
             }
         };
 
-        // One answer covers a whole loop.
-        let function = saved.function;
-        let is_similar = |step: &&String| {
-            self.history
-                .identity(step)
-                .is_some_and(|other| other.function == function)
+        // One answer covers a whole loop, or all the tools of an agent's finished run.
+        let is_covered = |step: &&String| {
+            let other = self.history.identity(step);
+            other.is_some_and(|other| other.function == saved.function && (!has_moved || !self.has_reached(step)))
         };
-        let ahead = self
-            .history
-            .saved
-            .iter()
-            .filter(|step| !self.has_reached(step))
-            .filter(is_similar);
+        let ahead = self.history.saved.iter().filter(is_covered);
         let steps = ahead.cloned().chain([name.to_owned()]).collect();
         let call = name.to_owned();
         self.history.set_doubt(Doubt { call, steps });
@@ -383,8 +376,9 @@ impl Replay {
     fn refuse_changed_step(&self, name: &str, label: &str, saved: &str, problem: &str) -> Failure {
         let summary = format!("step {} has changed", shell_quote(label));
         let reason = format!(
-            "{summary}: {problem}. To repeat that call and everything after it, run {}. To keep its saved result \
-             instead, run {}, or for every task that has stopped here, `agentcoord tasks retry --error {} --resume --yes`",
+            "{summary}: {problem}. To repeat that call and everything after it, run {}. If it's the same call, and not \
+             another item of a list, keep its saved result with {}, or for every task that has stopped here, \
+             `agentcoord tasks retry --error {} --resume --yes`",
             self.redo_command(saved),
             self.resume_command(),
             shell_quote(&summary)
@@ -407,7 +401,8 @@ impl Replay {
         let Some(call) = self.matching.descriptions.get_mut(name) else {
             return;
         };
-        call.identity.changed_argument = argument;
+        // Another branch may have made the change.
+        call.identity.changed_argument = argument.filter(|_| !self.open.get(name).has_overlapped);
         for position in variables {
             if let Some(digest) = call.identity.arguments.get_mut(*position) {
                 *digest = StepIdentity::ANY;

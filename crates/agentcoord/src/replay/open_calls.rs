@@ -187,6 +187,8 @@ pub(crate) struct OpenCall {
     pub(super) delivery: Delivery,
     /// Until a step has a result, it may be tried again in the same run.
     pub(super) has_result: bool,
+    /// Whether another branch has really had a call open beside it, in this run.
+    pub(super) has_overlapped: bool,
     /// The calls that a section's function has made in this run.
     pub(super) members: BTreeSet<String>,
     /// The IDs of the errors that Python has made this call in reaction to.

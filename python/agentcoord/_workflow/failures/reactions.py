@@ -5,8 +5,12 @@ That's all those that the handler has seen, unless the step is in a later round 
 
 from __future__ import annotations
 
+import sys
+from contextlib import suppress
 from dataclasses import dataclass, field
 from types import CodeType, FrameType
+from typing import Any, NamedTuple
+from weakref import WeakSet
 
 from ..stack import list_statements
 from .causes import find_causes
@@ -27,13 +31,22 @@ class _Loop:
         return is_here and stack[:depth] == self.callers
 
 
+class Position(NamedTuple):
+    """Where the handler is when one of its branches makes a step."""
+
+    frames: list[FrameType]
+    """Those of its main branch. There are none if that's in another thread."""
+    is_main: bool
+    """Whether the main branch is making the step itself."""
+
+
 @dataclass
 class _Site:
-    """The failures from one place in the handler's main branch."""
+    """The failures that came while the main branch was in one place."""
 
+    older_tasks: WeakSet[object]
+    """The asyncio tasks that existed by then, which can't have been started in order to react."""
     ids: list[str] = field(default_factory=list)
-    was_alone: bool = True
-    """Whether no other branch had a call open."""
     loops: set[_Loop] = field(default_factory=set)
     """The loops that have begun another round since."""
 
@@ -42,39 +55,52 @@ class Failures:
     """The failures of a run's steps that no step has reacted to yet."""
 
     def __init__(self) -> None:
-        self._sites: dict[Stack, _Site] = {}
-        self._in_other_branches: set[str] = set()
+        # By the main branch's stack, and whether the failure was its own.
+        self._sites: dict[tuple[Stack, bool], _Site] = {}
 
     def __bool__(self) -> bool:
-        return bool(self._sites or self._in_other_branches)
+        return bool(self._sites)
 
-    def add(self, call: str, frames: list[FrameType] | None, *, was_alone: bool) -> None:
-        """`frames` are the main branch's, or `None` in any other."""
-        if frames is None:
-            self._in_other_branches.add(call)
-        else:
-            site = self._sites.setdefault(_to_stack(frames), _Site())
-            site.ids.append(call)
-            site.was_alone &= was_alone
-            site.loops.clear()
+    def add(self, call: str, position: Position) -> None:
+        key = (_to_stack(position.frames), position.is_main)
+        site = self._sites.get(key) or self._sites.setdefault(key, _Site(WeakSet(_ask_asyncio("all_tasks") or ())))
+        site.ids.append(call)
+        site.loops = set()
 
-    def list_reacted(self, frames: list[FrameType] | None) -> list[str]:
-        """Returns the IDs of the failures that a step from here would react to."""
-        if frames is None:
-            # The handler may have started this branch in order to react.
-            return [call for site in self._sites.values() if site.was_alone and not site.loops for call in site.ids]
+    def list_reacted(self, position: Position) -> list[str]:
+        """Returns the IDs of the failures that a step would react to."""
+        stack = _to_stack(position.frames)
+        branch = None if position.is_main else _ask_asyncio("current_task")
+        reacted = []
 
-        stack = _to_stack(frames)
-        sites = [site for failed, site in self._sites.items() if not _is_later_round(failed, site, stack)]
-        held = self._in_other_branches and self._in_other_branches.intersection(_list_held(frames))
-        return [*held, *(call for site in sites for call in site.ids)]
+        for (failed, was_main), site in list(self._sites.items()):
+            if not stack or branch in site.older_tasks or _is_later_round(failed, site, stack):
+                continue
+            # The handler may not have heard of another branch's failure yet.
+            if was_main or (not position.is_main and _is_handling(stack)):
+                reacted += site.ids
+            else:
+                reacted += set(site.ids).intersection(_list_held(position.frames))
+        return reacted
 
     def remove(self, calls: list[str]) -> None:
-        self._in_other_branches.difference_update(reacted := set(calls))
-        for stack, site in list(self._sites.items()):
+        reacted = set(calls)
+        for key, site in list(self._sites.items()):
             site.ids = [call for call in site.ids if call not in reacted]
             if not site.ids:
-                del self._sites[stack]
+                self._sites.pop(key, None)
+
+
+def _ask_asyncio(function: str) -> Any:
+    """Returns `None` outside an event loop. Importing asyncio just to ask would slow down blocking programs."""
+    with suppress(KeyError, RuntimeError):
+        return getattr(sys.modules["asyncio"], function)()
+    return None
+
+
+def _is_handling(stack: Stack) -> bool:
+    parts = (part for code, line in stack for _, part in list_statements(code, line) or ())
+    return any(part in ("handlers", "finalbody") for part in parts)
 
 
 def _to_stack(frames: list[FrameType]) -> Stack:

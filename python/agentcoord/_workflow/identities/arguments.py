@@ -53,7 +53,7 @@ def list_arguments(function: Any, args: Sequence[object], kwargs: Mapping[str, o
         defaults = function.__defaults__ or ()
         arguments += [Argument(name, "", value, True) for name, value in zip(names[::-1], defaults[::-1], strict=False)]
     if code is not None and code.co_freevars:
-        for name, cell in zip(code.co_freevars, function.__closure__, strict=True):
+        for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
             # The cell may be empty.
             with suppress(ValueError):
                 arguments.append(Argument(name, "", cell.cell_contents, True, cell))

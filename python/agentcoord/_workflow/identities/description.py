@@ -6,7 +6,7 @@ import shlex
 import weakref
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from types import CellType, MethodType
+from types import CellType, CodeType, MethodType
 from typing import Any
 
 from ... import _native
@@ -83,7 +83,7 @@ class Description:
                 self._run.changed_variables[id(argument.cell)] = argument.cell
             elif argument.is_captured:
                 self._run.changed_variables[id(value)] = value
-            elif changed_argument is None and not step.is_concurrent:
+            elif changed_argument is None:
                 package = self._name.partition(".")[0]
                 if has_lost_data(before, after, own_package=package, allows_new_keys=self._allows_new_keys):
                     changed_argument = argument.name
@@ -98,13 +98,18 @@ class Description:
 
         call = (self.function, self.key or tuple(self.timeless or self.arguments))
         first, earlier = self._run.nameless_objects.setdefault(call, (step.name, [*map(_refer_to, objects)]))
-        for reference, value in zip(earlier, objects, strict=False):
+        for reference, value in zip(earlier, objects, strict=False) if first != step.name else ():
+            kind = "lambda" if type(value) is CodeType else type(value).__name__
             if reference() is not value:
-                step.stop_task(
-                    f"it only differs from `{first}` in having another {type(value).__name__}, which has no `id`, so a "
-                    "replay couldn't tell them apart. Add `key=` to its `@step`, and run "
-                    f"`agentcoord tasks retry {self._run.task.id} --from-step {shlex.quote(first)}`"
-                )
+                problem = f"in having another {kind}, which has no `id`. Add `key=` to its `@step`"
+            elif hasattr(type(value), "__next__"):
+                problem = f"in how far its {kind} has been read. Pass it the items instead"
+            else:
+                continue
+            step.stop_task(
+                f"a replay couldn't tell it from `{first}`, since they only differ {problem}, and then run "
+                f"`agentcoord tasks retry {self._run.task.id} --from-step {shlex.quote(first)}`"
+            )
 
     def set_key(self, key: object) -> None:
         self._encoder = Encoder()

@@ -91,6 +91,9 @@ class Encoder(json.JSONEncoder):
         if issubclass(cls, BaseException):
             return [cls.__qualname__, str(o)]
 
+        if cls is FunctionType and o.__closure__ is None and o.__name__ == "<lambda>":
+            # Its name may be the same as another lambda's.
+            self.nameless.append(o.__code__)
         # As in `task.step("charge", asyncio.to_thread, charge, order)`.
         if issubclass(cls, type | BuiltinFunctionType) or (cls is FunctionType and o.__closure__ is None):
             return name_function(o)
@@ -98,9 +101,9 @@ class Encoder(json.JSONEncoder):
             return [name_function(o), o.__self__]
 
         if hasattr(cls, "__dataclass_fields__"):
-            fields = {name: getattr(o, name, None) for name in cls.__dataclass_fields__}
+            fields = {name: getattr(o, name, None) for name in o.__dataclass_fields__}
         elif hasattr(cls, "__pydantic_fields__"):
-            fields = {name: vars(o).get(name) for name in cls.__pydantic_fields__} | (o.__pydantic_extra__ or {})
+            fields = {name: vars(o).get(name) for name in o.__pydantic_fields__} | (o.__pydantic_extra__ or {})
         else:
             return self._identify(o)
         return [_INSTALLED, package, cls.__qualname__, fields] if _is_installed(cls) else [cls.__qualname__, fields]
