@@ -115,8 +115,9 @@ class Definition(Generic[P, R, A]):
     def enqueue(self, /, *args: A.args, **kwargs: A.kwargs) -> TaskHandle[R]:
         """Creates a task that calls the handler with these arguments. Raises `InvalidInput` if one doesn't fit.
 
-        It opens one session for the process, which follows your settings. A handler uses its worker's, and should
-        enqueue in a step. A test needs a `WorkflowTest`, or a session that's in a `TempWorkspace` or called `test`.
+        It opens one session for the process, which follows your settings. A handler uses its worker's, and its replays
+        and retries don't create the task again. A test needs a `WorkflowTest`, or a session that's in a `TempWorkspace`
+        or called `test`.
         """
         return self.using().enqueue(*args, **kwargs)
 

@@ -104,8 +104,6 @@ class Ending:
 class _Notes(TypedDict, total=False):
     worker: tuple[int, Session]
     """The process ID and the session of the worker that runs the task."""
-    enqueued: dict[str | None, str]
-    """A definition that the handler has enqueued outside a step, by its section."""
     calls: Any
     """An asyncio handler's `WatchedCalls`."""
     encode_result: Callable[[object], str | None]
@@ -215,6 +213,9 @@ class Step:
     def check_for_loss(self, json: str, is_optional: bool) -> bool: ...
     def save(self, result: str) -> Call[None]: ...
     def receive(self, timeout: float) -> Call[tuple[str, str | None] | None]: ...
+    def enqueue(
+        self, session: Session, new: dict[str, object]
+    ) -> Call[tuple[list[str], dict[str, list[str | None]]]]: ...
     def sleep(self, duration: float) -> Call[None]: ...
     def subtasks(
         self, session: Session, tasks: list[dict[str, object]], timeout: float

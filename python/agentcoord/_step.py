@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import functools
 import inspect
-import os
 from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar, cast, overload
 
 from ._bridge import parse
 from ._bridge.parse import Duration
 from ._sync import steps as blocking
-from ._workflow.identities.description import Description, describe_call, register
+from ._workflow.identities.description import MAX_LABEL_BYTES, Description, describe_call, register
 from ._workflow.inheritance import follow_threads
-from ._workflow.run import Run, current_run
-from ._workflow.steps import StepCall, find_enclosing_step
+from ._workflow.run import Run
+from ._workflow.steps import StepCall, find_saving_run
 from ._workflow.unawaited import get_calls
 from .errors import InvalidInput
 
@@ -22,12 +21,6 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 _MAX_RETRIES = 1_000
-# This leaves room for a number within the limit on a step's name.
-_MAX_NAME_BYTES = 120
-
-# A child process that a handler forks can't use the handler's task.
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=lambda: current_run.set(None))
 
 
 @overload
@@ -76,7 +69,7 @@ def step(
     if seconds is not None and not 0 < seconds < 1e9:
         raise _invalid("timeout", timeout, "a positive duration, or None")
     if name is not None and not _is_valid_name(parse.text("name", name)):
-        raise _invalid("name", name, f"1 to {_MAX_NAME_BYTES} bytes of visible text")
+        raise _invalid("name", name, f"1 to {MAX_LABEL_BYTES} bytes of visible text")
 
     def decorate(function: Callable[..., Any]) -> Callable[..., Any]:
         _check_function(function)
@@ -92,13 +85,13 @@ def step(
 
         def call_blocking(*args: Any, **kwargs: Any) -> Any:
             call = StepCall(label, function, args, kwargs, retries=retries, timeout=seconds)
-            if (run := _find_run()) is None:
+            if (run := find_saving_run()) is None:
                 return blocking.run_unsaved(call)
             return blocking.run_step(run, call, describe(run, call))
 
         async def call_async(*args: Any, **kwargs: Any) -> Any:
             call = StepCall(label, function, args, kwargs, retries=retries, timeout=seconds)
-            if (run := _find_run()) is None:
+            if (run := find_saving_run()) is None:
                 return await _import_async().run_unsaved(call)
             try:
                 return await _import_async().run_step(run, call, describe(run, call))
@@ -109,12 +102,6 @@ def step(
         return functools.wraps(function)(call_async if inspect.iscoroutinefunction(function) else call_blocking)
 
     return decorate if function is None else decorate(function)
-
-
-def _find_run() -> Run | None:
-    """Returns the run that a call is saved in, if any."""
-    run = current_run.get()
-    return run if run is not None and find_enclosing_step(run.task) is None else None
 
 
 @functools.cache
@@ -136,11 +123,11 @@ def _check_function(function: object) -> None:
 
 def _name_steps(function: object) -> str:
     name = cast(str, getattr(function, "__qualname__", type(function).__name__)).rpartition("<locals>.")[2]
-    return name.encode()[-_MAX_NAME_BYTES:].decode(errors="ignore")
+    return name.encode()[-MAX_LABEL_BYTES:].decode(errors="ignore")
 
 
 def _is_valid_name(name: str) -> bool:
-    return name.isprintable() and name == name.strip() and 0 < len(name.encode()) <= _MAX_NAME_BYTES
+    return name.isprintable() and name == name.strip() and 0 < len(name.encode()) <= MAX_LABEL_BYTES
 
 
 def _invalid(field: str, given: object, allowed: str) -> InvalidInput:

@@ -162,40 +162,6 @@ async def test_asyncio_handlers_enqueue_in_steps_too(home):
         assert double.result(await test.coord.wait_task(await handle.aresult())) == 8
 
 
-@pytest.mark.parametrize("key", [None, "order/7"])
-def test_a_replay_does_not_enqueue_again(coord, key):
-    @define()
-    def check_out(task: Task):
-        bill.using(key=key).enqueue(7)
-        task.sleep("pause", 0.05)
-        bill.enqueue(8)
-
-    task_id = coord.create_task(check_out.new())
-    coord.work([check_out, bill], until_done=True)
-
-    task = coord.tasks.get(task_id)
-    assert task.status == "completed" if key else "enqueued bill outside a step" in task.error
-    assert len(coord.tasks.list()) == (3 if key else 2)
-
-
-@pytest.mark.parametrize("waits_inside", [True, False])
-def test_a_section_only_covers_an_enqueue_once_it_has_finished(coord, waits_inside):
-    def take_deposit(task):
-        bill.enqueue(7)
-        task.sleep("pause", 0.05) if waits_inside else task.step("note", str)
-
-    @define()
-    def check_out(task: Task):
-        task.section("deposit", take_deposit, task)
-        task.sleep("rest", 0.05)
-
-    task_id = coord.create_task(check_out.new())
-    coord.work([check_out, bill], until_done=True)
-
-    assert coord.tasks.get(task_id).status == ("failed" if waits_inside else "completed")
-    assert len(coord.tasks.list()) == 2
-
-
 def test_a_handler_cannot_wait_for_a_task_that_needs_its_slot(coord):
     task_id = coord.create_task((wait := define(name="wait")(lambda task: bill.enqueue(7).result())).new())
     assert coord.work([wait, bill], until_empty=True).completed == 1

@@ -17,7 +17,7 @@ import pytest
 from agentcoord import CoordinationClient, NoMessage, Task, define, step
 from agentcoord.testing import WorkflowTest
 from clients import PATIENCE
-from journeys import finish, work_until_done
+from journeys import work_until_done
 from operations import eventually
 from worker_command import add, serving, write
 

@@ -42,7 +42,10 @@ function cleanups.follow_ending(key, record, stopping)
         max_attempts = record.cleanup_attempts or limits.MAX_ATTEMPTS,
         has_default_attempts = not record.cleanup_attempts or nil,
         created_by = record.created_by, created_at = wall, trace_context = record.trace_context,
-        ending = {task = key, status = record.status, reason = record.error, group = member and member.group},
+        ending = {
+            task = key, status = record.status, reason = record.error, group = member and member.group,
+            renewed_id = record.renewed_id,
+        },
         is_unclaimed = stopping and true, retry_at = stopping and now + limits.STOP_TIMEOUT,
     })
     task.wait_for_run(key, new_key, cleanup)

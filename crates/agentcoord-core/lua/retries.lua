@@ -170,10 +170,15 @@ do
         return key_table.get(key_kinds.CallLog, record.id) or {ended_by = {}}
     end
 
-    local function has_undone_steps(record, log)
+    -- Returns whether a cleanup or a reaction has followed a task's ending.
+    function task.may_be_undone(record, log)
+        log = log or get_log(record)
         -- A parked task's last cleanup belongs to an earlier ending.
-        local has_cleanup = FINAL_STATUSES[record.status] and record.last_cleanup
-        if not has_cleanup and not log.reaction and not log.has_unnamed_reaction then
+        return FINAL_STATUSES[record.status] and record.last_cleanup or log.reaction or log.has_unnamed_reaction
+    end
+
+    local function has_undone_steps(record, log)
+        if not task.may_be_undone(record, log) then
             return false
         end
         -- The other waits do nothing that could be undone.

@@ -340,6 +340,11 @@ function workflow.start_over(typed_id, keep)
     end
     task.require_latest(key, record)
 
+    -- The handler may build idempotency keys from its task's ID, and a service would still know the old ones.
+    if not keep[1] and task.may_be_undone(record) then
+        record.renewed_id = string.sub(record.id, 1, #(record.renewed_id or key) + 1)
+    end
+
     workflow.cancel_outstanding(key, record.id, 'restarted', keep)
     workflow.forget_steps(key, record.id, keep)
     workflow.delete_call_log(record.id)

@@ -45,6 +45,7 @@ pub mod request;
 pub mod schedule;
 pub mod script;
 pub mod snapshot;
+mod step_identity;
 pub mod store;
 #[doc(hidden)]
 pub mod stream;

@@ -9,6 +9,7 @@ mod create;
 mod created;
 mod dependency;
 mod edit;
+mod enqueue;
 #[doc(hidden)]
 pub mod facts;
 mod group;
@@ -45,6 +46,8 @@ pub use create::{CreateTasks, NewTask};
 pub use created::{Created, CreatedTask};
 pub use dependency::{Blocker, Dependency, DependencyRecord, DependencyState, Dependent};
 pub use edit::EditTask;
+#[doc(hidden)]
+pub use enqueue::EnqueueStep;
 #[doc(inline)]
 pub use facts::{Hold, TaskFacts};
 pub use group::{Group, Membership, split_companion};

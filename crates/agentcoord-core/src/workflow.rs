@@ -1,16 +1,15 @@
 //! Requests with which a task saves its steps, and waits for an approval, its subtasks, a message or a time.
 
 mod call_log;
-mod identity;
 mod known_steps;
 mod long;
 mod messages;
 mod record;
 mod save_many;
 
-pub use call_log::{CallLogRecord, FailureSite, RedoStep, SaveCallLog};
 #[doc(hidden)]
-pub use identity::StepIdentity;
+pub use crate::step_identity::StepIdentity;
+pub use call_log::{CallLogRecord, FailureSite, RedoStep, SaveCallLog};
 #[doc(hidden)]
 pub use known_steps::KnownSteps;
 #[doc(hidden)]
@@ -325,6 +324,7 @@ impl Verb for ParkTask {
 /// # Behavior
 /// - `restart_cancels_what_is_outstanding_and_forgets_the_steps`.
 /// - `an_ordinary_retry_keeps_the_steps`.
+/// - `a_restart_after_an_undo_renews_the_id`.
 /// - `a_long_task_forgets_its_steps_at_once_and_deletes_them_later`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestartTask {

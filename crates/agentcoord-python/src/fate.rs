@@ -24,7 +24,7 @@ impl Fates {
             Fate::Lost { reason, .. } if fate.is_expired() => ("failed", Some(reason.clone())),
             Fate::Lost { reason, .. } => ("interrupted", Some(reason.clone())),
         };
-        lock(&self.0).push((task.token().0, task.id().to_owned(), outcome, reason));
+        lock(&self.0).push((task.token().0, task.short_id().to_owned(), outcome, reason));
     }
 
     pub(crate) fn take(&self) -> Vec<RecordedFate> {

@@ -510,17 +510,19 @@ impl Session {
     }
 }
 
-/// Returns the tasks' IDs, and the stored payloads and arguments of those that were repeated with typed ones, by ID.
-async fn create_tasks(
-    writer: Writer,
-    tasks: Vec<TaskOptions>,
-) -> Result<(Vec<String>, HashMap<String, [Option<String>; 2]>), CallError> {
-    let tasks = to_new_tasks(tasks)?;
+/// New tasks' IDs, and the stored payloads and arguments of those that were repeated with typed ones, by ID.
+pub(crate) type CreatedTasks = (Vec<String>, HashMap<String, [Option<String>; 2]>);
+
+/// Returns whether a task's types have to be compared with those of any task that it repeats.
+pub(crate) fn has_compared_types(task: &NewTask) -> bool {
     let has_shape = |payload: &String| json::strip_shape(payload).len() < payload.len();
     // A queued rerun stores its own payload, even as a duplicate.
-    let is_compared =
-        |task: &NewTask| !task.options().queue_rerun && task.payload.iter().chain(&task.arguments).any(has_shape);
-    let is_typed = Vec::from_iter(tasks.iter().map(is_compared));
+    !task.options().queue_rerun && task.payload.iter().chain(&task.arguments).any(has_shape)
+}
+
+async fn create_tasks(writer: Writer, tasks: Vec<TaskOptions>) -> Result<CreatedTasks, CallError> {
+    let tasks = to_new_tasks(tasks)?;
+    let is_typed = Vec::from_iter(tasks.iter().map(has_compared_types));
     let client = writer.first_session();
 
     let create = writer.send(0.0, move |client, _| async move {
@@ -533,8 +535,14 @@ async fn create_tasks(
     });
 
     // The outer error means that nothing was created, and the inner one that only some of the tasks were.
-    let created = create.await??;
+    describe_created(&client, create.await??, is_typed).await
+}
 
+pub(crate) async fn describe_created(
+    client: &agentcoord::CoordinationClient,
+    created: Vec<agentcoord::core::task::CreatedTask>,
+    is_typed: Vec<bool>,
+) -> Result<CreatedTasks, CallError> {
     let repeated = created
         .iter()
         .zip(is_typed)

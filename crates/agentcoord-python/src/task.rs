@@ -60,7 +60,7 @@ impl Claim {
     }
 
     fn take_hold(&self, holder: Holder) {
-        let description = format!("the claim on task {}", self.task.id());
+        let description = format!("the claim on task {}", self.task.short_id());
         *lock(&self.hold) = Some(self.holds.add(self.task.client(), holder, description));
     }
 
@@ -119,7 +119,7 @@ impl Claim {
         }
         Error::Stale {
             noun: Noun::Task,
-            id: self.task.id().to_owned(),
+            id: self.task.short_id().to_owned(),
             owner: None,
             current: None,
         }
@@ -181,7 +181,7 @@ impl Drop for Delivery {
         self.runtime.spawn(self.claim.endings.track(async move {
             match task.release().await {
                 Ok(()) | Err(Error::Stale { .. }) => {}
-                Err(error) => tracing::warn!(task = task.id(), %error, "could not release an interrupted claim"),
+                Err(error) => tracing::warn!(task = task.short_id(), %error, "could not release an interrupted claim"),
             }
         }));
     }

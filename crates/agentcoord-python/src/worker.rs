@@ -178,7 +178,11 @@ async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimLost, handlers: Ha
         .timed_tags
         .iter()
         .any(|tag| task.detail().task.tags.contains(tag));
-    let watch = if has_timeout { HangWatch::new(task.id()) } else { None };
+    let watch = if has_timeout {
+        HangWatch::new(task.short_id())
+    } else {
+        None
+    };
     let job = Job {
         claim: Owned::new(Arc::clone(&claim)),
         reply: Owned::new(Some(Reply { sender, is_running }).into()),
@@ -208,7 +212,7 @@ async fn handle(task: Arc<agentcoord::Task>, claim_over: ClaimLost, handlers: Ha
     if tokio::time::timeout(TIME_TO_STOP, &mut returned).await.is_err() {
         tracing::warn!(
             "the handler of task {} is still running after losing its task or timing out; continuing without it",
-            task.id()
+            task.short_id()
         );
         deadline.get_or_init(|| lost_at + TIME_TO_INTERRUPT);
         handlers.abandoned.fetch_add(1, Ordering::Relaxed);

@@ -21,7 +21,7 @@ use crate::new_task::{TaskOptions, to_new_tasks};
 use crate::outcome;
 use crate::record::{Object, fields, list_of, record};
 use crate::runtime::{Owned, lock};
-use crate::session::Session;
+use crate::session::{Session, describe_created, has_compared_types};
 use crate::task::Task;
 use crate::views::approvals::vote_record;
 
@@ -51,6 +51,7 @@ fn read_description(object: &Bound<'_, PyAny>) -> PyResult<Description> {
         arguments: from_list(&object.getattr("arguments")?)?,
         timeless: from_list(&object.getattr("timeless")?)?,
         is_complete: object.getattr("is_complete")?.extract()?,
+        is_enqueue: object.getattr("is_enqueue")?.extract()?,
         ..StepIdentity::default()
     };
     description.argument_names = from_list(&object.getattr("names")?)?;
@@ -278,6 +279,20 @@ impl Step {
     fn save(&self, py: Python<'_>, result: String) -> PyResult<Call> {
         let (task, call) = self.parts(py)?;
         Ok(Call::new(async move { Ok(task.save_step(&call, result).await?) }).shielded())
+    }
+
+    /// Creates a task, and saves it as this step's result. Returns the same as `Session.create_tasks`.
+    fn enqueue(&self, py: Python<'_>, session: &Session, mut new: TaskOptions) -> PyResult<Call> {
+        let (task, call) = self.parts(py)?;
+        session.resolve(&mut new.touches);
+
+        let work = async move {
+            let new = to_new_tasks(vec![new])?.remove(0);
+            let is_typed = has_compared_types(&new);
+            let created = task.save_enqueue(&call, new).await?;
+            describe_created(task.client(), vec![created], vec![is_typed]).await
+        };
+        Ok(Call::new(work).shielded())
     }
 
     fn sleep(&self, py: Python<'_>, duration: f64) -> PyResult<Call> {

@@ -11,10 +11,10 @@ from .._bridge import parse
 from .._bridge.current_task import find_running_task
 from .._bridge.parse import Timeout
 from .._new_task import NewTask, encode, require_same_classes
-from .._workflow.steps import record_enqueued
 from .._workflow.telemetry import report_sending
 from ..errors import Fatal
 from ..records import TaskOutcome
+from .once import SavedEnqueue, plan_saving
 from .parameters import Parameters
 from .sessions import Request, find_lent_session, send, send_async, test_sessions
 
@@ -72,23 +72,30 @@ class TaskBuilder(Generic[A, R]):
     def enqueue(self, /, *args: A.args, **kwargs: A.kwargs) -> TaskHandle[R]:
         """Like `Definition.enqueue`."""
         with report_sending("create task") as trace_context:
-            tasks = self._encode(self.new(*args, **kwargs), trace_context)
-            ids, stored = send(find_lent_session(), lambda session: session.create_tasks(tasks))
+            new = self.new(*args, **kwargs)
+            tasks = [encode(new, trace_context)]
+            if saving := self._plan_saving(new):
+                ids, stored = saving.send(tasks[0])
+            else:
+                ids, stored = send(find_lent_session(), lambda session: session.create_tasks(tasks))
         require_same_classes(tasks, ids, stored)
         return self._make_task_handle(ids[0])
 
     async def aenqueue(self, /, *args: A.args, **kwargs: A.kwargs) -> TaskHandle[R]:
         """Like `Definition.aenqueue`."""
         with report_sending("create task") as trace_context:
-            tasks = self._encode(self.new(*args, **kwargs), trace_context)
-            ids, stored = await send_async(find_lent_session(), lambda session: session.create_tasks(tasks))
+            new = self.new(*args, **kwargs)
+            tasks = [encode(new, trace_context)]
+            if saving := self._plan_saving(new):
+                ids, stored = await saving.send_async(tasks[0])
+            else:
+                ids, stored = await send_async(find_lent_session(), lambda session: session.create_tasks(tasks))
         require_same_classes(tasks, ids, stored)
         return self._make_task_handle(ids[0])
 
-    def _encode(self, new: NewTask, trace_context: str | None) -> list[dict[str, object]]:
-        if new.key is None and (task := find_running_task()):
-            record_enqueued(task, self._fields["_definition"])
-        return [encode(new, trace_context)]
+    def _plan_saving(self, new: NewTask) -> SavedEnqueue | None:
+        first = dict(zip(self._parameters.names, [new.payload], strict=False))
+        return plan_saving(self._fields["_definition"], new.key, first | (new._arguments or {}))
 
     def _make_task_handle(self, task_id: str) -> TaskHandle[R]:
         handle = cast("TaskHandle[R]", TaskHandle(task_id))

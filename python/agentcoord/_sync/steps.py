@@ -11,6 +11,7 @@ from .._waiting import call_within, ending_if_stuck, hand_over, pause, require_d
 from .._worker.thread_pool import Handler
 from .._workflow.failures.severity import find_retry_delay, unwrap
 from .._workflow.identities.description import Description
+from .._workflow.inheritance import follow_threads
 from .._workflow.run import Postponed, Run, current_run
 from .._workflow.steps import OpenStep, StepCall, import_codec, is_failure, record_failure, replay_failure
 from .._workflow.telemetry import report_step
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
 def as_run(handler: Handler[Task]) -> Handler[Task]:
     """Lets `@step` find a handler's task, and ends the handler with the error that has postponed a step, if any."""
 
+    follow_threads()
+
     def handle(task: Task) -> object:
         state, result = task._run, None
         state.entry = sys._getframe().f_code
@@ -33,6 +36,8 @@ def as_run(handler: Handler[Task]) -> Handler[Task]:
         except BaseException as error:
             if not isinstance(unwrap(error), Postponed):
                 raise
+        finally:
+            state.is_over = True
 
         if state.postponing_error is None:
             return result

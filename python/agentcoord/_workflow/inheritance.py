@@ -1,4 +1,7 @@
-"""Lets `@step` find its task in the threads and pools that a handler uses, which don't inherit context variables."""
+"""Lets `@step` and `enqueue` find their task in the threads and pools that a handler uses.
+
+Unlike asyncio tasks, those don't inherit context variables.
+"""
 
 from __future__ import annotations
 

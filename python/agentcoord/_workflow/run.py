@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import os
 import time
 from collections.abc import Callable
 from contextvars import ContextVar
@@ -27,6 +28,8 @@ class Run:
     """That of the handler's asyncio task, while it's running."""
     postponing_error: BaseException | None = None
     """The error that's ending the handler, once a step has been left for a later attempt because of it."""
+    is_over = False
+    """Whether a worker's handler has ended."""
     has_new_steps = False
     """Whether it has saved a step, which no replay has been through yet."""
     on_stray_suspension: Callable[[], None] | None = None
@@ -78,3 +81,7 @@ class Run:
 
 current_run: ContextVar[Run | None] = ContextVar("agentcoord run", default=None)
 """The run that a `@step` function belongs to."""
+
+# A child process that a handler forks can't use the handler's task.
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=lambda: current_run.set(None))

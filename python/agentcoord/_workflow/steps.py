@@ -81,12 +81,6 @@ call_watchers: ContextVar[tuple[Callable[[str], None], ...]] = ContextVar("agent
 """These get the name of each step, section and wait."""
 
 
-def record_enqueued(task: _native.Task, definition: str) -> None:
-    """Remembers a task that a replay would create again. That's only a mistake if a step or a wait follows."""
-    if _step.get(task) is None:
-        task.notes.setdefault("enqueued", {})[_section.get(task)] = definition
-
-
 def find_handling(run: Run) -> Handling | None:
     if (error := sys.exc_info()[1]) is None:
         return None
@@ -134,13 +128,6 @@ def _begin_call(run: Run, kind: str, name: str, description: Description | None)
     for watcher in call_watchers.get():
         watcher(name)
     require_awaited(task)
-    # A section is only skipped once it has finished.
-    section = _section.get(task) if kind not in ("step", "section") else None
-    if (enqueued := task.notes.get("enqueued")) and (definition := enqueued.get(None) or enqueued.get(section)):
-        task.halt_fatally(
-            f"the handler has enqueued {definition} outside a step, and would do so again when it resumes at `{name}`; "
-            "enqueue it in a step, or give it a key"
-        )
     return _native.Step(task, kind, name, _step.get(task), _section.get(task), description)
 
 
@@ -174,7 +161,8 @@ class OpenStep:
         self._step = step = _begin_call(run, "step", self._name, self._description)
         try:
             self._description.require_distinct(step)
-            self._record_reactions()
+            if not self._description.is_enqueue:
+                self._record_reactions()
         except BaseException:
             step.close()
             raise
@@ -201,13 +189,14 @@ class OpenStep:
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         run, step = self._run, self._step
         try:
-            if error is not None:
+            # A cancellation doesn't stop an enqueue, so a replay mustn't wait for one.
+            if error is not None and not self._description.is_enqueue:
                 _record_if_cancelled(step, error)
                 if isinstance(error, Suspended):
                     run.record_suspension()
                 elif is_failure(error):
                     run.failures.add(step.id, run.find_position(step))
-            elif self._reacts_to:
+            elif error is None and self._reacts_to:
                 run.failures.remove(self._reacts_to)
         finally:
             if self._has_adopted:
@@ -225,6 +214,12 @@ def import_codec() -> type[ResultCodec]:
     from .results.codec import ResultCodec
 
     return ResultCodec
+
+
+def find_saving_run() -> Run | None:
+    """Returns the run that a `@step` call or an `enqueue` would be saved in, if any."""
+    run = current_run.get()
+    return run if run is not None and _step.get(run.task) is None else None
 
 
 def find_enclosing_step(task: _native.Task) -> str | None:

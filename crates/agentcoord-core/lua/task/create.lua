@@ -1,5 +1,5 @@
 -- task/create: adds tasks. Each goes to the longest-waiting matching claim, or is queued if there is none.
--- request {tasks, options, guards_old_keys}
+-- request {tasks, options, guards_old_keys, step}
 -- returns {items = {{key, duplicate} ..}}
 
 -- Returns the reply, and whether the request only repeats an earlier one.
@@ -25,6 +25,16 @@ end
 
 return run_transaction(function(request)
     local created_by = require_principal()
+    -- This comes first, because the new task may replace the one whose handler is enqueuing it.
+    local step = request.step
+    if step then
+        step.kind, step.total = 'step', step.order
+        local _, refusal = workflow.save_step(require_actor(), step)
+        if refusal then
+            refuse(refusal)
+        end
+    end
+
     local items = {}
     local blob_count = 0
     for i, new in ipairs(request.tasks) do
@@ -34,6 +44,13 @@ return run_transaction(function(request)
             blob_count = blob_count + 1
             refused_blobs[blob_count] = is_repeat
         end
+    end
+
+    if step then
+        local step_key = workflow.step_key(step.id, 'step', step.name)
+        local record = edit('step', step_key)
+        record.targets = items[1].key .. ','
+        put('step', step_key, record)
     end
     return {items = items}
 end)

@@ -171,6 +171,10 @@ fn build_step(key: &str, record: &StepRecord, value: Option<String>) -> Result<S
 
     let kind = StoredKind::ALL.into_iter().find(|known| known.word() == kind);
     let kind = kind.ok_or_else(|| Error::corrupt(key, "its kind is unknown"))?;
+    // An enqueue has no blob, because only the rules know which task it leads to.
+    let enqueued = record.targets().next().filter(|_| kind == StoredKind::Step);
+    let value = value.or(enqueued.map(|key| format!("\"{key}\"")));
+
     Ok(SavedStep {
         name: name.to_owned(),
         kind: StepKind::decode(kind, record.total),

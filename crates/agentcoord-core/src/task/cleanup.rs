@@ -19,6 +19,9 @@ pub struct TaskEnding {
     pub reason: String,
     /// The task's group, which may be waiting for the cleanup.
     pub(crate) group: Option<String>,
+    /// The ID that the task's handler saw, unless that was its short ID.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renewed_id: Option<String>,
 }
 
 /// A task that's waiting for a person, because a replay has refused one of its calls.

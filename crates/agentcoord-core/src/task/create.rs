@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::flow::{group_tag, parse_group_tag};
 use super::input::{check_arguments, count_arguments};
-use super::{Backoff, Created, Issue, TaskInput, TaskOptions, TaskRecord, Untyped, check_sorted};
+use super::{Backoff, Created, EnqueueStep, Issue, TaskInput, TaskOptions, TaskRecord, Untyped, check_sorted};
 use crate::content_digest::{DigestField, content_digest};
 use crate::error::{Error, Result};
 use crate::ids::{Id, IdPrefix};
@@ -392,6 +392,7 @@ impl From<NewTask> for TaskRecord {
 /// - `an_outdated_cleanup_is_not_retried`.
 /// - `a_task_is_kept_for_its_cleanup`.
 /// - `cleanups_count_against_their_tenant`; `a_companions_name_always_fits_and_is_reserved`.
+/// - `an_enqueue_is_saved_with_its_task_or_not_at_all`.
 /// - `subtasks_and_cleanups_inherit_a_trace_context`, which a key doesn't cover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -405,6 +406,10 @@ pub struct CreateTasks {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub guards_old_keys: bool,
+    /// The step to save along with the only task.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub step: Option<Box<EnqueueStep>>,
 }
 
 impl CreateTasks {
@@ -426,6 +431,7 @@ impl CreateTasks {
             tasks,
             options,
             guards_old_keys: false,
+            step: None,
         }
     }
 
@@ -472,6 +478,10 @@ impl Verb for CreateTasks {
     type Reply = Created;
 
     fn validate(&self) -> Result<()> {
+        if let Some(step) = &self.step {
+            check::range("tasks", self.tasks.len() as u64, 1, 1)?;
+            step.validate()?;
+        }
         Self::validate_batch(&self.tasks)
     }
 

@@ -224,7 +224,11 @@ record! {
         ending: Box<TaskEnding>,
         /// Whether the ended task's group is waiting for this cleanup.
         #[doc(hidden)]
-        holds_group: bool
+        holds_group: bool,
+        /// The ID that its handler sees, once it has started afresh after its work was undone. It's a longer prefix of
+        /// its full ID, with one more digit each time.
+        #[doc(hidden)]
+        renewed_id: String
     }
 }
 

@@ -84,7 +84,7 @@ impl KnownSteps {
         step: &SavedStep,
         earlier: &HashMap<String, String>,
     ) {
-        if let Some(value) = &step.value {
+        if let Some(value) = step.value.as_ref().filter(|_| !record.blob.is_empty()) {
             self.keep_value(&record.blob, value);
         }
         if !step.targets.is_empty()

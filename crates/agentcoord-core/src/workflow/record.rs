@@ -136,7 +136,7 @@ record! {
         took: u64,
         /// The task's blob that holds the value, or empty if there's none.
         blob: String,
-        /// The short IDs of its approval or subtasks, each followed by a comma. Each subtask that ends has the rules
+        /// The short IDs of its approval, subtasks or enqueued task, each followed by a comma. Each subtask that ends has the rules
         /// read this, and Lua unpacks one string much faster than thousands.
         targets: String;
         /// See [`SavedStep::identity`].

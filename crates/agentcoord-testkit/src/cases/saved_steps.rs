@@ -6,7 +6,7 @@ use agentcoord_core::op::Verb;
 use agentcoord_core::op::decode;
 use agentcoord_core::record::StepRecord;
 use agentcoord_core::table::Table;
-use agentcoord_core::task::{NewTask, ProgressTask, RedriveTask, TaskStatus, WaitCause};
+use agentcoord_core::task::{CreateTasks, EnqueueStep, NewTask, ProgressTask, RedriveTask, TaskStatus, WaitCause};
 use agentcoord_core::workflow::{KnownSteps, RedoStep, SaveStep, SaveSteps, StepIdentity, StepKind};
 use agentcoord_core::{Error, limits};
 
@@ -224,6 +224,40 @@ pub async fn asking_again_cancels_the_earlier_request(scene: Scene) {
     assert_eq!((steps.len(), &steps[0].value), (1, &None));
     assert_eq!(steps[0].targets, [third]);
     assert!(!scene.has_blob(&outcome.blobs()[0].name).await);
+}
+
+/// Checks that the step's result is the new task, and that neither is stored without the other.
+pub async fn an_enqueue_is_saved_with_its_task_or_not_at_all(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let run = ada.start_workflow().await;
+    let enqueue = |name: &str, new: NewTask| {
+        let save = run.save_request(StepKind::Step { order: 0 }, name);
+        let mut request = CreateTasks::new(vec![new]);
+        request.step = Some(Box::new(EnqueueStep {
+            id: save.id,
+            token: save.token,
+            name: save.name,
+            order: 0,
+            identity: StepIdentity::default(),
+        }));
+        request
+    };
+    let is_created = async |key: &str| scene.store().find_task_by_key(key).await.is_ok();
+
+    let created = ada.run(enqueue("bill#1", NewTask::titled("Bill"))).await;
+    let key = &created.expect("claimed").items[0].key;
+    let unknown = NewTask::titled("Mail").depends_on("ffffffff");
+    assert_err!(ada.run(enqueue("mail#1", unknown)).await, Error::NotFound { .. });
+    let again = ada.run(enqueue("bill#1", NewTask::titled("Bill").key("again"))).await;
+    assert_refused(again, "key_reused");
+
+    run.fail().await;
+    let late = ada.run(enqueue("bill#2", NewTask::titled("Bill").key("late"))).await;
+    assert_err!(late, Error::Stale { .. });
+
+    let steps = run.steps().await;
+    assert_eq!((steps.len(), &steps[0].value), (1, &Some(format!("\"{key}\""))));
+    assert!(!is_created("again").await && !is_created("late").await);
 }
 
 /// Checks that two steps can each have a request for one kind of action, and that each request names its own step.

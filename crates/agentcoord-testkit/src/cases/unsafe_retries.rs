@@ -56,6 +56,30 @@ pub async fn a_plain_retry_never_follows_a_cleanup(scene: Scene) {
     assert_eq!(ada.restart(&key).await.expect("cancelled").status, TaskStatus::Blocked);
 }
 
+/// Checks that the handler's ID only changes after an undo, and that each cleanup keeps the one that it's for.
+pub async fn a_restart_after_an_undo_renews_the_id(scene: Scene) {
+    let ada = scene.agent("ada").await;
+    let key = ada.create(order()).await;
+    ada.start_run(&key).await.refuse("ship").await;
+    ada.restart(&key).await.expect("parked");
+    assert_eq!(scene.task(&key).await.renewed_id, None);
+
+    for digits in 1..=2 {
+        let before = scene.task(&key).await.renewed_id.clone();
+        charge_and_fail(&ada, &key).await;
+        ada.restart(&key).await.expect("failed");
+
+        let task = scene.task(&key).await;
+        assert_eq!(
+            task.renewed_id.as_deref(),
+            Some(&task.id.as_str()[..key.len() + digits])
+        );
+        let cleanup = scene.task(task.last_cleanup.as_ref().expect("it has ended")).await;
+        assert_eq!(cleanup.ending.as_ref().expect("a cleanup").renewed_id, before);
+        complete_cleanup(&ada).await;
+    }
+}
+
 /// Checks that the choice to resume only counts once.
 pub async fn a_plain_retry_never_follows_a_reaction(scene: Scene) {
     let ada = scene.agent("ada").await;

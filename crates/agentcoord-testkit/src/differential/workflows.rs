@@ -10,8 +10,8 @@ use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::op::Actor;
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::task::{
-    CancelTask, ClaimTask, CompleteTask, CreateTasks, FailTask, NewTask, RedriveTask, SettleTask, TaskStatus,
-    WaitCause, WakeTask,
+    CancelTask, ClaimTask, CompleteTask, CreateTasks, EnqueueStep, FailTask, NewTask, RedriveTask, SettleTask,
+    TaskStatus, WaitCause, WakeTask,
 };
 use agentcoord_core::workflow::{
     AskApproval, CallLogRecord, DiscardSteps, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SaveSteps,
@@ -173,9 +173,24 @@ impl Generator {
             _ if self.random.one_in(5) => self.save_many(handler),
             _ => {
                 let step = self.pick_save(handler.id, handler.token);
+                if step.kind == StoredKind::Step && step.took == 2_000 {
+                    return self.enqueue(handler.actor, step);
+                }
                 self.encode(handler.actor, step)
             }
         }
+    }
+
+    fn enqueue(&mut self, actor: Actor, step: SaveStep) -> Request {
+        let mut body = CreateTasks::new(self.new_workflows(1));
+        body.step = Some(Box::new(EnqueueStep {
+            id: step.id,
+            token: step.token,
+            name: step.name,
+            order: 3,
+            identity: StepIdentity::default(),
+        }));
+        self.encode(actor, body)
     }
 
     fn finish_handler(&mut self, handler: Handler) -> Request {

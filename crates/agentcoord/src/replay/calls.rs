@@ -26,9 +26,12 @@ impl Replay {
 
         let sections = self.join_section(name, &mut caller);
         let has_neighbors = self.open.calls.len() > sections.len() + usize::from(caller.enclosing.is_some());
+        // An enqueue has no place in the order. It may block an event loop, and so can't wait for another branch.
+        let is_ordered = !caller.description.as_ref().is_some_and(|call| call.identity.is_enqueue);
         let mut is_concurrent = caller.poller == Poller::Spawned && caller.enclosing.is_none();
-        for (other_name, other) in self.open.calls.iter_mut().rev() {
-            if other.caller.enclosing == caller.enclosing && !sections.contains(other_name) {
+        for (other_name, other) in self.open.calls.iter_mut().rev().take_while(|_| is_ordered) {
+            let is_beside = other.caller.enclosing == caller.enclosing && !sections.contains(other_name);
+            if is_beside && !self.matching.is_enqueue(other_name) {
                 let is_being_saved = other.has_started && (other.has_result || other.method.is_wait());
                 if is_being_saved && !other.is_concurrent {
                     self.history.order_by_log(other_name);
@@ -47,7 +50,7 @@ impl Replay {
             self.open.concurrent_scopes.insert(caller.enclosing.clone());
         }
         // A stream may leave a step unpolled until the others have ended, and yet poll it earlier in a replay.
-        is_concurrent |= !method.is_wait() && self.open.concurrent_scopes.contains(&caller.enclosing);
+        is_concurrent |= is_ordered && !method.is_wait() && self.open.concurrent_scopes.contains(&caller.enclosing);
 
         self.names.taken.insert(name.to_owned());
         if let Some(description) = caller.description.take() {
@@ -182,7 +185,12 @@ impl Replay {
 
     /// Lets a call do something that no earlier run has finished.
     pub(crate) fn start(&mut self, name: &str) -> Result<(), WorkflowError> {
-        self.count_call(name)?;
+        let is_enqueue = self.matching.is_enqueue(name);
+        if is_enqueue {
+            self.history.new_enqueues.insert(name.to_owned());
+        } else {
+            self.count_call(name)?;
+        }
 
         let call = self.open.get(name);
         let method = call.method;
@@ -219,8 +227,10 @@ impl Replay {
         }
 
         match method {
-            Method::Step => self.history.record_start(name, Role::Step, call.opened_at),
+            // These don't settle the failures before them.
             Method::Sleep => {}
+            Method::Step if is_enqueue => {}
+            Method::Step => self.history.record_start(name, Role::Step, call.opened_at),
             _ => self.history.record_start(name, Role::Wait, call.opened_at),
         }
         Ok(())
@@ -232,7 +242,7 @@ impl Replay {
         if !self.history.earlier.contains_key(name) {
             self.names.new.insert(name.to_owned(), method);
         }
-        let count = self.history.earlier.len() + self.names.new.len();
+        let count = self.history.earlier.len() - self.matching.earlier_enqueues + self.names.new.len();
         self.check_limit(name, count, limits::SAVED_STEPS, "steps and waits")?;
 
         // A cancellation reads all of these in one transaction.

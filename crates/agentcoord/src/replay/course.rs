@@ -25,6 +25,11 @@ pub(super) fn call_digest(identity: &StepIdentity) -> Option<CallDigest> {
 impl Replay {
     /// Returns why an open call mustn't act yet. The reason may go away as other branches of the handler catch up.
     pub(crate) fn find_divergence(&self, name: &str) -> Option<Failure> {
+        // A task that began before enqueues were saved makes them again, on its way to its approval.
+        if self.matching.is_enqueue(name) {
+            return self.find_reordering().or_else(|| self.find_rival(name));
+        }
+
         self.find_reordering().or_else(|| self.find_rival(name)).or_else(|| {
             // `--resume` overrules both, so a person has to see both.
             let reasons = [self.find_rename(name), self.find_skipped_gate(name)];

@@ -19,8 +19,10 @@ impl Replay {
     /// Decides about a call in a stopping worker. `is_stuck` says that the running steps won't finish while it's held.
     pub(crate) fn plan_handover(&mut self, name: &str, is_stuck: bool) -> Result<Handover, WorkflowError> {
         let call = self.open.get(name);
-        // A section only saves what has already been done, unless a handover has sent it down another path.
-        if call.scope().is_some() || (call.method == Method::Section && !self.is_handed_over) {
+        // These are quick, and may follow a lot of work that isn't saved. But a handover may have sent the handler down
+        // another path.
+        let is_quick = call.method == Method::Section || self.matching.is_enqueue(name);
+        if call.scope().is_some() || (is_quick && !self.is_handed_over) {
             return Ok(Handover::NotHere);
         }
         self.require_running(false)?;

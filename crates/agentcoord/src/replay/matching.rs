@@ -36,7 +36,7 @@ pub(super) struct Matching {
     /// By the name of their call.
     pub(super) descriptions: HashMap<String, Description>,
     /// The calls that a new one could be, by label and number. A step that fails comes back here.
-    unused: HashMap<String, BTreeMap<u32, String>>,
+    unused: HashMap<String, BTreeMap<u32, Unused>>,
     /// The same for the steps that the handler has named, by their function.
     named: HashMap<u64, Vec<String>>,
     /// The steps that were saved without any identity.
@@ -45,6 +45,15 @@ pub(super) struct Matching {
     next_numbers: HashMap<String, u32>,
     /// The calls that have got a new name.
     unmatched: HashSet<String>,
+    /// How many of the earlier runs' steps are enqueues.
+    pub(super) earlier_enqueues: usize,
+}
+
+struct Unused {
+    name: String,
+    identity: StepIdentity,
+    /// Whether it's an enqueue that no step or wait has followed. A dispatcher's list may well have changed since.
+    is_optional: bool,
 }
 
 /// Why a new call may be a saved one.
@@ -61,23 +70,39 @@ pub(crate) fn with_suffix(name: &str, suffix: &str) -> String {
     [&name[..end], suffix].concat()
 }
 
+impl Matching {
+    /// Returns whether one of this run's calls is an enqueue.
+    pub(super) fn is_enqueue(&self, name: &str) -> bool {
+        self.descriptions.get(name).is_some_and(|call| call.identity.is_enqueue)
+    }
+}
+
 impl Replay {
     /// Indexes the earlier runs' calls. Call this once, when the history has been loaded.
     pub(super) fn index_earlier_calls(&mut self) {
         let (history, matching) = (&self.history, &mut self.matching);
         let unsaved = history.log.unsaved.keys().filter(|name| !history.is_saved(name));
 
-        for name in history.saved.iter().chain(unsaved) {
+        let last_call = history.saved.iter().rposition(|name| !history.is_enqueue(name));
+
+        for (position, name) in history.saved.iter().chain(unsaved).enumerate() {
             let saved = history.earlier.get(name);
             match history.identity(name) {
                 _ if self.names.taken.contains(name) => {}
-                Some(StepIdentity {
-                    label: Some(label),
-                    number: Some(number),
-                    ..
-                }) => {
-                    let unused = matching.unused.entry(label.clone()).or_default();
-                    unused.insert(*number, name.clone());
+                Some(
+                    identity @ StepIdentity {
+                        label: Some(label),
+                        number: Some(number),
+                        ..
+                    },
+                ) => {
+                    let call = Unused {
+                        name: name.clone(),
+                        identity: identity.clone(),
+                        is_optional: identity.is_enqueue && Some(position) > last_call,
+                    };
+                    matching.unused.entry(label.clone()).or_default().insert(*number, call);
+                    matching.earlier_enqueues += usize::from(identity.is_enqueue && saved.is_some());
                 }
                 Some(identity) if saved.is_some() && !identity.is_nested => {
                     matching.named.entry(identity.function).or_default().push(name.clone());
@@ -92,9 +117,9 @@ impl Replay {
 
     /// Lists the digests of the `@step` functions that earlier runs have called.
     pub(crate) fn list_step_functions(&self) -> BTreeSet<u64> {
-        let names = self.matching.unused.values().flat_map(BTreeMap::values);
-        let identities = names.filter_map(|name| self.history.identity(name));
-        identities.map(|identity| identity.function).collect()
+        let calls = self.matching.unused.values().flat_map(BTreeMap::values);
+        let steps = calls.filter(|call| !call.identity.is_enqueue);
+        steps.map(|call| call.identity.function).collect()
     }
 
     /// Returns the name that a call is saved under. It's the one that was given, unless that may repeat.
@@ -151,11 +176,9 @@ impl Replay {
         self.has_reached(name) || self.history.is_saved(name) || self.history.log.unsaved.contains_key(name)
     }
 
-    /// Lists the calls that share a label and are free to be used, with their identities, oldest first.
-    fn list_unused<'a>(&'a self, label: &str) -> impl Iterator<Item = (&'a String, &'a StepIdentity)> + use<'a> {
-        let names = self.matching.unused.get(label).into_iter().flat_map(BTreeMap::values);
-        let free = names.filter(|name| !self.names.taken.contains(*name));
-        free.filter_map(|name| Some((name, self.history.identity(name)?)))
+    /// Lists the calls that share a label and are free to be used, oldest first.
+    fn list_unused<'a>(&'a self, label: &str) -> impl Iterator<Item = &'a Unused> + use<'a> {
+        self.matching.unused.get(label).into_iter().flat_map(BTreeMap::values)
     }
 
     /// Lists the unreached steps that the handler had named, before it made their function a `@step`.
@@ -171,8 +194,10 @@ impl Replay {
             // The function may have moved to another module.
             let is_same_function =
                 |saved: &StepIdentity| saved.function == given.function || missing.contains(&saved.function);
-            let mut earlier = self.list_unused(label).chain(self.list_named(given.function));
-            earlier.find(|(_, saved)| is_same_function(saved) && saved.fits(given, ignores_times))
+            let unused = self.list_unused(label).map(|call| (&call.name, &call.identity));
+            unused.chain(self.list_named(given.function)).find(|(name, saved)| {
+                is_same_function(saved) && saved.fits(given, ignores_times) && !self.names.taken.contains(*name)
+            })
         };
         let found = find(false).or_else(|| (!given.timeless.is_empty()).then(|| find(true)).flatten());
         found.map(|(name, _)| name)
@@ -189,13 +214,15 @@ impl Replay {
 
     /// Makes a failed step's name available to the next call with the same arguments.
     pub(super) fn release_name(&mut self, name: &str) {
-        let identity = self.matching.descriptions.get(name).map(|call| &call.identity);
-        if let Some((label, number)) = identity.and_then(|identity| identity.label.clone().zip(identity.number)) {
-            self.matching
-                .unused
-                .entry(label)
-                .or_default()
-                .insert(number, name.to_owned());
+        if let Some(identity) = self.history.identity(name)
+            && let Some((label, number)) = identity.label.clone().zip(identity.number)
+        {
+            let call = Unused {
+                name: name.to_owned(),
+                identity: identity.clone(),
+                is_optional: identity.is_enqueue,
+            };
+            self.matching.unused.entry(label).or_default().insert(number, call);
         }
     }
 
@@ -212,9 +239,9 @@ impl Replay {
     fn list_rivals<'a>(&'a self, label: &str, call: &'a Description) -> impl Iterator<Item = Rival<'a>> + use<'a> {
         let given = &call.identity;
         // A new key is a new call.
-        let similar = self
-            .list_unused(label)
-            .filter(|(_, saved)| saved.key.is_none() || given.key.is_none());
+        let similar = self.list_unused(label).filter(|call| !call.is_optional);
+        let similar = similar.map(|call| (&call.name, &call.identity));
+        let similar = similar.filter(|(_, saved)| saved.key.is_none() || given.key.is_none());
         let similar = similar
             .filter(|(_, saved)| saved.function == given.function || call.missing_functions.contains(&saved.function));
         let similar = similar.chain(self.list_named(given.function)).map(|(name, _)| name);
@@ -224,7 +251,8 @@ impl Replay {
             .unused
             .keys()
             .filter(|_| !call.missing_functions.is_empty());
-        let renamed = others.flat_map(|label| self.list_unused(label)).filter(|(_, saved)| {
+        let others = others.flat_map(|label| self.list_unused(label));
+        let renamed = others.map(|call| (&call.name, &call.identity)).filter(|(_, saved)| {
             let has_arguments = saved.key.is_some() || !saved.arguments.is_empty();
             has_arguments && call.missing_functions.contains(&saved.function) && saved.fits(given, true)
         });
@@ -234,7 +262,7 @@ impl Replay {
             .matching
             .anonymous
             .iter()
-            .filter(|name| !self.history.is_accepted(name));
+            .filter(|name| !given.is_enqueue && !self.history.is_accepted(name));
         (similar.filter(is_expected).map(Rival::OtherArguments))
             .chain(renamed.map(|(name, _)| name).filter(is_expected).map(Rival::Renamed))
             .chain(anonymous.filter(is_expected).map(Rival::Anonymous))
@@ -272,9 +300,14 @@ impl Replay {
         Some(match self.list_rivals(label, call).next()? {
             Rival::OtherArguments(saved) => {
                 let change = self.describe_change(saved, call);
+                let alternative = if call.identity.is_enqueue {
+                    ""
+                } else {
+                    ", or use `@step(key=...)`"
+                };
                 let problem = format!(
                     "`{saved}` was saved with {change}, and this run hasn't reached it. If that changes between runs, \
-                     make it in a step, or use `@step(key=...)`"
+                     make it in a step{alternative}"
                 );
                 self.refuse_changed_step(name, label, saved, &problem)
             }

@@ -51,7 +51,7 @@ pub(crate) use self::matching::with_suffix;
 use self::open_calls::OpenCalls;
 pub use self::open_calls::{Caller, Method};
 pub(crate) use self::open_calls::{Opened, Place, Poller};
-pub(crate) use self::order::ORDERED_BY_LOG;
+pub(crate) use self::order::{NOT_CONCURRENT, ORDERED_BY_LOG};
 pub(crate) use self::state::{Context, Stage};
 use self::state::{Course, Names, Turns, Waits};
 pub use self::tries::delay_after;

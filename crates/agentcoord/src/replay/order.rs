@@ -14,7 +14,7 @@ use super::log::{Outcome, StoredOrder};
 /// The number of every result that an earlier release has saved. The order of saving is all that's known about those.
 pub(super) const UNNUMBERED: u32 = 0;
 /// The number of a result that had no calls beside it when it was saved.
-pub(super) const NOT_CONCURRENT: u32 = 1;
+pub(crate) const NOT_CONCURRENT: u32 = 1;
 /// The number of a concurrent result that only the call log can place. Sequence numbers come after this.
 pub(crate) const ORDERED_BY_LOG: u32 = 2;
 

@@ -77,7 +77,7 @@ impl Task {
         }
 
         let request = StartTask {
-            key: self.id().to_owned(),
+            key: self.short_id().to_owned(),
             token: self.token(),
         };
         match self.client().run(request).await {

@@ -32,7 +32,7 @@ impl Task {
 
         let record = store.task_records(&[id.to_owned()]).await?.pop().flatten();
         Ok(Some(TaskOutcome {
-            id: id.to_owned(),
+            id: ending.renewed_id.unwrap_or_else(|| id.to_owned()),
             title: record.map(|record| record.title),
             kind: kind_without_result(ending.status, ending.reason),
             is_cut: false,

@@ -180,7 +180,11 @@ impl Task {
         let store = connection.store().await?;
 
         let state = store.state().await?;
-        let record = store.tasks().find(&IdPrefix::parse("id", self.id())?).await?.record;
+        let record = store
+            .tasks()
+            .find(&IdPrefix::parse("id", self.short_id())?)
+            .await?
+            .record;
         if record.token != Some(self.token()) {
             return Ok((ClaimStatus::Over, record));
         }
@@ -323,7 +327,7 @@ impl Task {
     /// Returns this task's record after an event, if the event changed it.
     fn record_after(&self, event: &Event) -> Option<TaskRecord> {
         let mut images = event.images.iter();
-        let image = images.find(|image| image.table == Table::Task && image.key == self.id())?;
+        let image = images.find(|image| image.table == Table::Task && image.key == self.short_id())?;
         // A deleted task's image is empty.
         decode(&image.record, &image.key).ok()
     }

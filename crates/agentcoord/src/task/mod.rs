@@ -105,7 +105,7 @@ pub struct Task {
 impl fmt::Debug for Task {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Task")
-            .field("id", &self.id())
+            .field("id", &self.short_id())
             .field("title", &self.title())
             .field("attempt", &self.attempt())
             .finish_non_exhaustive()
@@ -164,8 +164,18 @@ impl Task {
     }
 
     /// Returns the task's short ID, which other agents and CLI commands also accept.
+    ///
+    /// It gains a digit each time that the task is restarted after its work may have been undone, so that the
+    /// idempotency keys that you build from it are new too.
     #[must_use]
     pub fn id(&self) -> &str {
+        self.detail.task.renewed_id.as_deref().unwrap_or(&self.claim.key)
+    }
+
+    /// Returns the ID that the task is stored and listed under.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn short_id(&self) -> &str {
         &self.claim.key
     }
 

@@ -79,10 +79,14 @@ impl CoordinationClient {
         self.resolve_touches(&mut tasks)?;
 
         for batch in CreateTasks::split(tasks) {
-            let _call = self.begin_call();
-            created.extend(self.connection().create_tasks(self.actor(), batch).await?.items);
+            created.extend(self.create_batch(batch).await?);
         }
         Ok(())
+    }
+
+    pub(crate) async fn create_batch(&self, batch: CreateTasks) -> Result<Vec<CreatedTask>> {
+        let _call = self.begin_call();
+        Ok(self.connection().create_tasks(self.actor(), batch).await?.items)
     }
 
     /// Makes the paths that the tasks touch relative to the workspace's root.

@@ -80,7 +80,7 @@ impl Handler {
             handler_task.end_handler(returned).await
         };
         let tracked = task.client().handlers().start(task.token());
-        tracked.set_task(task.id(), run);
+        tracked.set_task(task.short_id(), run);
         running.spawn(tracked.scope(handle).in_current_span());
 
         let mut overdue = std::pin::pin!(self.wait_for_timeout(task, &tracked));
@@ -176,7 +176,7 @@ async fn abort(mut running: JoinSet<HandlerResult>, task: &Task) {
     task.interrupt();
     if tokio::time::timeout(ABORT_TIMEOUT, running.shutdown()).await.is_err() {
         tracing::warn!(
-            task = task.id(),
+            task = task.short_id(),
             "a handler can't be stopped, because it's blocking its thread; continuing without it"
         );
     }

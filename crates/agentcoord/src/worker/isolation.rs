@@ -32,14 +32,14 @@ pub(super) struct LostClaims(VecDeque<String>);
 impl LostClaims {
     pub(super) fn add(&mut self, task: &Task) {
         self.0.truncate(MAX_LOST_CLAIMS - 1);
-        self.0.push_front(task.id().to_owned());
+        self.0.push_front(task.short_id().to_owned());
     }
 
     /// Returns for how long a task is kept apart from the others, or `None` if it has no need to.
     pub(super) fn isolation_time(&self, task: &Task) -> Option<Duration> {
         match task.detail().task.crashes {
             0 => None,
-            _ if has_only_timed_out(task) || self.0.iter().any(|id| id == task.id()) => None,
+            _ if has_only_timed_out(task) || self.0.iter().any(|id| id == task.short_id()) => None,
             crashes if crashes + 1 < limits::MAX_CRASHES => Some(DRAIN_TIME),
             _ => Some(ISOLATION_BEFORE_LAST_CRASH),
         }

@@ -265,7 +265,7 @@ impl<'a> ClaimPermit<'a> {
         if is_last_chance && other_slots == OtherSlots::Idle {
             tracing::warn!(
                 "task {} has lost two workers, so this worker is running it with no other tasks",
-                task.id()
+                task.short_id()
             );
         }
 

@@ -171,7 +171,7 @@ async fn put_back(task: &Task, failure: &Failure) -> Result<Receipt> {
     // The reason isn't stored with the task, so log it instead.
     if *failure.policy() == RetryPolicy::PutBack {
         let reason = failure.reason();
-        tracing::info!(task = task.id(), reason, "returned a task to the queue");
+        tracing::info!(task = task.short_id(), reason, "returned a task to the queue");
     }
     Ok(Receipt {
         is_recorded: true,

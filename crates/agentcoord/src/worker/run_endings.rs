@@ -13,7 +13,7 @@ pub(super) fn start_run(task: &Task, tags: &[String]) -> Option<StartedRun> {
 
     (!record.facts().is_part_of_run()).then(|| StartedRun {
         tag: tag.map_or(ANY_TAG, String::as_str).to_owned(),
-        task: task.id().to_owned(),
+        task: task.short_id().to_owned(),
         since: now_millis(),
     })
 }

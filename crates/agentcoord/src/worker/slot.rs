@@ -392,13 +392,13 @@ impl Slots {
     /// Returns whether the task has to be claimed again, because the wait has used up part of its lease. That's false
     /// if there was no earlier run, or if it outlasts [`EARLIER_RUN_TIMEOUT`], in which case the two runs overlap.
     async fn wait_for_earlier_run(&self, task: &Task) -> bool {
-        if !self.running.borrow().contains(task.id()) {
+        if !self.running.borrow().contains(task.short_id()) {
             return false;
         }
 
         let mut running = self.running.subscribe();
         tokio::select! {
-            _ = running.wait_for(|tasks| !tasks.contains(task.id())) => {}
+            _ = running.wait_for(|tasks| !tasks.contains(task.short_id())) => {}
             () = self.phases.wait_for(Phase::Finishing) => {}
             () = tokio::time::sleep(EARLIER_RUN_TIMEOUT) => return false,
         }
@@ -445,7 +445,7 @@ impl Slots {
     fn report(&self, task: &Task, fate: &Fate) {
         task.remember_release();
         if self.stops_when_idle() {
-            self.waiting.record(task.id(), fate);
+            self.waiting.record(task.short_id(), fate);
         }
         self.summary.lock().record(fate);
         (self.config.on_fate)(task, fate);
@@ -466,13 +466,13 @@ struct RunningGuard<'a> {
 
 impl<'a> RunningGuard<'a> {
     fn new(tasks: &'a watch::Sender<HashSet<String>>, task: &'a Task) -> Self {
-        tasks.send_if_modified(|tasks| tasks.insert(task.id().to_owned()));
+        tasks.send_if_modified(|tasks| tasks.insert(task.short_id().to_owned()));
         Self { tasks, task }
     }
 }
 
 impl Drop for RunningGuard<'_> {
     fn drop(&mut self) {
-        self.tasks.send_if_modified(|tasks| tasks.remove(self.task.id()));
+        self.tasks.send_if_modified(|tasks| tasks.remove(self.task.short_id()));
     }
 }

@@ -7,7 +7,7 @@ use crate::task::{Fate, Task};
 pub(super) fn task_span(task: &Task) -> Span {
     info_span!(
         "task",
-        id = task.id(),
+        id = task.short_id(),
         parent_id = task.parent_id(),
         title = task.title(),
         attempt = task.attempt()

@@ -117,13 +117,13 @@ impl Task {
 
         let reply = client
             .run(AskApproval {
-                key: self.id().to_owned(),
+                key: self.short_id().to_owned(),
                 token: self.token(),
                 approval,
                 step,
             })
             .await?;
-        Ok(Asked::by_task(reply.key, self.id(), digest))
+        Ok(Asked::by_task(reply.key, self.short_id(), digest))
     }
 
     #[boxed]
@@ -168,7 +168,7 @@ impl Task {
                 )));
             }
 
-            let asked = Asked::by_task(stored.approval.key.clone(), self.id(), stored.digest());
+            let asked = Asked::by_task(stored.approval.key.clone(), self.short_id(), stored.digest());
             let decision = self.read_verdict(&asked, Some(Instant::now())).await?;
             Ok(Some((asked, decision)))
         };
@@ -276,7 +276,7 @@ pub struct TaskApprovalBuilder<'a> {
 impl fmt::Debug for TaskApprovalBuilder<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("TaskApprovalBuilder")
-            .field("task", &self.task.id())
+            .field("task", &self.task.short_id())
             .finish_non_exhaustive()
     }
 }

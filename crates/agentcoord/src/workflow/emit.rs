@@ -53,7 +53,7 @@ impl Task {
         let mut is_new = false;
         let stream = self.run().stream.get_or_init(|| {
             is_new = true;
-            StreamWriter::start(self.client().connection(), self.id(), self.token())
+            StreamWriter::start(self.client().connection(), self.short_id(), self.token())
         });
         stream.push_value(step, json);
         self.record_progress();

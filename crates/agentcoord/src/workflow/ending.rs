@@ -27,7 +27,7 @@ impl Task {
         let worker = self.worker_mode.get();
         let is_stopping = worker.is_some_and(|worker| worker.is_stopping.load(Ordering::Relaxed));
         if is_stopping && call.wait_for_handover().await? {
-            return Err(stale_claim_error(self.id()).into());
+            return Err(stale_claim_error(self.short_id()).into());
         }
         Ok(())
     }
@@ -81,7 +81,7 @@ impl Task {
             policy: "handler_halted",
             reason: format!(
                 "task {} can't be finished, because its handler has to return: {halt}",
-                self.id()
+                self.short_id()
             ),
         })
     }
@@ -173,7 +173,7 @@ impl Task {
             // Whoever records the outcome finds out about a lost claim.
             Ok(()) | Err(WorkflowError::Backend(Error::Stale { .. })) => {}
             // This is like a crash at this point: the next run replays what has been stored.
-            Err(error) => tracing::warn!(task = self.id(), %error, "could not store the task's call log"),
+            Err(error) => tracing::warn!(task = self.short_id(), %error, "could not store the task's call log"),
         }
     }
 }

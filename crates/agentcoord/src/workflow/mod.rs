@@ -21,6 +21,7 @@
 mod approval;
 mod emit;
 mod ending;
+mod enqueue;
 mod handler_drop;
 mod messages;
 mod progress;
@@ -144,7 +145,7 @@ impl Task {
     fn run(&self) -> &Arc<Run> {
         self.run.get_or_init(|| {
             Arc::new(Run::new(Replay::new(Context {
-                task: self.id().to_owned(),
+                task: self.short_id().to_owned(),
                 attempt: self.attempt(),
                 is_in_worker: self.is_in_worker(),
             })))
@@ -206,7 +207,7 @@ impl Task {
         }
 
         let (id, worker) = (self.detail().task.id.clone(), self.worker_mode.get().cloned());
-        let (key, token, is_new) = (self.id().to_owned(), self.token(), self.is_new);
+        let (key, token, is_new) = (self.short_id().to_owned(), self.token(), self.is_new);
         keep_polling(async move {
             let read = || async {
                 let store = client.store().await?;

@@ -21,7 +21,7 @@ impl Task {
     async fn report_unless_replaying(&self, request: ProgressTask) -> Result<()> {
         self.load(self.client().clone()).await?;
         if self.run().replay().is_replaying() {
-            return require_claim(self.client(), self.id(), self.token()).await;
+            return require_claim(self.client(), self.short_id(), self.token()).await;
         }
         self.client().run(request).await.map(drop)
     }

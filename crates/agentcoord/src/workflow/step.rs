@@ -156,7 +156,7 @@ impl Task {
             let mut function = plan.function;
             loop {
                 let next = plan.retries.map(|(retries, copy)| (retries, copy(&function)));
-                let span = info_span!("step", name = call.name(), task = self.id());
+                let span = info_span!("step", name = call.name(), task = self.short_id());
                 let running = async move { function().await }.instrument(span);
                 let running = ENCLOSING_STEP.scope((self.token(), call.name().to_owned()), running);
                 // The error needn't be `Send`, so it can't be kept across an await.
@@ -209,7 +209,9 @@ impl Task {
                 () = self.run().wait_until(Replay::is_over) => return Ok(false),
                 () = self.lost() => {}
             }
-            self.claim_check.require(self.client(), self.id(), self.token()).await?;
+            self.claim_check
+                .require(self.client(), self.short_id(), self.token())
+                .await?;
             Ok(true)
         };
         self.within_session(wait).await
@@ -280,7 +282,9 @@ impl Task {
             }
 
             self.start_call(call).await?;
-            self.claim_check.require(self.client(), self.id(), self.token()).await?;
+            self.claim_check
+                .require(self.client(), self.short_id(), self.token())
+                .await?;
             call.mark
                 .get_or_init(|| self.client().mark(Mark::Step(call.name().to_owned())));
             Ok(None)
@@ -382,7 +386,7 @@ impl Task {
             // The refusal means that the claim was lost for another reason, or that it's too late.
             Ok(_) | Err(WorkflowError::Backend(Error::Stale { .. })) => {}
             Err(error) => {
-                tracing::warn!(task = self.id(), %error, "could not save step `{}` of a cancelled task", call.name());
+                tracing::warn!(task = self.short_id(), %error, "could not save step `{}` of a cancelled task", call.name());
             }
         }
     }

@@ -195,7 +195,7 @@ impl Task {
         }
 
         let store = self.patient_client().store().await?;
-        let mut next = Some(self.id().to_owned());
+        let mut next = Some(self.short_id().to_owned());
         while let Some(key) = next
             && let Some(ancestor) = store.task_records(std::slice::from_ref(&key)).await?.pop().flatten()
         {
@@ -232,7 +232,7 @@ impl Task {
 
     fn spawn_request(&self, call: &Call) -> SpawnSubtasks {
         SpawnSubtasks {
-            key: self.id().to_owned(),
+            key: self.short_id().to_owned(),
             token: self.token(),
             name: call.name().to_owned(),
             after: None,
@@ -327,7 +327,7 @@ pub struct SubtasksBuilder<'a, R = Untyped> {
 impl<R> fmt::Debug for SubtasksBuilder<'_, R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("SubtasksBuilder")
-            .field("task", &self.task.id())
+            .field("task", &self.task.short_id())
             .field("name", &self.name)
             .field("tasks", &self.tasks.len())
             .finish_non_exhaustive()

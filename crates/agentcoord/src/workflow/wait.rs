@@ -75,7 +75,7 @@ impl Task {
         let _call = self.client().begin_call();
         tokio::select! {
             outcome = block => Ok(outcome?),
-            () = self.lost() => Err(stale_claim_error(self.id()).into()),
+            () = self.lost() => Err(stale_claim_error(self.short_id()).into()),
         }
     }
 

@@ -18,6 +18,9 @@ from .values import SCALARS, Encoder, digest, has_lost_data, hide_times, name_fu
 _MAX_DIGESTS = 32
 _ANY = 0
 
+# This leaves room for a number within the limit on a step's name.
+MAX_LABEL_BYTES = 120
+
 step_functions: set[int] = set()
 """The digests of this process's `@step` functions."""
 
@@ -28,6 +31,7 @@ class Description:
     label: str | None = None
     key: int | None = None
     is_complete = False
+    is_enqueue = False
     has_reliable_name = False
     missing_functions: list[int] = []  # noqa: RUF012, since it's only ever replaced.
     _allows_new_keys = True
@@ -93,7 +97,7 @@ class Description:
 
     def require_distinct(self, step: _native.Step) -> None:
         """Stops the task if an earlier call of this `@step` function only differed in objects that look alike."""
-        if self.label is None or not (objects := self._encoder.nameless):
+        if self.label is None or self.is_enqueue or not (objects := self._encoder.nameless):
             return
 
         call = (self.function, self.key or tuple(self.timeless or self.arguments))
@@ -136,6 +140,15 @@ def describe_call(
     description = Description(run, unbound, list_arguments(unbound, args, kwargs))
     description.label = label
     description.missing_functions = [saved for saved in run.saved_functions if saved not in step_functions]
+    return description
+
+
+def describe_enqueue(run: Run, definition: str, key: str | None, arguments: Mapping[str, object]) -> Description:
+    named = [Argument(name, f"{name}=", value) for name, value in sorted(arguments.items())]
+    description = Description(run, describe_enqueue, [Argument("key", "", key), *named])
+    description.label = f"{definition}.enqueue".encode()[-MAX_LABEL_BYTES:].decode(errors="ignore")
+    description.function = digest(f"enqueue {definition}")
+    description.is_enqueue = True
     return description
 
 

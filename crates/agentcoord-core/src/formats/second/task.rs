@@ -99,6 +99,7 @@ fn interpret_key(task: &mut TaskRecord, key: String, side: &Side) -> Result<()> 
             status: ending.status,
             reason: ending.reason,
             group: ending.group,
+            renewed_id: None,
         }));
     } else {
         if texts::is_plan_key(&key, &task.id) {

@@ -44,6 +44,7 @@ pub(super) fn follow_ending(
         status: task.status,
         reason: task.error.clone().unwrap_or_default(),
         group: member.map(|member| member.group.clone()),
+        renewed_id: task.renewed_id.clone(),
     };
 
     let mut cleanup = TaskRecord {

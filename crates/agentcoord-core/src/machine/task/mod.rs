@@ -54,15 +54,15 @@ pub(super) use rerun::{delete_texts, supersede_if_failed};
 pub(super) use retry::{delay_task, handle_crash, may_be_to_blame, redrive, requeue};
 pub(super) use stopping::outdate_run;
 pub(super) use successor::has_unfinished_predecessor;
-pub(super) use unsafe_retry::{find_undone, require_latest};
+pub(super) use unsafe_retry::{find_undone, may_be_undone, require_latest};
 
 use crate::error::Noun;
 use crate::key_table::KeyKind;
 use crate::limits;
-use crate::machine::lock;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
-use crate::record::{KeyRecord, TaskRecord};
+use crate::machine::{lock, workflow};
+use crate::record::{KeyRecord, StepRecord, TaskRecord};
 use crate::task::TIMED_OUT;
 use crate::task::facts::Origin;
 use crate::task::{
@@ -73,6 +73,12 @@ use crate::task::{
 
 pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTasks) -> TransactionResult<Created> {
     let created_by = txn.require_principal()?;
+    // This comes first, because the new task may replace the one whose handler is enqueuing it.
+    let step_key = request
+        .step
+        .map(|step| workflow::save_enqueue(txn, *step))
+        .transpose()?;
+
     let mut items = Vec::with_capacity(request.tasks.len());
     let mut options = request.options.into_iter();
     let mut blobs = 0..0;
@@ -87,6 +93,13 @@ pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTasks) -> Transac
             request.guards_old_keys,
             blobs.clone(),
         )?);
+    }
+
+    if let Some((step_key, created)) = step_key.zip(items.first())
+        && let Some(mut step) = txn.get::<StepRecord>(&step_key)?
+    {
+        step.targets = format!("{},", created.key);
+        txn.put(&step_key, &step)?;
     }
     Ok(Created { items })
 }

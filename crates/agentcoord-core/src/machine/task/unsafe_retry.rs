@@ -109,15 +109,20 @@ pub(in crate::machine) fn find_undone(
     Ok(None)
 }
 
+/// Returns whether a cleanup or a reaction has followed a task's ending.
+pub(in crate::machine) fn may_be_undone(task: &TaskRecord, log: &CallLogRecord) -> bool {
+    // A parked task's last cleanup belongs to an earlier ending.
+    let has_cleanup = task.status.is_final() && task.last_cleanup.is_some();
+    has_cleanup || log.reaction.is_some() || log.has_unnamed_reaction
+}
+
 fn check_own_steps(
     txn: &mut Transaction<'_>,
     key: &str,
     task: &TaskRecord,
     log: &CallLogRecord,
 ) -> TransactionResult<Option<Undone>> {
-    // A parked task's last cleanup belongs to an earlier ending.
-    let has_cleanup = task.status.is_final() && task.last_cleanup.is_some();
-    if !has_cleanup && log.reaction.is_none() && !log.has_unnamed_reaction {
+    if !may_be_undone(task, log) {
         return Ok(None);
     }
 

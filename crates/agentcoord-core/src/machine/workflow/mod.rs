@@ -1,7 +1,7 @@
 //! The rules for workflows. [`steps`] and [`call_log`] store what a task has done, [`waits`] decides when a waiting
 //! task continues, and [`cancellation`] stops what it has started.
 //!
-//! The rules for tasks and approvals don't call these. They leave a [`Cue`], which is handled later in the same
+//! Apart from saving an `enqueue`, the rules for tasks and approvals don't call these. They leave a [`Cue`], which is handled later in the same
 //! transaction.
 
 mod call_log;
@@ -12,7 +12,7 @@ mod waits;
 
 pub(super) use call_log::{delete_call_log, log};
 pub(super) use messages::{delete_messages, send};
-pub(super) use steps::{delete_step, discard, forget_steps, save, save_many};
+pub(super) use steps::{delete_step, discard, forget_steps, save, save_enqueue, save_many};
 pub(super) use waits::{find_deadline, park, recheck};
 
 use crate::approval::ApprovalRef;
@@ -131,6 +131,13 @@ fn start_over(txn: &mut Transaction<'_>, typed_id: &str, keep: &[String]) -> Tra
         ));
     }
     task::require_latest(txn, &key, &task)?;
+
+    // The handler may build idempotency keys from its task's ID, and a service would still know the old ones.
+    let log = txn.get_typed(task.id.as_str())?.unwrap_or_default();
+    if keep.is_empty() && task::may_be_undone(&task, &log) {
+        let length = task.renewed_id.as_ref().unwrap_or(&key).len() + 1;
+        task.renewed_id = Some(task.id.as_str().chars().take(length).collect());
+    }
 
     cancellation::cancel_outstanding(txn, &key, &task.id, "restarted", keep)?;
     forget_steps(txn, &key, &task.id, keep)?;

@@ -9,10 +9,11 @@ use crate::machine::task;
 use crate::machine::transaction::{Transaction, TransactionError, TransactionResult};
 use crate::record::TaskRecord;
 use crate::table::{Entry, Range};
-use crate::task::{TaskChanged, TaskStatus};
+use crate::task::{EnqueueStep, TaskChanged, TaskStatus};
 use crate::time::NEVER;
 use crate::workflow::{
-    DiscardSteps, SaveStep, SaveSteps, StepRecord, StepSaved, StoredKind, split_step_key, step_key, steps_of, tail_key,
+    DiscardSteps, SaveStep, SaveSteps, StepKind, StepRecord, StepSaved, StoredKind, split_step_key, step_key, steps_of,
+    tail_key,
 };
 
 pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> TransactionResult<StepSaved> {
@@ -59,6 +60,14 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> 
     Ok(StepSaved {
         until: lease_end.unwrap_or(NEVER),
     })
+}
+
+/// Returns the key of the step, which has yet to be given its task.
+pub(in crate::machine) fn save_enqueue(txn: &mut Transaction<'_>, step: EnqueueStep) -> TransactionResult<String> {
+    let record_key = step_key(&step.id, StoredKind::Step.word(), &step.name);
+    let mut request = SaveStep::new(step.id, step.token, StepKind::Step { order: step.order }, step.name);
+    request.identity = Some(Box::new(step.identity));
+    save(txn, request).map(|_| record_key)
 }
 
 pub(in crate::machine) fn save_many(

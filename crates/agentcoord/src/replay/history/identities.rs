@@ -13,6 +13,12 @@ impl History {
         self.log.kept.get(name).or_else(saved).or_else(unsaved)
     }
 
+    /// Returns whether a saved step is an enqueue.
+    pub(in crate::replay) fn is_enqueue(&self, name: &str) -> bool {
+        let is_earlier = || self.identity(name).is_some_and(|identity| identity.is_enqueue);
+        self.new_enqueues.contains(name) || is_earlier()
+    }
+
     /// Returns the identity of a step's first failure.
     pub(in crate::replay) fn failed_identity(&self, name: &str) -> Option<&StepIdentity> {
         self.log.kept.get(name).or(self.log.unsaved.get(name))

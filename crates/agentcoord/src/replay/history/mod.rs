@@ -43,6 +43,8 @@ pub(crate) struct History {
     first_work: Option<String>,
     /// The names of the saved Python steps, by the digest of their function and arguments.
     pub(super) by_digest: HashMap<CallDigest, Vec<String>>,
+    /// The enqueues that this run has begun.
+    pub(super) new_enqueues: HashSet<String>,
     /// The approvals that no earlier run has moved past.
     gates: Vec<String>,
     /// The steps whose results have been sent. If one is cancelled then, it may be saved all the same.
@@ -249,7 +251,8 @@ impl History {
         // A step that ran beside the wait is listed after it too.
         let is_later = |step: &&String| self.earlier.get(*step).is_none_or(|step| step.saved_at >= learned_at);
         let following = self.saved.iter().skip_while(|saved| *saved != name);
-        following.skip(1).find(is_later).cloned()
+        let mut steps = following.skip(1).filter(|step| !self.is_enqueue(step));
+        steps.find(is_later).cloned()
     }
 
     /// Records that a step has succeeded, or that a wait has begun.

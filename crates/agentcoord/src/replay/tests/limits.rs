@@ -1,10 +1,10 @@
 //! A task's limits, which refuse a call before it acts.
 
 use agentcoord_core::limits::{SAVED_STEPS, STEPS_AT_ONCE};
-use agentcoord_core::workflow::{CallLogRecord, SavedStep, StepKind};
+use agentcoord_core::workflow::{CallLogRecord, SavedStep, StepIdentity, StepKind};
 
 use crate::replay::error::WorkflowError;
-use crate::replay::{Caller, History, Method, Replay};
+use crate::replay::{Caller, Description, History, Method, Replay};
 
 /// Starts a run of a task that has saved this many calls of one kind.
 fn resume_after(count: usize, kind: StepKind) -> Replay {
@@ -31,6 +31,35 @@ fn a_task_has_a_limited_number_of_steps() {
         refusal.contains("`extra`: a task can have at most 25000 steps"),
         "{refusal}"
     );
+}
+
+#[test]
+fn enqueues_do_not_count() {
+    let identity = |number: usize| StepIdentity {
+        label: Some("bill".to_owned()),
+        number: u32::try_from(number).ok(),
+        arguments: vec![number as u64],
+        is_enqueue: true,
+        ..StepIdentity::default()
+    };
+    let enqueues = (1..=SAVED_STEPS).map(|number| {
+        let mut step = SavedStep::sample(&format!("bill#{number}"), StepKind::Step { order: 1 }, Some("1"));
+        step.identity = Some(Box::new(identity(number)));
+        step
+    });
+    let mut replay = Replay::default();
+    replay.load(History::new(enqueues.collect(), CallLogRecord::default(), None).unwrap());
+
+    let caller = Caller {
+        description: Some(Description {
+            identity: identity(SAVED_STEPS + 1),
+            ..Description::default()
+        }),
+        ..Caller::default()
+    };
+    let name = replay.open(Method::Step, "bill", caller).unwrap().name;
+    replay.start(&name).unwrap();
+    start(&mut replay, Method::Step, "report").unwrap();
 }
 
 #[test]

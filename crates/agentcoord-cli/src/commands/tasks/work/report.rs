@@ -90,7 +90,7 @@ pub(super) fn to_exit(cause: &Cause) -> Exit {
 fn report_task(task: &Task, message: &str) {
     terminal::write_stderr(&format!(
         "{} {}: {}\n",
-        task.id(),
+        task.short_id(),
         escape_line(task.title()),
         escape_line(message)
     ));

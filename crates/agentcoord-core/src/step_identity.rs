@@ -37,6 +37,9 @@ pub struct StepIdentity {
     /// Whether it ran inside another step, so that replays may never reach it.
     #[serde(skip_serializing_if = "Not::not")]
     pub is_nested: bool,
+    /// Whether it's an `enqueue`, whose result is the task that it has created.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub is_enqueue: bool,
     /// The name of an argument that the step has changed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub changed_argument: Option<String>,
@@ -69,7 +72,7 @@ impl StepIdentity {
         }
     }
 
-    pub(super) fn validate(&self) -> Result<()> {
+    pub(crate) fn validate(&self) -> Result<()> {
         for name in self.label.iter().chain(&self.changed_argument) {
             check::name("identity", name)?;
         }

@@ -1,0 +1,38 @@
+//! Creates a task from a Python handler, once.
+
+use agentcoord_core::task::{CreateTasks, CreatedTask, EnqueueStep, NewTask};
+use agentcoord_core::{Error, boxed};
+
+use super::WorkflowError;
+use crate::replay::{Event, NOT_CONCURRENT};
+use crate::run::Call;
+use crate::task::Task;
+
+impl Task {
+    /// Creates a task, and in the same transaction, saves its ID as the result of a step that has nothing to replay.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn save_enqueue(&self, call: &Call, new: NewTask) -> Result<CreatedTask, WorkflowError> {
+        let client = self.creating_client();
+        let mut tasks = vec![new];
+        client.resolve_touches(&mut tasks)?;
+
+        let mut request = CreateTasks::new(tasks);
+        let identity = self.run().replay().identity_to_save(call.name());
+        request.step = Some(Box::new(EnqueueStep {
+            id: self.detail().task.id.clone(),
+            token: self.token(),
+            name: call.name().to_owned(),
+            order: NOT_CONCURRENT,
+            identity: identity.unwrap_or_default(),
+        }));
+
+        let create = async { Ok(client.create_batch(request).await?) };
+        let created = self.within_session(create).await?.pop();
+        let created = created.ok_or_else(|| Error::corrupt("a reply", "it has no task"))?;
+
+        self.run().replay().number_result(call.name());
+        call.record(Event::Saved);
+        Ok(created)
+    }
+}
