@@ -106,7 +106,10 @@ impl Lane {
                     self.note(outcome?);
                 }
             }
-            Statement::Nested(name, body) => self.note(self.step(name, || self.clone().run(body)).await?),
+            Statement::Nested(name, body) => {
+                let call = Call::working(name.clone());
+                self.note(self.step(&call, || self.clone().run(body)).await?);
+            }
             Statement::Section(name, body) => self.note(task.section(name, || self.clone().run(body)).await?),
             Statement::Sleep(name) => task.sleep(name, MOMENT).await?,
             Statement::Receive(name) if name.starts_with("silence") => {
@@ -217,7 +220,7 @@ impl Lane {
 
     /// Like [`Lane::call`], but never catches a panic.
     async fn call_unguarded(&self, call: &Call) -> Outcome {
-        let outcome = self.step(&call.name, || self.act(call)).await;
+        let outcome = self.step(call, || self.act(call)).await;
         if call.reports && outcome.is_ok() {
             self.task.progress(&call.name, None).await?;
         }
@@ -228,17 +231,26 @@ impl Lane {
     }
 
     /// Runs a step, and records what goes in and what comes out.
-    async fn step<F>(&self, name: &str, function: impl FnOnce() -> F) -> Result<u64, WorkflowError>
+    async fn step<F>(&self, call: &Call, function: impl FnOnce() -> F + Clone) -> Result<u64, WorkflowError>
     where
         F: Future<Output = Result<u64, Failure>>,
     {
-        let input = self.seen;
+        let (name, input) = (call.name.as_str(), self.seen);
         let record_and_run = || {
             let step = name.to_owned();
             self.journal.record(&Event::Called { step, input });
             function().map(move |result| result.map(|value| (input, value)))
         };
-        let (echo, value) = self.task.step(name, record_and_run).await?;
+        let mut step = self
+            .task
+            .step(if call.has_key { "shared" } else { name }, record_and_run);
+        if call.has_key {
+            step = step.key(name);
+        }
+        if matches!(call.fault, Fault::Hang) {
+            step = step.timeout(MOMENT);
+        }
+        let (echo, value) = step.retries(call.retries).await?;
 
         if !self.blocks.is_empty()
             && self
@@ -277,6 +289,7 @@ impl Lane {
             Fault::Fatal => Err(Failure::fatal(reason)),
             Fault::Snooze => Err(Failure::snooze(Duration::from_millis(1), reason)),
             Fault::Panic => panic!("{reason}"),
+            Fault::Hang => std::future::pending().await,
         }
     }
 }

@@ -130,7 +130,9 @@ impl Operator<'_> {
                 let error = task.error.clone().unwrap_or_default();
                 let retries = self.retries.entry(id.to_owned()).or_default();
                 *retries += 1;
-                let is_planned = ["planned", "lost 3 workers"].iter().any(|word| error.contains(word));
+                let is_planned = ["planned", "timed out after", "lost 3 workers"]
+                    .iter()
+                    .any(|word| error.contains(word));
                 if !is_planned || *retries > MAX_RETRIES {
                     return Some(Err(error));
                 }

@@ -65,6 +65,10 @@ pub(super) struct Call {
     pub(super) is_caught: bool,
     /// Whether it then reports progress, before anything uses its outcome.
     pub(super) reports: bool,
+    /// Whether it shares its name with other steps, and has a key.
+    pub(super) has_key: bool,
+    /// How many retries of its own it has.
+    pub(super) retries: u32,
 }
 
 impl Call {
@@ -76,6 +80,8 @@ impl Call {
             fault: Fault::Error,
             is_caught: false,
             reports: false,
+            has_key: false,
+            retries: 0,
         }
     }
 }
@@ -86,6 +92,8 @@ pub(super) enum Fault {
     Fatal,
     Snooze,
     Panic,
+    /// Its own timeout ends the try.
+    Hang,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -131,15 +139,32 @@ impl Generator {
         format!("{kind}-{}", self.names)
     }
 
+    /// Half of the waits of each kind share a name.
+    fn wait_name(&mut self, kind: &str) -> String {
+        let unique = self.name(kind);
+        if self.names.is_multiple_of(2) {
+            kind.to_owned()
+        } else {
+            unique
+        }
+    }
+
     fn call(&mut self) -> Call {
-        Call {
+        let mut call = Call {
             name: self.name("step"),
             millis: self.choose(&[0, 0, 1, 3, 8, 20]),
             fails: self.choose(&[0, 0, 0, 1, 1, 2]),
             fault: self.choose(&[Fault::Error, Fault::Error, Fault::Fatal, Fault::Snooze, Fault::Panic]),
             is_caught: self.catches_all || !self.random.one_in(4),
             reports: false,
+            has_key: self.names.is_multiple_of(3),
+            // Each of these takes a second.
+            retries: self.names.is_multiple_of(7).into(),
+        };
+        if matches!(call.fault, Fault::Error) && call.millis == 0 && self.names.is_multiple_of(2) {
+            call.fault = Fault::Hang;
         }
+        call
     }
 
     fn reporting_call(&mut self) -> Call {
@@ -166,17 +191,17 @@ impl Generator {
 
     fn wait(&mut self) -> Statement {
         match self.random.below(6) {
-            0 => Statement::Sleep(self.name("sleep")),
-            1 => Statement::Receive(self.name("reply")),
-            2 => Statement::Receive(self.name("silence")),
-            3 => Statement::Subtasks(self.name("parts")),
+            0 => Statement::Sleep(self.wait_name("sleep")),
+            1 => Statement::Receive(self.wait_name("reply")),
+            2 => Statement::Receive(self.wait_name("silence")),
+            3 => Statement::Subtasks(self.wait_name("parts")),
             4 => {
                 let verdict = self.choose(&[Verdict::Approve, Verdict::Reject, Verdict::RejectOnce]);
-                Statement::Approvals(vec![(self.name("ask"), verdict)])
+                Statement::Approvals(vec![(self.wait_name("ask"), verdict)])
             }
             _ => Statement::Approvals(vec![
-                (self.name("ask"), Verdict::Reject),
-                (self.name("ask"), Verdict::Approve),
+                (self.wait_name("ask"), Verdict::Reject),
+                (self.wait_name("ask"), Verdict::Approve),
             ]),
         }
     }
