@@ -260,7 +260,7 @@ impl Generator {
         approval.payload = self.maybe(2, "{}".to_owned());
 
         let approval = approval.seal();
-        let step = (approval.expires_in % 3 == 0).then(|| format!("{}#2", approval.action_type));
+        let step = (approval.expires_in == 100_000).then(|| format!("{}#2", approval.action_type));
         self.encode(
             actor,
             AskApproval {

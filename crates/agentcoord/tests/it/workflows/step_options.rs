@@ -92,7 +92,7 @@ async fn each_wait_with_one_name_has_its_own_outcome(env: &TestEnv) {
     let id = agent.create_task("job").await.unwrap().key;
     let handler = |task: Arc<agentcoord::Task>| async move {
         for draft in ["first", "second"] {
-            task.approval("publish", "Publish it").payload(&draft).await?;
+            task.approval("publish", "Publish it").payload(draft).await?;
         }
         Ok(())
     };

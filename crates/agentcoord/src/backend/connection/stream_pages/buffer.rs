@@ -109,8 +109,11 @@ impl Buffer {
         }
     }
 
-    /// Discards what a saved step has emitted.
+    /// Discards what a step has emitted, even if it's saved. One that's running can then emit again, despite any gap.
     pub(crate) fn withdraw(&mut self, step: &str) {
+        self.unsaved
+            .entry(step.to_owned())
+            .and_modify(|stage| *stage = Stage::Emitting);
         self.pending.push_back((step.to_owned(), Entry::Reset));
         self.has_withdrawal = true;
     }
@@ -222,5 +225,22 @@ impl Buffer {
             self.pending.push_back((step, Entry::Gap));
         }
         self.seal();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_that_starts_again_in_a_full_stream_gets_another_gap() {
+        let mut buffer = Buffer::new(1);
+        buffer.total_bytes = limits::STREAM_BYTES;
+        buffer.push_value("write", "1".to_owned());
+        buffer.withdraw("write");
+        buffer.push_value("write", "2".to_owned());
+
+        let entries = Vec::from_iter(buffer.pending.iter().map(|(_, entry)| entry));
+        assert!(matches!(entries[..], [Entry::Gap, Entry::Reset, Entry::Gap]));
     }
 }
