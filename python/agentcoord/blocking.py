@@ -880,7 +880,7 @@ class Task(WorkflowMethods):
         self._run = Run(task)
         self.client: CoordinationClient = client
         """The client that claimed the task, for creating other tasks or getting a limiter."""
-        self.id: str = task.id
+        self.id: str = task.handler_id
         """It gains a digit whenever the task is retried from the start after its work may have been undone."""
         self.parent_id: str | None = task.parent_id
         """The ID of the task that this is a subtask of, or `None`."""

@@ -3,12 +3,14 @@
 import asyncio
 import re
 import shlex
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime
 
 import pytest
-from agentcoord import Fatal, NotFound, define
+from agentcoord import Fatal, NoMessage, NotFound, Snooze, define, step
+from agentcoord.testing import WorkflowTest
 from journeys import Service, finish, run_once
 
 on_sqlite = pytest.mark.parametrize("workspace", ["sqlite"], indirect=True)
@@ -31,7 +33,7 @@ def list_billed(coord):
 
 
 def in_a_loop(task):
-    handles = [bill.enqueue("ann"), bill.enqueue(customer="ann"), bill.using(key="k", rerun="queue").enqueue("bob")]
+    handles = [bill.enqueue("ann"), bill.enqueue(customer="ann"), bill.using(key="k").enqueue("bob")]
     task.approval("review", "Go on", payload=handles)
 
 
@@ -65,10 +67,94 @@ def test_a_dispatchers_list_may_change_between_attempts(coord):
     def dispatch(task):
         for customer in ["ann", "bob"] if task.attempt == 1 else ["cy", "bob"]:
             bill.enqueue(customer)
+        bill.using(group=f"shop {task.attempt}").enqueue("di")
         if task.attempt == 1:
             raise ConnectionError("down")
+        task.approval("review", "Go on")
+        bill.enqueue("ed")
+
+    assert (run(coord, dispatch).status, list_billed(coord)) == ("completed", ["ann", "bob", "cy", "di", "di", "ed"])
+
+
+@on_sqlite
+def test_a_list_with_keys_may_change_across_a_wait(coord):
+    lists = [["bob", "cy"], ["ann", "bob"]]
+
+    def dispatch(task):
+        for customer in lists.pop():
+            bill.using(key=customer).enqueue(customer)
+        task.approval("review", "Go on")
 
     assert (run(coord, dispatch).status, list_billed(coord)) == ("completed", ["ann", "bob", "cy"])
+
+
+@on_sqlite
+def test_a_poller_can_ask_for_a_rerun_each_time(coord):
+    handles = []
+
+    def poll(task):
+        handles.append(bill.using(key="ann", rerun=True).enqueue("ann"))
+        task.client.cancel_task(handles[-1])
+        if len(handles) < 3:
+            raise Snooze(0.01)
+
+    assert (run(coord, poll).status, len(set(handles))) == ("completed", 3)
+
+
+@on_sqlite
+def test_a_branch_that_outlives_a_failure_does_not_enqueue_twice(coord):
+    @step
+    async def fetch(customer):
+        await asyncio.sleep(0 if customer == "ann" else 0.2)
+        if customer == "ann" and not failures:
+            raise ConnectionError(failures.append(1))
+
+    async def handle(task):
+        async def process(customer):
+            await fetch(customer)
+            await bill.aenqueue(customer)
+
+        await asyncio.gather(process("ann"), process("bob"))
+
+    failures = []
+    assert (run(coord, handle).status, list_billed(coord)) == ("completed", ["ann", "bob"])
+
+
+@on_sqlite
+def test_a_cancelled_handler_can_still_enqueue(coord):
+    def handle(task):
+        try:
+            coord.cancel_task(task.id)
+            task.step("work", str)
+        finally:
+            bill.enqueue("ann")
+
+    assert (run(coord, handle).status, list_billed(coord)) == ("cancelled", ["ann"])
+
+
+@on_sqlite
+def test_a_retry_by_hand_reopens_the_wait_before_an_enqueue(coord):
+    def handle(task):
+        with suppress(NoMessage):
+            return task.receive("address", timeout=0.01)
+        bill.enqueue("support")
+        raise Fatal("no address")
+
+    task = run(coord, handle)
+    coord.retry_task(task.id)
+    coord.send_to_task(task.id, "Main Street")
+    assert run(coord, handle, task.id).result == "Main Street"
+
+
+def test_a_workflow_tests_replay_enqueues_nothing(home):
+    @define()
+    def order(task):
+        task.step("pack", str)
+        bill.enqueue(str(uuid.uuid4()))
+
+    with WorkflowTest([order, bill]) as test:
+        test.start(order.new())
+        assert len(list_billed(test.coord)) == 1
 
 
 @on_sqlite
@@ -131,25 +217,3 @@ def test_a_task_that_has_not_saved_its_enqueue_still_reaches_its_approval(coord)
     run_once(coord, lambda task: task.approval("review", "Go on"), tags="job")
     task = run(coord, lambda task: [bill.enqueue("ann"), task.approval("review", "Go on").status], task_id)
     assert task.status == "completed"
-
-
-def test_a_restart_after_a_cleanup_has_new_idempotency_keys(coord):
-    charges, is_fixed = {}, False
-
-    def refund(task, ended):
-        charges[ended.id] = "refunded"
-
-    @define(cleanup=refund)
-    def check_out(task):
-        task.step("charge", charges.setdefault, task.id, "paid")
-        assert coord.tasks.get(task.id).id == task_id
-        if not is_fixed:
-            raise Fatal("no address")
-
-    task_id = coord.create_task(check_out.new())
-    for attempt in range(3):
-        is_fixed = attempt == 2
-        coord.work([check_out], until_done=True)
-        if not is_fixed:
-            coord.retry_task(task_id, from_start=True)
-    assert (coord.tasks.get(task_id).status, [*charges.values()]) == ("completed", ["refunded", "refunded", "paid"])

@@ -284,3 +284,57 @@ def test_a_rejection_stands_when_a_parked_task_continues(coord):
     coord.retry_task(task_id)
     drain(coord, old)
     assert (shop.log, coord.approvals.list(status="pending")) == (["charge", "refund"], [])
+
+
+def test_a_restart_after_a_cleanup_has_new_idempotency_keys(coord):
+    charges, is_fixed = {}, False
+
+    def refund(task, ended):
+        charges[ended.id] = "refunded"
+
+    @define(cleanup=refund)
+    def check_out(task):
+        task.step("charge", charges.setdefault, task.id, "paid")
+        assert coord.tasks.get(task.id).id == task_id
+        if not is_fixed:
+            raise Fatal("no address")
+
+    task_id = coord.create_task(check_out.new())
+    for attempt in range(3):
+        is_fixed = attempt == 2
+        coord.work([check_out], until_done=True)
+        if not is_fixed:
+            coord.retry_task(task_id, from_start=True)
+    assert (coord.tasks.get(task_id).status, [*charges.values()]) == ("completed", ["refunded", "refunded", "paid"])
+
+
+@pytest.mark.parametrize("undoer", ["a reaction", "a subtask's cleanup", None])
+def test_only_a_restart_after_an_undo_has_a_new_id(coord, undoer):
+    ids = []
+
+    def refuse():
+        raise Fatal("no address")
+
+    @define(cleanup=lambda task, ended: None)
+    def pay(task):
+        task.step("charge", str)
+        refuse()
+
+    @define()
+    def check_out(task):
+        ids.append(task.id)
+        task.step("charge", str)
+        if undoer == "a subtask's cleanup":
+            task.subtasks("pay", [pay.new()])[0].result()
+        try:
+            task.step("ship", int, "unknown")
+        except ValueError as error:
+            if undoer:
+                task.step("refund", str)
+            raise Fatal("it can't be shipped") from error
+
+    task_id = coord.create_task(check_out.new())
+    coord.work([check_out, pay], until_done=True)
+    coord.retry_task(task_id, from_start=True)
+    coord.work([check_out, pay], until_done=True)
+    assert (ids[0], len(ids[-1])) == (task_id, len(task_id) + bool(undoer))

@@ -204,7 +204,9 @@ do
         for _, kind in ipairs({'step', 'approval', 'subtasks', 'sleep', 'receive'}) do
             for _, step_key in ipairs(workflow.list_steps(limits.STEPS_AT_ONCE, record.id, kind)) do
                 local step = edit('step', step_key)
-                last_seq = math.max(last_seq, step.seq)
+                if not (step.identity and step.identity.is_enqueue) then
+                    last_seq = math.max(last_seq, step.seq)
+                end
                 if kind == 'subtasks' then
                     step.name = workflow.step_name(step_key)
                     waits[#waits + 1] = step

@@ -341,7 +341,7 @@ function workflow.start_over(typed_id, keep)
     task.require_latest(key, record)
 
     -- The handler may build idempotency keys from its task's ID, and a service would still know the old ones.
-    if not keep[1] and task.may_be_undone(record) then
+    if not keep[1] and (task.may_be_undone(record) or task.find_undone(key, record)) then
         record.renewed_id = string.sub(record.id, 1, #(record.renewed_id or key) + 1)
     end
 

@@ -201,6 +201,9 @@ pub(crate) struct Task {
     notes: OnceLock<Py<PyDict>>,
     #[pyo3(get)]
     id: String,
+    /// The ID that the handler sees, which may be longer.
+    #[pyo3(get)]
+    handler_id: String,
     #[pyo3(get)]
     parent_id: Option<String>,
     #[pyo3(get)]
@@ -264,7 +267,8 @@ impl Task {
         let task = &claim.task;
         let detail = task.detail();
         Self {
-            id: task.id().to_owned(),
+            id: task.short_id().to_owned(),
+            handler_id: task.id().to_owned(),
             parent_id: task.parent_id().map(str::to_owned),
             title: task.title().to_owned(),
             description: detail.description.clone(),

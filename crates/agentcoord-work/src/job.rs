@@ -102,7 +102,7 @@ impl<F: FrontEnd> Job<F> {
         }
 
         let Exit { status, was_stopped } = ended?;
-        let submission = self.merge_queue.find_by_claim(task.id(), task.token());
+        let submission = self.merge_queue.find_by_claim(task.short_id(), task.token());
         if let Ok(Some(submission)) = &submission {
             // This only fails if nothing is following the landings anymore.
             drop(self.landings.send(submission.id.clone()));
@@ -148,7 +148,7 @@ impl<F: FrontEnd> Job<F> {
             "AGENTCOORD_TASK",
             fit_in_variable(&self.front_end, task.detail(), task_json)?,
         );
-        command.env(TASK_ID, task.id());
+        command.env(TASK_ID, task.short_id());
         let token = task.token().to_string();
         command
             .env(FENCING_TOKEN, &token)
@@ -172,7 +172,7 @@ impl<F: FrontEnd> Job<F> {
         if stream == Stream::Stdout && self.result.is_some() {
             Destination::Result
         } else if self.is_parallel && self.front_end.is_terminal(stream) {
-            Destination::Labelled(stream, format!("{} | ", task.id()))
+            Destination::Labelled(stream, format!("{} | ", task.short_id()))
         } else {
             Destination::Unchanged(stream)
         }

@@ -32,11 +32,10 @@ def as_run(handler: Handler[Task]) -> Handler[Task]:
         try:
             with ending_if_stuck(state):
                 result = await handler(task)
+            state.has_returned = not state.task.is_suspended
         except BaseException as error:
             if not isinstance(unwrap(error), Postponed):
                 raise
-        finally:
-            state.is_over = True
 
         if state.postponing_error is None:
             return result

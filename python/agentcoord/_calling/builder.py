@@ -74,10 +74,9 @@ class TaskBuilder(Generic[A, R]):
         with report_sending("create task") as trace_context:
             new = self.new(*args, **kwargs)
             tasks = [encode(new, trace_context)]
-            if saving := self._plan_saving(new):
-                ids, stored = saving.send(tasks[0])
-            else:
-                ids, stored = send(find_lent_session(), lambda session: session.create_tasks(tasks))
+            saving = self._plan_saving(new)
+            created = saving.send(tasks[0]) if saving else None
+            ids, stored = created or send(find_lent_session(), lambda session: session.create_tasks(tasks))
         require_same_classes(tasks, ids, stored)
         return self._make_task_handle(ids[0])
 
@@ -86,16 +85,19 @@ class TaskBuilder(Generic[A, R]):
         with report_sending("create task") as trace_context:
             new = self.new(*args, **kwargs)
             tasks = [encode(new, trace_context)]
-            if saving := self._plan_saving(new):
-                ids, stored = await saving.send_async(tasks[0])
-            else:
-                ids, stored = await send_async(find_lent_session(), lambda session: session.create_tasks(tasks))
+            saving = self._plan_saving(new)
+            created = await saving.send_async(tasks[0]) if saving else None
+            ids, stored = created or await send_async(find_lent_session(), lambda session: session.create_tasks(tasks))
         require_same_classes(tasks, ids, stored)
         return self._make_task_handle(ids[0])
 
     def _plan_saving(self, new: NewTask) -> SavedEnqueue | None:
+        # It asks for the work to be done again, as a poller does each time that it wakes from a snooze.
+        if new.rerun:
+            return None
         first = dict(zip(self._parameters.names, [new.payload], strict=False))
-        return plan_saving(self._fields["_definition"], new.key, first | (new._arguments or {}))
+        arguments = {**first, **(new._arguments or {}), "using(group=...)": new.group}
+        return plan_saving(self._fields["_definition"], new.key, arguments)
 
     def _make_task_handle(self, task_id: str) -> TaskHandle[R]:
         handle = cast("TaskHandle[R]", TaskHandle(task_id))

@@ -28,8 +28,8 @@ class Run:
     """That of the handler's asyncio task, while it's running."""
     postponing_error: BaseException | None = None
     """The error that's ending the handler, once a step has been left for a later attempt because of it."""
-    is_over = False
-    """Whether a worker's handler has ended."""
+    has_returned = False
+    """Whether a worker's handler has returned its result."""
     has_new_steps = False
     """Whether it has saved a step, which no replay has been through yet."""
     on_stray_suspension: Callable[[], None] | None = None

@@ -195,7 +195,8 @@ fn build_step(key: &str, record: &StepRecord, value: Option<String>) -> Result<S
 /// step counts as the last unless the retry `is_latest`.
 fn mark_retried(earlier: &mut [SavedStep], retry: &StepRecord, log: &CallLogRecord, is_latest: bool) {
     let stop = log.retried_stop();
-    for (distance, step) in earlier.iter_mut().rev().enumerate() {
+    let calls = earlier.iter_mut().filter(|step| !step.is_enqueue());
+    for (distance, step) in calls.rev().enumerate() {
         if stop.includes(&step.name, step.value.is_some(), distance == 0 && is_latest) {
             step.retried_at = Some(retry.at);
         }

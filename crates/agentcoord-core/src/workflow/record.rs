@@ -201,6 +201,13 @@ pub struct SavedStep {
 }
 
 impl SavedStep {
+    /// Returns whether it's a Python handler's `enqueue`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_enqueue(&self) -> bool {
+        self.identity.as_ref().is_some_and(|identity| identity.is_enqueue)
+    }
+
     /// Creates a step without any times or targets, for tests.
     #[doc(hidden)]
     #[must_use]

@@ -190,6 +190,7 @@ impl Replay {
             self.history.new_enqueues.insert(name.to_owned());
         } else {
             self.count_call(name)?;
+            self.drop_unreached_enqueues();
         }
 
         let call = self.open.get(name);

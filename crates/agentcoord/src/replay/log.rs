@@ -59,6 +59,9 @@ pub(super) struct CallLog {
     pub(super) kept: BTreeMap<String, StepIdentity>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) doubt: Option<Doubt>,
+    /// The enqueues that a later run has left out, before it made a step or a wait.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) dropped_enqueues: BTreeSet<String>,
     /// How many of its own [tries](super::tries) each unfinished step has used.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) tries: BTreeMap<String, u32>,

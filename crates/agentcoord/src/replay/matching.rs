@@ -45,6 +45,8 @@ pub(super) struct Matching {
     next_numbers: HashMap<String, u32>,
     /// The calls that have got a new name.
     unmatched: HashSet<String>,
+    /// The earlier enqueues that are only optional because nothing else has been saved since.
+    trailing_enqueues: Vec<String>,
     /// How many of the earlier runs' steps are enqueues.
     pub(super) earlier_enqueues: usize,
 }
@@ -52,7 +54,8 @@ pub(super) struct Matching {
 struct Unused {
     name: String,
     identity: StepIdentity,
-    /// Whether it's an enqueue that no step or wait has followed. A dispatcher's list may well have changed since.
+    /// Whether it's an enqueue that has a key, or that no step or wait has followed in its run. A dispatcher's list may
+    /// well have changed since.
     is_optional: bool,
 }
 
@@ -96,10 +99,13 @@ impl Replay {
                         ..
                     },
                 ) => {
+                    let is_optional = identity.key.is_some() || history.log.dropped_enqueues.contains(name);
+                    let is_trailing = identity.is_enqueue && !is_optional && Some(position) > last_call;
+                    matching.trailing_enqueues.extend(is_trailing.then(|| name.clone()));
                     let call = Unused {
                         name: name.clone(),
                         identity: identity.clone(),
-                        is_optional: identity.is_enqueue && Some(position) > last_call,
+                        is_optional: is_trailing || (identity.is_enqueue && is_optional),
                     };
                     matching.unused.entry(label.clone()).or_default().insert(*number, call);
                     matching.earlier_enqueues += usize::from(identity.is_enqueue && saved.is_some());
@@ -223,6 +229,15 @@ impl Replay {
                 is_optional: identity.is_enqueue,
             };
             self.matching.unused.entry(label).or_default().insert(number, call);
+        }
+    }
+
+    /// Keeps the enqueues that this run has left out from being expected, once a step or a wait is saved after them.
+    pub(super) fn drop_unreached_enqueues(&mut self) {
+        for name in std::mem::take(&mut self.matching.trailing_enqueues) {
+            if !self.has_reached(&name) {
+                self.history.drop_enqueue(name);
+            }
         }
     }
 

@@ -64,7 +64,11 @@ def find_causes(error: BaseException | None, *, with_tags: bool = False) -> list
             causes.append(vars(error)[TAG])
         if found := _identify(error):
             causes += found
-        elif not isinstance(error, Fatal):
+        elif isinstance(error, Fatal):
+            # The error that it replaces hasn't escaped, but a step may have reacted to it.
+            earlier = error.__cause__ or error.__context__
+            causes += [vars(earlier)[TAG]] if with_tags and earlier is not None and TAG in vars(earlier) else []
+        else:
             pending += [_find_earlier(error), *group_members(error)]
     return causes
 

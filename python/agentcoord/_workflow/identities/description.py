@@ -145,7 +145,9 @@ def describe_call(
 
 def describe_enqueue(run: Run, definition: str, key: str | None, arguments: Mapping[str, object]) -> Description:
     named = [Argument(name, f"{name}=", value) for name, value in sorted(arguments.items())]
-    description = Description(run, describe_enqueue, [Argument("key", "", key), *named])
+    description = Description(run, describe_enqueue, named)
+    if key is not None:
+        description.set_key([key, description.arguments])
     description.label = f"{definition}.enqueue".encode()[-MAX_LABEL_BYTES:].decode(errors="ignore")
     description.function = digest(f"enqueue {definition}")
     description.is_enqueue = True

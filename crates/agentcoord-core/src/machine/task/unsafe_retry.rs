@@ -156,7 +156,9 @@ fn list_repeated_subtasks(
             let Some(step) = txn.get::<StepRecord>(entry.key())? else {
                 continue;
             };
-            last_seq = last_seq.max(step.seq);
+            if !step.identity.as_ref().is_some_and(|identity| identity.is_enqueue) {
+                last_seq = last_seq.max(step.seq);
+            }
             if kind == StoredKind::Subtasks {
                 waits.push((split_step_key(entry.key())[2].to_owned(), step));
             }

@@ -134,7 +134,7 @@ fn start_over(txn: &mut Transaction<'_>, typed_id: &str, keep: &[String]) -> Tra
 
     // The handler may build idempotency keys from its task's ID, and a service would still know the old ones.
     let log = txn.get_typed(task.id.as_str())?.unwrap_or_default();
-    if keep.is_empty() && task::may_be_undone(&task, &log) {
+    if keep.is_empty() && (task::may_be_undone(&task, &log) || task::find_undone(txn, &key, &task)?.is_some()) {
         let length = task.renewed_id.as_ref().unwrap_or(&key).len() + 1;
         task.renewed_id = Some(task.id.as_str().chars().take(length).collect());
     }

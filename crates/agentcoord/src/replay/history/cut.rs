@@ -66,6 +66,7 @@ impl History {
             .map(|tried| &tried.step)
             .collect();
         log.unsaved.retain(|name, _| failed.contains(name));
+        log.dropped_enqueues.retain(|name| saved.contains(name));
         log.tries.clear();
         log.charges.clear();
         log.forgotten.clear();

@@ -26,7 +26,7 @@ impl History {
     fn follows(&self, later: &SavedStep, approval: &SavedStep) -> bool {
         let is_beside = self.log.ordered_by_log.contains(&later.name);
         match later.kind {
-            _ if later.identity.as_ref().is_some_and(|identity| identity.is_enqueue) => false,
+            _ if later.is_enqueue() => false,
             StepKind::Step { order } => approval.value.is_some() || (order <= NOT_CONCURRENT && !is_beside),
             _ => !is_beside,
         }

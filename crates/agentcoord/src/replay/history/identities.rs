@@ -19,6 +19,10 @@ impl History {
         self.new_enqueues.contains(name) || is_earlier()
     }
 
+    pub(in crate::replay) fn drop_enqueue(&mut self, name: String) {
+        self.edit_log().dropped_enqueues.insert(name);
+    }
+
     /// Returns the identity of a step's first failure.
     pub(in crate::replay) fn failed_identity(&self, name: &str) -> Option<&StepIdentity> {
         self.log.kept.get(name).or(self.log.unsaved.get(name))
