@@ -23,7 +23,7 @@ const MAX_BYTES: usize = 1_000;
 
 /// The types that only hold what their caller gave them or asked for, and never see the configuration.
 const PLAIN_DATA: &str = "Advisory Anchor ApprovalOutcome BackendChange BackendChoice Ballot Chunk ChunkKind \
-    Decision Definition Doubt Entry Failure FailureCause Fate LeftBehind Missing OnEarlierProcesses OutcomeKind \
+    Decision Definition Description Doubt Entry Failure FailureCause Fate LeftBehind Missing OnEarlierProcesses OutcomeKind \
     ProcessLifetime Purged RedisNow Report Routes Spelling Standing StreamItem Caller EarlierCalls Listing Method Retry \
     SavedOutcome Scheduler Switched TaskOutcome TaskSelection Upgraded WorkerSummary WorkflowError Workspace";
 
@@ -141,6 +141,7 @@ async fn debug_is_short_and_hides_the_password() {
             agentcoord::internal::WorkflowCaller::default()
         )
         .unwrap(),
+        task.step("plan", async || anyhow::Ok(())),
         task.approval("publish", "Publish the draft"),
         task.subtasks("reviews", [NewTask::titled("Review")])
     );

@@ -1,7 +1,6 @@
 //! Dropping a task that the program has claimed, but hasn't finished, costs exactly one attempt.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use agentcoord::prelude::*;
 use agentcoord::task::TaskDetail;
@@ -170,7 +169,7 @@ async fn a_drop_after_a_misuse_is_not_retried(env: &TestEnv) {
 
     let task = claim(&client).await;
     task.step("ask", async || anyhow::Ok(())).await.unwrap();
-    task.sleep("ask", Duration::ZERO).await.unwrap_err();
+    task.step("ask", async || anyhow::Ok(())).await.unwrap_err();
     drop(task);
 
     let task = wait_for_end(&client, &id).await.task;
