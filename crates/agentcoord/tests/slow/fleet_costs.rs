@@ -171,7 +171,7 @@ async fn leader_prunes_what_has_finished_during_one_round_in_the_next() {
     finish_tasks(&command, BACKLOG).await;
 
     let proxy = FaultProxy::start(server.port());
-    proxy.hold_requests(Requests::naming("history/prune"));
+    proxy.hold_requests(Requests::containing("history/prune"));
     let host = TestEnv::shared_at(&proxy.url()).patient();
     let mut config = host.config();
     config.retention.keep = KEPT as u64;
