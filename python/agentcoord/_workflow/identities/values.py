@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import re
 import sys
@@ -22,6 +23,7 @@ _TEXT_MODULES = {"datetime", "decimal", "fractions", "ipaddress", "pathlib", "uu
 _COLLECTIONS = (deque, range, KeysView, ValuesView, ItemsView)
 # Starts the list that stands for an object of an installed package's class.
 _INSTALLED = "\0installed"
+_DAY = 24 * 3600
 _ISO_TIME = re.compile(
     r"20\d\d-\d\d-\d\d(?P<time>[T ]\d\d:\d\d(?P<seconds>:\d\d(?P<fraction>\.\d+)?)?(?P<zone>Z|[+-]\d\d:\d\d)?)?"
 )
@@ -43,6 +45,8 @@ class Encoder(json.JSONEncoder):
         """Those of them that have no ID, and so look like any other of their class."""
 
     def write(self, value: object) -> str:
+        if type(value) in SCALARS:
+            return repr(value)
         try:
             return self.encode(value)
         except (TypeError, ValueError, RuntimeError):
@@ -74,8 +78,13 @@ class Encoder(json.JSONEncoder):
     def default(self, o: Any) -> object:
         # `isinstance` or `hasattr` could make a lazy object load itself.
         cls: Any = type(o)
-        package = cls.__module__.partition(".")[0]
+        if record := _describe_record(cls):
+            heading, names, is_model = record
+            if not is_model:
+                return [*heading, {name: getattr(o, name, None) for name in names}]
+            return [*heading, {name: o.__dict__.get(name) for name in names} | (o.__pydantic_extra__ or {})]
 
+        package = cls.__module__.partition(".")[0]
         if cls in (set, frozenset):
             return sorted(map(self.write, o))
         if cls in (bytes, bytearray):
@@ -100,13 +109,7 @@ class Encoder(json.JSONEncoder):
         if cls is MethodType:
             return [name_function(o), o.__self__]
 
-        if hasattr(cls, "__dataclass_fields__"):
-            fields = {name: getattr(o, name, None) for name in o.__dataclass_fields__}
-        elif hasattr(cls, "__pydantic_fields__"):
-            fields = {name: vars(o).get(name) for name in o.__pydantic_fields__} | (o.__pydantic_extra__ or {})
-        else:
-            return self._identify(o)
-        return [_INSTALLED, package, cls.__qualname__, fields] if _is_installed(cls) else [cls.__qualname__, fields]
+        return self._identify(o)
 
     def _identify(self, value: Any) -> object:
         cls = type(value)
@@ -122,6 +125,16 @@ class Encoder(json.JSONEncoder):
 
         self.nameless.append(value)
         return [name_function(value) if cls is FunctionType else cls.__qualname__]
+
+
+@functools.lru_cache(maxsize=1024)
+def _describe_record(cls: Any) -> tuple[list[str], list[str], bool] | None:
+    """Returns what stands for a dataclass or a model, the names of its fields, and whether it's a model."""
+    names = getattr(cls, "__dataclass_fields__", getattr(cls, "__pydantic_fields__", None))
+    if names is None or issubclass(cls, BaseException | Enum):
+        return None
+    package = [_INSTALLED, cls.__module__.partition(".")[0]] if _is_installed(cls) else []
+    return [*package, cls.__qualname__], list(names), not hasattr(cls, "__dataclass_fields__")
 
 
 def _is_installed(cls: type) -> bool:
@@ -144,7 +157,16 @@ def name_function(function: Any) -> str:
 
 def hide_times(text: str, since: float) -> str:
     """Removes the ISO dates and times that lie between a timestamp and now."""
-    return _ISO_TIME.sub(lambda found: "" if _is_since(found, since) else found[0], text)
+    days = _list_days(int(since // _DAY), int(time.time() // _DAY))
+    if not any(day in text for day in days):
+        return text
+    return _ISO_TIME.sub(lambda found: "" if found[0][:10] in days and _is_since(found, since) else found[0], text)
+
+
+@functools.lru_cache(maxsize=16)
+def _list_days(first: int, last: int) -> frozenset[str]:
+    """Lists the dates that these days since 1970 have in any time zone."""
+    return frozenset(time.strftime("%Y-%m-%d", time.gmtime(day * _DAY)) for day in range(first - 1, last + 2))
 
 
 def _is_since(found: re.Match[str], since: float) -> bool:
