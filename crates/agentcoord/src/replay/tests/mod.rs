@@ -3,6 +3,7 @@
 
 mod limits;
 mod script;
+mod step_functions;
 
 use self::script::Player;
 
