@@ -10,7 +10,7 @@ from typing import Any, ParamSpec, TypeVar, cast, overload
 from ._bridge import parse
 from ._bridge.parse import Duration
 from ._sync import steps as blocking
-from ._workflow.identities.description import MAX_LABEL_BYTES, Description, describe_call, register
+from ._workflow.identities.description import MAX_LABEL_BYTES, Description, describe_call, register, shorten_label
 from ._workflow.inheritance import follow_threads
 from ._workflow.run import Run
 from ._workflow.steps import StepCall, find_saving_run
@@ -123,7 +123,7 @@ def _check_function(function: object) -> None:
 
 def _name_steps(function: object) -> str:
     name = cast(str, getattr(function, "__qualname__", type(function).__name__)).rpartition("<locals>.")[2]
-    return name.encode()[-MAX_LABEL_BYTES:].decode(errors="ignore")
+    return shorten_label(name)
 
 
 def _is_valid_name(name: str) -> bool:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     import ast
 
 # These only pass calls and exceptions on.
-_GO_BETWEENS = {"agentcoord", "contextlib"}
+_WRAPPER_PACKAGES = {"agentcoord", "contextlib"}
 # How many seconds another thread's coroutine gets to reach its next `await`.
 _SUSPENSION_TIME = 1
 
@@ -25,11 +25,10 @@ def list_frames(entry: CodeType | None) -> tuple[list[FrameType], bool]:
     frame: FrameType | None = sys._getframe(1)
 
     while frame is not None and frame.f_code is not entry:
-        module = frame.f_globals.get("__name__") or ""
         # Whatever has started the event loop isn't part of this asyncio task.
-        if module in ("asyncio.events", "asyncio.runners"):
+        if frame.f_globals.get("__name__") in ("asyncio.events", "asyncio.runners"):
             break
-        if module.partition(".")[0] not in _GO_BETWEENS:
+        if not _is_wrapper(frame):
             frames.append(frame)
         frame = frame.f_back
     return frames, frame is not None and frame.f_code is entry
@@ -46,10 +45,14 @@ def list_waiting_frames(coroutine: object, entry: CodeType | None) -> list[Frame
     while frame := getattr(coroutine, "cr_frame", None) or getattr(coroutine, "gi_frame", None):
         if frame.f_code is entry:
             frames.clear()
-        elif (frame.f_globals.get("__name__") or "").partition(".")[0] not in _GO_BETWEENS:
+        elif not _is_wrapper(frame):
             frames.append(frame)
         coroutine = getattr(coroutine, "cr_await", None) or getattr(coroutine, "gi_yieldfrom", None)
     return frames[::-1]
+
+
+def _is_wrapper(frame: FrameType) -> bool:
+    return str(frame.f_globals.get("__name__")).partition(".")[0] in _WRAPPER_PACKAGES
 
 
 def list_statements(code: CodeType, line: int) -> list[tuple[ast.AST, str]] | None:

@@ -10,9 +10,10 @@ from types import CellType, CodeType, MethodType
 from typing import Any
 
 from ... import _native
+from ..._typed.plain import SCALARS
 from ..run import Run
 from .arguments import Argument, is_handlers_variable, list_arguments, unbind
-from .values import SCALARS, Encoder, digest, has_lost_data, hide_times, name_function
+from .values import Encoder, digest, has_lost_data, hide_times, name_function
 
 # See `StepIdentity` in the core crate for both.
 _MAX_DIGESTS = 32
@@ -102,7 +103,11 @@ class Description:
 
         call = (self.function, self.key or tuple(self.timeless or self.arguments))
         first, earlier = self._run.nameless_objects.setdefault(call, (step.name, [*map(_refer_to, objects)]))
-        for reference, value in zip(earlier, objects, strict=False) if first != step.name else ():
+        # This is the first such call, or another try of it.
+        if first == step.name:
+            return
+
+        for reference, value in zip(earlier, objects, strict=False):
             kind = "lambda" if type(value) is CodeType else type(value).__name__
             if reference() is not value:
                 problem = f"in having another {kind}, which has no `id`. Add `key=` to its `@step`"
@@ -148,7 +153,7 @@ def describe_enqueue(run: Run, definition: str, key: str | None, arguments: Mapp
     description = Description(run, describe_enqueue, named)
     if key is not None:
         description.set_key([key, description.arguments])
-    description.label = f"{definition}.enqueue".encode()[-MAX_LABEL_BYTES:].decode(errors="ignore")
+    description.label = shorten_label(f"{definition}.enqueue")
     description.function = digest(f"enqueue {definition}")
     description.is_enqueue = True
     return description
@@ -166,6 +171,10 @@ def describe_by_name(run: Run, function: object, arguments: Sequence[Argument] =
     description = Description(run, function, arguments)
     description.has_reliable_name = True
     return description
+
+
+def shorten_label(label: str) -> str:
+    return label.encode()[-MAX_LABEL_BYTES:].decode(errors="ignore")
 
 
 def register(function: Any) -> None:

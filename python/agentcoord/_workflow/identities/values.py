@@ -16,7 +16,8 @@ from hashlib import blake2b
 from types import BuiltinFunctionType, FunctionType, MappingProxyType, MethodDescriptorType, MethodType
 from typing import Any
 
-SCALARS = frozenset([str, int, float, bool, type(None)])
+from ..._typed.arrays import is_numpy
+from ..._typed.plain import SCALARS
 
 # The values of these modules' classes are fully described by their text.
 _TEXT_MODULES = {"datetime", "decimal", "fractions", "ipaddress", "pathlib", "uuid"}
@@ -84,18 +85,17 @@ class Encoder(json.JSONEncoder):
                 return [*heading, {name: getattr(o, name, None) for name in names}]
             return [*heading, {name: o.__dict__.get(name) for name in names} | (o.__pydantic_extra__ or {})]
 
-        package = cls.__module__.partition(".")[0]
         if cls in (set, frozenset):
             return sorted(map(self.write, o))
         if cls in (bytes, bytearray):
             return ["bytes", blake2b(o).hexdigest()]
-        if issubclass(cls, Enum) or package in _TEXT_MODULES:
+        if issubclass(cls, Enum) or cls.__module__.partition(".")[0] in _TEXT_MODULES:
             return str(o)
         if issubclass(cls, _COLLECTIONS):
             return list(o)
         if cls is MappingProxyType:
             return dict(o)
-        if package == "numpy" and hasattr(cls, "tolist"):
+        if is_numpy(cls):
             return o.tolist()
         if issubclass(cls, BaseException):
             return [cls.__qualname__, str(o)]
