@@ -226,6 +226,17 @@ def test_objects_are_told_apart_by_their_ids_or_stop_the_task(coord):
     assert "has no `id`" in finish(coord, lambda task: [Agent(role).reply() for role in "de"]).error
 
 
+def test_the_advice_for_objects_that_look_alike_works(coord, agentcoord):
+    def reply(agent):
+        return agent.role
+
+    task = finish(coord, lambda task: [step(reply)(Agent(role)) for role in "ab"])
+    run_advice(agentcoord, task, r"\w+ --from-step [^`]*")
+
+    keyed = step(key=lambda agent: agent.role)(reply)
+    assert finish(coord, lambda task: [keyed(Agent(role)) for role in "ab"], task.id).result == ["a", "b"]
+
+
 def test_lambdas_that_look_alike_and_a_shared_iterator_stop_the_task_too(coord):
     apply, take = step(name="apply")(lambda rule: rule(8)), step(name="take")(lambda rows: next(rows))
 
@@ -319,6 +330,22 @@ class Order:
 def test_a_replay_does_not_lose_a_change_to_an_argument(coord, make, change, is_lost):
     task = finish(coord, then_wait(lambda: step(change)(make())))
     assert "changed `value`" in task.error if is_lost else task.status == "completed"
+
+
+@pytest.mark.parametrize(("option", "total"), [("--from-step [^`]*", 70), ("--resume", 100)])
+def test_the_advice_for_a_lost_change_works(coord, agentcoord, option, total):
+    def check_out(apply_coupon):
+        def handle(task):
+            order = {"total": 100}
+            order = task.step("coupon", apply_coupon, order) or order
+            task.approval("review", "Go on")
+            return order["total"]
+
+        return handle
+
+    task = finish(coord, check_out(lambda order: order.update(total=70)))
+    run_advice(agentcoord, task, rf"\w+ {option}")
+    assert finish(coord, check_out(lambda order: {"total": 70}), task.id).result == total
 
 
 def test_captured_variables_built_in_methods_and_other_branches_are_not_blamed(coord):
