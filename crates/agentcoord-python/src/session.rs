@@ -513,7 +513,7 @@ impl Session {
 /// New tasks' IDs, and the stored payloads and arguments of those that were repeated with typed ones, by ID.
 pub(crate) type CreatedTasks = (Vec<String>, HashMap<String, [Option<String>; 2]>);
 
-/// Returns whether a task's types have to be compared with those of any task that it repeats.
+/// Returns whether a duplicate of this task has to be checked for the same argument types.
 pub(crate) fn has_compared_types(task: &NewTask) -> bool {
     let has_shape = |payload: &String| json::strip_shape(payload).len() < payload.len();
     // A queued rerun stores its own payload, even as a duplicate.

@@ -42,7 +42,7 @@ def follow_threads() -> None:
             return submit(self, function, *args, **kwargs)
 
         bound = _bind(run, function)
-        # This may start one of the pool's threads, which goes on to serve other tasks.
+        # This may start one of the pool's threads, which will later serve other tasks too.
         token = current_run.set(None)
         try:
             return submit(self, bound, *args, **kwargs)

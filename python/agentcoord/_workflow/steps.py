@@ -93,7 +93,7 @@ def find_handling(run: Run) -> Handling | None:
 
 
 def capture_scope(run: Run) -> list[tuple[ContextVar[Any], object]]:
-    """Returns what says which task, step, section and `except` block the current code is in, for another thread."""
+    """Returns the caller's task, step, section and handled exception, for another thread to inherit."""
     return [
         (current_run, run),
         (_step.current, _step.current.get()),

@@ -27,7 +27,7 @@ pub struct Description {
     pub argument_names: Vec<String>,
     /// Whether its name is ours, and so means the same in every run.
     pub has_reliable_name: bool,
-    /// The digests of the saved `@step` functions that the program no longer has.
+    /// The digests of the saved `@step` functions that this process doesn't define.
     pub missing_functions: Vec<u64>,
 }
 

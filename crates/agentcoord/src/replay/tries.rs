@@ -21,8 +21,8 @@ pub fn delay_after(failures: u32) -> Duration {
 }
 
 impl Replay {
-    /// Counts a failed try, and returns how long to wait for the next one, if there is one. If that's long and nothing
-    /// needs the run to go on, this snoozes the task instead.
+    /// Counts a failed try, and returns how long to wait for the next one, if there is one. If that's long, and no
+    /// lock or other call needs the handler to keep running, this snoozes the task instead.
     pub(crate) fn plan_retry(
         &mut self,
         name: &str,

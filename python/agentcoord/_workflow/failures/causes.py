@@ -48,7 +48,7 @@ def group_members(error: BaseException) -> Sequence[BaseException]:
 def find_causes(error: BaseException | None, *, with_tags: bool = False) -> list[str]:
     """Returns the IDs of the failed steps, denied approvals and failed subtasks that have led to an exception.
 
-    `with_tags` adds those of the exceptions on the way that have one.
+    `with_tags` also returns the tag of each tagged exception in the chain.
     """
     causes: list[str] = []
     seen: set[int] = set()

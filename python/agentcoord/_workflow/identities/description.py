@@ -70,7 +70,7 @@ class Description:
         return f"{argument.slot} {text}"
 
     def watch(self, name: str, value: object) -> None:
-        """Has a replay stop if the step changes a value at all, although that doesn't identify the step."""
+        """Stops a replay if the step changes this value in any way. The value isn't part of the step's identity."""
         self._allows_new_keys = False
         self._watched.append((-1, Argument(name, "", value), Encoder().write(value)))
 

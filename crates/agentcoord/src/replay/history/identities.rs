@@ -70,7 +70,7 @@ impl History {
         self.accepted_doubt().is_some_and(|doubt| doubt.steps.contains(step))
     }
 
-    /// Gives a saved step to the call with this identity, from now on.
+    /// Makes this run and later ones match a saved step to the call with this identity.
     pub(in crate::replay) fn keep_for(&mut self, step: &str, identity: &StepIdentity) {
         let log = self.edit_log();
         log.kept.insert(step.to_owned(), identity.clone());
