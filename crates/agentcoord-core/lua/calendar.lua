@@ -39,17 +39,9 @@ function calendar.correct_task(key)
         return
     end
 
-    local step = workflow.find_step(record)
-    if step then
-        if workflow.end_time(step) < record.retry_at then
-            workflow.recheck(key)
-        end
-        return
-    end
-
     local left = record.retry_at and record.retry_wall and math.max(0, record.retry_wall - wall)
     if left and now + left < record.retry_at then
-        task.delay_task(record, left)
+        record.retry_at = now + left
         task.enqueue(key, record)
     end
 end

@@ -72,6 +72,9 @@ function deletion.delete_task(key, record, pass)
     end
 
     task.delete_texts(record)
+    if record.state_id then
+        delete_blob('task', record.id, record.state_id)
+    end
     if record.has_result then
         delete_blob('task', record.id, 'result')
     end
@@ -107,7 +110,7 @@ function deletion.visit_approval(key)
     if record and deletion.may_run_again(record.parent) then
         return 'kept', 0
     elseif record then
-        deletion.delete_blobs('approval', record, {'payload', 'diff'})
+        deletion.delete_blobs('approval', record, {'payload', 'diff', 'schema', 'reply'})
         deletion.delete_idempotency_key(record, key)
         delete('approval', key)
     end

@@ -129,9 +129,9 @@ local function change_dependency(edge, to)
     count_dependency(record, from, -1)
     count_dependency(record, to, 1)
     if to == 'lost' then
-        workflow.cue_origin(record)
-    elseif from == 'lost' and record.parent then
-        workflow.cue(workflow.rewind, record.parent)
+        workflow.cue_wait(workflow.check_wait, 'subtasks', record)
+    elseif from == 'lost' then
+        workflow.cue_wait(workflow.rewind, 'subtasks', record)
     end
 
     if record.status == 'blocked' and not record.waits_for then

@@ -192,6 +192,9 @@ derive.task = {
             emit('status', status, order, key)
             if record.completed_at then
                 emit('final', 'task', pad(record.completed_at), key)
+                if record.unread then
+                    emit('unread', pad(record.completed_at), key)
+                end
             elseif record.paused_by then
                 emit('paused', record.paused_by, order, key)
             elseif task.is_parked(record) then
@@ -281,8 +284,26 @@ derive.step = {
 
 derive.letter = {
     entries = function(key, record, emit)
+        local id, number = string.match(key, '^([^/]*)/(.*)$')
         if record.key then
-            emit('letter', string.match(key, '^[^/]*'), record.key, key)
+            emit('letter', record.chat and 'key:' .. record.chat or id, record.key, key)
+        end
+        if not record.is_read then
+            local times = format_int(record.arrived) .. ' ' .. format_int(record.at)
+            emit('arrival', id, pad(record.seq), pad(tonumber(number)), times, 'receive/' .. (record.topic or ''), key)
+        end
+    end,
+}
+
+derive.wait = {
+    entries = function(key, record, emit)
+        if record.check_at then
+            emit('due', pad(record.check_at), 'wait', key)
+        end
+        local ended = record.ended
+        if ended then
+            local times = format_int(ended[2]) .. ' ' .. format_int(ended[3])
+            emit('arrival', record.task, pad(ended[1]), pad(0), times, string.match(key, '/(.*)$'), key)
         end
     end,
 }

@@ -18,7 +18,7 @@ function task.begin_claim(record, session, agent, name, ticket)
 
     if not record.is_plain then
         task.set_note(record, nil)
-        record.percent, record.search, record.passed_over, record.is_unclaimed = nil, nil, nil, nil
+        record.search, record.passed_over, record.is_unclaimed = nil, nil, nil
     end
 end
 

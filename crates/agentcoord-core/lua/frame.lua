@@ -404,6 +404,14 @@ function frame.commit(reply, refusal)
                 cold[length + 1], cold[length + 2] = prefix .. name, call_arguments[2 * number + 3]
             end
         end
+        for i = 1, workflow.copied_blobs and #workflow.copied_blobs or 0 do
+            local name, bytes = unpack(workflow.copied_blobs[i])
+            if bytes then
+                texts[#texts + 1] = name
+                cold[#cold + 1] = prefix .. name
+                cold[#cold + 1] = bytes
+            end
+        end
         -- The writes start here. The event goes first, because it's the only write that can still be refused.
         frame.append_event(images, texts, packed_state)
     end

@@ -94,7 +94,7 @@ local function reset_transaction()
     checks_left = limits.WORK_PER_STEP
     seeks_left = limits.SEEKS_PER_STEP
     task.empty_queues, task.session_without_locks = {}, nil
-    workflow.cues = nil
+    workflow.cues, workflow.copied_blobs = nil, nil
 end
 
 -- Returns a table that computes a key's value on first use, and remembers a limited number of them across calls.

@@ -82,7 +82,7 @@ function task.requeue(key, record, resume)
     record.completed_at = nil
     record.error = nil
     task.set_note(record, nil)
-    record.percent = nil
+    record.unread = nil
     task.end_wait(record)
     -- A resume is noted in its call log.
     record.has_history = record.has_history or resume
@@ -204,10 +204,10 @@ do
         for _, kind in ipairs({'step', 'approval', 'subtasks', 'sleep', 'receive'}) do
             for _, step_key in ipairs(workflow.list_steps(limits.STEPS_AT_ONCE, record.id, kind)) do
                 local step = edit('step', step_key)
-                if not (step.identity and step.identity.is_enqueue) then
+                if not (step.withdrawn_after or (step.identity and step.identity.is_enqueue)) then
                     last_seq = math.max(last_seq, step.seq)
                 end
-                if kind == 'subtasks' then
+                if kind == 'subtasks' and not step.withdrawn_after then
                     step.name = workflow.step_name(step_key)
                     waits[#waits + 1] = step
                 end

@@ -125,9 +125,10 @@ function approval.insert(request, requested_by, parent, parent_step)
         expires_at = wall + request.expires_in, deadline = now + request.expires_in, quorum = request.quorum,
         rejections = request.rejections, eligible = request.eligible, votes = {}, key = request.key,
         has_payload = request.has_payload or nil, has_diff = request.has_diff or nil, signed = request.signed or nil,
-        parent = parent, parent_step = parent_step,
+        parent = parent, parent_step = parent_step, question = request.question, has_schema = request.has_schema or nil,
     }
-    if ACTOR == 'session' then
+    -- A task's request outlives its claim, and mustn't make its worker look as if it were waiting too.
+    if ACTOR == 'session' and not parent then
         record.session = ACTOR_NAME
     end
 
@@ -162,7 +163,7 @@ function approval.decide(key, record, status)
     record.status = status
     record.decided_at = wall
     wake('approval/' .. key)
-    workflow.cue_origin(record)
+    workflow.cue_wait(workflow.check_wait, 'approval', record)
 end
 
 -- Expires an approval that was not decided in time.
@@ -196,11 +197,8 @@ local DUE_HANDLERS = {
     lock = lock.handle_due,
     lock_ticket = lock.time_out_waiter,
     handover = lock.resume_handover,
-    task = function(key)
-        if not workflow.recheck(key) then
-            task.handle_due(key)
-        end
-    end,
+    task = task.handle_due,
+    wait = workflow.check_wait,
     task_ticket = task.time_out_waiter,
     dependency = task.update_dependents,
     approval = approval.expire,

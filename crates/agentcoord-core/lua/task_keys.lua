@@ -11,6 +11,18 @@ function task.holds_key(record, name)
     return record.key == name and (not FINAL_STATUSES[record.status] or task.key_time_left(record) > 0)
 end
 
+-- Returns the short ID and the record (read-only) of the task that has a key, if any.
+function task.find_holder(name)
+    for _, kind in ipairs({key_kinds.TaskKey, key_kinds.KeptTaskKey}) do
+        local used = get('key', kind.prefix .. name)
+        local record = used and get('task', used.key)
+        -- Another task may have been given a pruned one's short ID.
+        if record and record.key == name then
+            return used.key, record
+        end
+    end
+end
+
 -- Ends a key's first day.
 function task.expire_key(fresh_key, fresh)
     delete('key', fresh_key)

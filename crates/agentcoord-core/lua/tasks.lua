@@ -14,7 +14,7 @@ function task.set_note(record, note, reason)
 end
 
 function task.end_wait(record)
-    record.wait, record.wait_offset = nil, nil
+    record.wait, record.wait_topics = nil, nil
 end
 
 -- The options of a task that has none.
@@ -71,6 +71,27 @@ function task.insert(new, created_by, options, holder)
     return key
 end
 
+-- Creates a task unless its key finds one. Returns the reply, and whether the request only repeats an earlier one.
+function task.create(new, created_by, options, guards_old_keys)
+    task.resolve_delay(new)
+    local queues = options and options.queue_rerun
+    local holder
+    if queues or (options and options.rerun) then
+        holder = reruns.free_key(new.key, queues, created_by)
+    end
+
+    local idempotency_key = new.key and key_kinds.TaskKey.prefix .. new.key
+    local existing = new.key and task.find_by_key(new, guards_old_keys)
+    if existing then
+        return {key = existing.key, duplicate = true}, true
+    end
+
+    local is_merged = holder and queues and reruns.merge(holder, new, options, created_by) or false
+    local key = is_merged and holder or task.insert(new, created_by, options, holder)
+    put_key_record(idempotency_key, key, new.digest, limits.KEY_TTL)
+    return {key = key, duplicate = is_merged}
+end
+
 -- Releases a claim and its owner's locks, but keeps the holder's name.
 function task.release_claim(key, record)
     if record.token then
@@ -108,8 +129,9 @@ function task.finish_task(key, record, status)
         record.holds_group, record.search, record.retry_at, record.retry_wall = nil, nil, nil, nil
         task.end_wait(record)
     end
-    if record.parent then
-        workflow.cue_origin(record)
+    workflow.cue_wait(workflow.check_wait, 'subtasks', record)
+    if record.is_chat then
+        workflow.cue(workflow.pass_on_unread, key)
     end
 
     local member = record.membership
@@ -152,8 +174,9 @@ function task.enqueue(key, record)
     if retry_at and retry_at <= now + (start_at and start_at - wall or 0) then
         retry_at, record.retry_at = nil, nil
     end
-    if record.retry_wall and not retry_at then
+    if not retry_at and (record.retry_wall or record.wait) then
         record.retry_wall = nil
+        task.end_wait(record)
     end
 
     if record.waits_for then

@@ -1,4 +1,4 @@
--- workflows: saved steps, waits, and the cancellation of what a task has started. Mirrors src/machine/workflow/.
+-- workflows: saved steps, and the cancellation of what a task has started. Mirrors src/machine/workflow/.
 
 -- Steps, which are stored as src/workflow/record.rs describes
 
@@ -52,11 +52,24 @@ function workflow.targets(key)
     return step and step.targets or ''
 end
 
--- Deletes a step along with its value.
+-- Deletes a step's value, and stops following its targets. Any message that it has taken is unread again.
+function workflow.discard_outcome(id, key, step)
+    local kind, name = string.match(key, '^[^/]*/([^/]*)/(.*)$')
+    if step.blob ~= '' then
+        delete_blob('task', id, step.blob)
+        if kind == 'receive' and step.total > 0 then
+            workflow.mark_read(id, step.total, nil)
+        end
+    elseif kind == 'approval' or kind == 'subtasks' then
+        workflow.delete_wait(workflow.step_key(step.task, kind, name))
+    end
+end
+
+-- Deletes a step along with its outcome.
 function workflow.delete_step(id, key)
     local step = get('step', key)
-    if step and step.blob ~= '' then
-        delete_blob('task', id, step.blob)
+    if step then
+        workflow.discard_outcome(id, key, step)
     end
     delete('step', key)
 end
@@ -67,8 +80,8 @@ function workflow.put_step(task_key, id, key, step)
     step.total, step.took, step.blob, step.targets = step.total or 0, step.took or 0, step.blob or '', step.targets or ''
 
     local earlier = get('step', key)
-    if earlier and earlier.blob ~= step.blob then
-        workflow.delete_step(id, key)
+    if earlier and earlier.blob ~= '' and earlier.blob ~= step.blob then
+        delete_blob('task', id, earlier.blob)
     end
     put('step', key, step)
 end
@@ -108,28 +121,38 @@ function workflow.save_step(actor, request)
         return nil, {policy = {policy = 'key_reused', about = 'step/' .. request.name}}
     end
 
-    local lease_end = request.timeout and now + request.timeout
+    local kind, lease_end = request.kind, request.timeout and now + request.timeout
     workflow.put_step(key, record.id, step_key, {
         task = key, seq = 0, at = 0, total = request.total, blob = request.blob, targets = earlier and earlier.targets,
         took = earlier and request.blob and math.max(0, wall - earlier.at) or request.took,
         identity = request.identity, lease_end = lease_end, wall_end = lease_end and wall + request.timeout,
+        topic = request.topic,
     })
+
+    local has_targets = kind == 'approval' or kind == 'subtasks'
+    if has_targets and request.blob then
+        workflow.delete_wait(workflow.step_key(key, kind, request.name))
+    elseif has_targets then
+        local wait_key = workflow.follow_targets(key, record, kind, request.name)
+        -- Otherwise, its subtasks have yet to be created.
+        if (earlier and earlier.targets ~= '') or request.total == 0 then
+            workflow.cue(workflow.check_wait, wait_key)
+        end
+    elseif kind == 'receive' and request.blob and request.total > 0 then
+        workflow.mark_read(record.id, request.total, true)
+    end
 
     -- A task that gets further each time isn't what's killing its workers.
     local makes_progress = request.blob and not request.is_late and (record.status ~= 'in_progress' or record.crashes > 0)
-    local reads = request.blob and request.kind == 'receive' and record.messages_read ~= request.messages_read
-    if makes_progress or reads or not record.has_history then
+    if makes_progress or not record.has_history then
         record = take('task', key)
         record.has_history = true
         if makes_progress then
             record.status, record.crashes = 'in_progress', 0
         end
-        if reads then
-            record.messages_read = request.messages_read
-        end
         put('task', key, record)
     end
-    return {['until'] = lease_end or limits.NEVER}
+    return {['until'] = lease_end or limits.NEVER, wall_until = lease_end and wall + request.timeout or limits.NEVER}
 end
 
 -- The call log
@@ -153,154 +176,6 @@ function workflow.delete_call_log(id)
     end
 end
 
--- Messages
-
-function workflow.letter_name(id, number)
-    return id .. '/' .. format_int(number)
-end
-
-function workflow.delete_messages(record)
-    for number = 1, record.messages_sent do
-        local name = workflow.letter_name(record.id, number)
-        local letter = get('letter', name)
-        if letter then
-            delete_blob('task', record.id, letter.blob)
-            delete('letter', name)
-        end
-    end
-end
-
--- Waits
-
--- Returns the step at which a task is waiting, and its kind.
-function workflow.find_step(record)
-    local wait = record.wait
-    if wait then
-        -- A cause is the kind's name, or a table with that as its only key.
-        local kind = type(wait.cause) == 'table' and next(wait.cause) or wait.cause
-        return get('step', workflow.step_key(record.id, kind, wait.step)), kind
-    end
-end
-
--- Returns whether a subtask may still run, given that none of the earlier ones in its step can, and how many other
--- tasks that took to find out.
-function workflow.may_still_run(key)
-    local subtask = get('task', key)
-    if not subtask or subtask.status ~= 'blocked' then
-        return subtask and not FINAL_STATUSES[subtask.status], 0
-    elseif subtask.lost then
-        return false, 0
-    end
-
-    -- A task only counts its own lost dependencies, so look at the blocked tasks that it depends on too.
-    local blocked = {key}
-    local visited, reads = 0, 0
-    while visited < #blocked and reads < limits.WAIT_READS do
-        visited = visited + 1
-        for _, entry in ipairs(scan_under(limits.DEPENDENCIES, 'needs', blocked[visited])) do
-            reads = reads + 1
-            local dependency_key = string.match(entry[#entry], '^[^/]*')
-            local dependency = get('task', dependency_key)
-
-            if dependency and dependency.status == 'blocked' then
-                local is_sibling = dependency.parent == subtask.parent and dependency.parent_step == subtask.parent_step
-                if is_sibling or dependency.lost then
-                    return false, reads
-                elseif not contains(blocked, dependency_key) then
-                    blocked[#blocked + 1] = dependency_key
-                end
-            end
-        end
-    end
-    return true, reads
-end
-
--- Returns the lease time at which a wait times out, by whichever clock gets there first.
-function workflow.end_time(step)
-    return step.lease_end and math.min(step.lease_end, now + math.max(0, (step.wall_end or limits.NEVER) - wall))
-        or limits.NEVER
-end
-
--- Returns when to check a wait again, or nil if it's over. Moves the task's offset past the targets that have ended.
-function workflow.find_next_check(record)
-    local step, kind = workflow.find_step(record)
-    local ends = step and workflow.end_time(step)
-    if not step or ends <= now then
-        return nil
-    elseif kind == 'receive' then
-        return (record.messages_sent or 0) < step.total and math.min(ends, now + limits.DURATION) or nil
-    elseif kind == 'sleep' and ends < limits.NEVER then
-        return ends
-    end
-
-    local reads, offset = 0, record.wait_offset or 0
-    while offset < #step.targets do
-        if reads >= limits.WAIT_READS then
-            return now + 1
-        end
-
-        local key = string.match(step.targets, '^[^,]*', offset + 1)
-        local is_open, other_reads = false, 0
-        if kind == 'approval' then
-            local request = get('approval', key)
-            is_open = request and request.status == 'pending'
-        else
-            is_open, other_reads = workflow.may_still_run(key)
-        end
-
-        if is_open then
-            -- Pausing for as long as the wait has lasted doubles the pause each time.
-            local pause = math.min(math.max(wall - step.at, limits.RECHECK_FIRST), limits.RECHECK_MOST)
-            local time = now + pause
-            return math.min(ends, time - time % limits.RECHECK_BATCH)
-        end
-        reads = reads + 1 + other_reads
-        offset = offset + #key + 1
-        record.wait_offset = offset
-    end
-end
-
--- Returns a task to the queue if its wait is over, and otherwise makes sure that it will be checked again. Returns its
--- status.
-function workflow.check_wait(key, record)
-    local offset = record.wait_offset
-    local check_at = workflow.find_next_check(record)
-    if not check_at then
-        task.end_wait(record)
-        record.retry_at = nil
-        return task.enqueue(key, record)
-    end
-
-    -- A check that's already scheduled will do.
-    if record.retry_at and now < record.retry_at and record.retry_at <= check_at then
-        if record.wait_offset ~= offset then
-            put('task', key, record)
-        end
-        return 'scheduled'
-    end
-
-    record.retry_at = check_at
-    return task.enqueue(key, record)
-end
-
--- Checks whether a task's wait is over. Returns false if the task isn't waiting.
-function workflow.recheck(key)
-    local record = get('task', key)
-    if not record or not record.wait then
-        return false
-    end
-    workflow.check_wait(key, copy('task', record))
-    return true
-end
-
--- Makes a waiting task look at all of its subtasks again, because one of them may run after all.
-function workflow.rewind(key)
-    local record = get('task', key)
-    if record and record.wait_offset then
-        update_task(key, 'wait_offset', nil)
-    end
-end
-
 -- Cancellation
 
 -- Cancels the request of an approval step, if it's pending.
@@ -320,15 +195,27 @@ function workflow.cancel_outstanding(key, id, fate, keep)
         workflow.cancel_request(step_key)
     end
 
-    local list_key = key_kinds.Cancellation.prefix .. key .. '/' .. fate
-    local list = get('key', list_key)
-    local lists = {list and list.key or ''}
-    for _, step_key in ipairs(workflow.list_except(keep, id, 'subtasks')) do
-        lists[#lists + 1] = workflow.targets(step_key)
+    local lists = {}
+    for i, step_key in ipairs(workflow.list_except(keep, id, 'subtasks')) do
+        lists[i] = workflow.targets(step_key)
     end
 
     local reason = 'cancelled because its parent task ' .. key .. ' was ' .. fate
-    task.cancel_list(list_key, table.concat(lists), reason)
+    workflow.cancel_subtasks(key .. '/' .. fate, table.concat(lists), reason)
+end
+
+-- Adds subtasks to the list with this name, and cancels as many of them as it can.
+function workflow.cancel_subtasks(name, subtasks, reason)
+    local list_key = key_kinds.Cancellation.prefix .. name
+    local list = get('key', list_key)
+    task.cancel_list(list_key, (list and list.key or '') .. subtasks, reason)
+end
+
+function workflow.delete_state(record)
+    if record.state_id then
+        delete_blob('task', record.id, record.state_id)
+        record.state_id = nil
+    end
 end
 
 -- Retries a task without its call log, and with only the steps named in `keep`. Returns the reply and its full ID.
@@ -351,7 +238,10 @@ function workflow.start_over(typed_id, keep)
     task.outdate_run(key)
 
     record.retry_at = nil
-    record.messages_read = nil
+    if not keep[1] then
+        workflow.delete_state(record)
+        record.progress, record.percent = nil, nil
+    end
     -- A retry from a step gets a new call log.
     record.has_history = true
     return {key = key, status = task.requeue(key, record)}, record.id
@@ -361,7 +251,7 @@ end
 
 function workflow.abandon(key)
     local record = get('task', key)
-    if record.has_history then
+    if record and record.has_history then
         workflow.cancel_outstanding(key, record.id, record.status, {})
     end
 end
@@ -369,9 +259,10 @@ end
 -- Records a manual retry among a task's steps, so that its handler repeats a wait that went badly.
 function workflow.record_retry(key, resume)
     local record = get('task', key)
-    if record.parent then
-        workflow.rewind(record.parent)
+    if not record then
+        return
     end
+    workflow.cue_wait(workflow.rewind, 'subtasks', record)
 
     local id = record.id
     workflow.reopen_calls(id, resume)
@@ -385,7 +276,7 @@ function workflow.record_resume(key)
     workflow.record_retry(key, true)
 end
 
--- Arranges for `handle` to be called with a task's key.
+-- Arranges for `handle` to be called with a task's or a wait's key.
 function workflow.cue(handle, key)
     local cues = workflow.cues or {}
     local last = cues[#cues]
@@ -395,10 +286,10 @@ function workflow.cue(handle, key)
     workflow.cues = cues
 end
 
--- Has the task that created a subtask or an approval check its wait.
-function workflow.cue_origin(record)
+-- Leaves a cue for the wait that has created a subtask or an approval, if any.
+function workflow.cue_wait(handle, kind, record)
     if record.parent then
-        workflow.cue(workflow.recheck, record.parent)
+        workflow.cue(handle, workflow.step_key(record.parent, kind, record.parent_step or record.action_type))
     end
 end
 
@@ -406,10 +297,8 @@ end
 function workflow.follow_cues()
     while workflow.cues and workflow.cues[1] do
         local cue = table.remove(workflow.cues, 1)
-        if get('task', cue.key) then
-            -- The rule may have added a claim to a wait queue that was empty.
-            task.empty_queues = {}
-            cue.handle(cue.key)
-        end
+        -- The rule may have added a claim to a wait queue that was empty.
+        task.empty_queues = {}
+        cue.handle(cue.key)
     end
 end

@@ -74,12 +74,34 @@ pub struct RequestApproval {
     pub has_payload: bool,
     /// Whether it has a diff blob.
     pub has_diff: bool,
+    /// Set if it asks for a reply, and not just for a yes or a no.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub question: Option<Question>,
+    /// Whether it has a schema blob.
+    #[doc(hidden)]
+    pub has_schema: bool,
+    /// The reply's JSON Schema, which is stored as a blob.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub schema: Option<String>,
     /// The payload as JSON, which is stored as a blob.
     #[serde(skip)]
     pub payload: Option<String>,
     /// A diff to show to the voters, which is stored as a blob.
     #[serde(skip)]
     pub diff: Option<String>,
+}
+
+/// Marks a request whose approval comes with a reply. An approval without one accepts the payload as the reply.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Question {
+    /// The short ID of the request that it repeats, because that one's reply didn't fit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous: Option<String>,
+    /// What was wrong with that reply.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
 }
 
 impl RequestApproval {
@@ -99,20 +121,27 @@ impl RequestApproval {
             digest: String::new(),
             has_payload: false,
             has_diff: false,
+            question: None,
+            has_schema: false,
+            schema: None,
             payload: None,
             diff: None,
         }
     }
 
-    /// Computes the [`digest`], and sets `has_payload` and `has_diff`.
+    /// Computes the [`digest`], and records which blobs it has.
     #[must_use]
     pub fn seal(mut self) -> Self {
         self.has_payload = self.payload.is_some();
         self.has_diff = self.diff.is_some();
+        self.has_schema = self.schema.is_some();
 
         let policy = (self.quorum, self.rejections, self.eligible.as_slice());
         let action = (self.action_type.as_str(), self.description.as_str());
         self.digest = digest(action, self.payload.as_deref(), self.diff.as_deref(), policy);
+        if self.question.is_some() {
+            self.digest = digest_question(&self.digest, self.schema.as_deref());
+        }
         self
     }
 }
@@ -144,6 +173,19 @@ pub fn digest(
     sha256(&bytes)
 }
 
+/// Extends an action's digest with the schema of its reply.
+fn digest_question(action: &str, schema: Option<&str>) -> String {
+    let mut bytes = action.as_bytes().to_vec();
+    push_with_length(&mut bytes, schema);
+    sha256(&bytes)
+}
+
+/// Computes the SHA-256 of a reply's JSON text, which its vote and its signature have.
+#[must_use]
+pub fn digest_reply(reply: &str) -> String {
+    sha256(reply.as_bytes())
+}
+
 fn push_with_length(bytes: &mut Vec<u8>, text: Option<&str>) {
     let length = text.map_or(u64::MAX, |text| text.len() as u64);
     bytes.extend_from_slice(&length.to_be_bytes());
@@ -159,6 +201,16 @@ impl Verb for RequestApproval {
         check::nonblank_text("description", &self.description, limits::NOTE_BYTES)?;
         check::range("quorum", self.quorum.into(), 1, limits::VOTERS as u64)?;
         check::range("rejections", self.rejections.into(), 1, limits::VOTERS as u64)?;
+
+        if let Some(question) = &self.question {
+            let votes = self.quorum.max(self.rejections);
+            if votes > 1 {
+                let allowed = "1, because a question takes one person's reply; follow it with an approval for the rest";
+                return Err(Error::invalid("quorum", votes.to_string(), allowed));
+            }
+            check::text_opt("problem", question.problem.as_deref(), limits::NOTE_BYTES)?;
+            check::json("schema", self.schema.as_deref())?;
+        }
 
         check::count("eligible", &self.eligible, limits::VOTERS)?;
         for name in &self.eligible {
@@ -186,7 +238,12 @@ impl Verb for RequestApproval {
     }
 
     fn blobs(&self) -> Vec<Blob> {
-        Blob::from_text_fields("approval", &self.id, [("payload", &self.payload), ("diff", &self.diff)])
+        let fields = [
+            ("payload", &self.payload),
+            ("diff", &self.diff),
+            ("schema", &self.schema),
+        ];
+        Blob::from_text_fields("approval", &self.id, fields)
     }
 }
 
@@ -225,6 +282,7 @@ pub struct Consumed {
 /// # Behavior
 /// - `agents_never_vote`; `requester_does_not_vote`; `one_vote_per_person`; `a_decided_approval_stays_decided`;
 ///   `approval_can_require_signatures`.
+/// - `only_a_question_takes_a_reply`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CastVote {
     /// The approval's ID, as the user typed it.
@@ -240,6 +298,31 @@ pub struct CastVote {
     pub signature: Option<String>,
     /// The audit entry for this vote, as the client encoded it.
     pub audit: String,
+    /// The reply to a [`Question`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reply: Option<Reply>,
+}
+
+/// The reply that comes with a vote.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reply {
+    /// The approval's full ID, which the reply is stored under.
+    pub(crate) id: Id,
+    pub(crate) digest: String,
+    #[serde(skip)]
+    json: Option<String>,
+}
+
+impl Reply {
+    #[must_use]
+    pub fn new(approval: Id, json: String) -> Self {
+        Self {
+            id: approval,
+            digest: digest_reply(&json),
+            json: Some(json),
+        }
+    }
 }
 
 impl Verb for CastVote {
@@ -259,7 +342,24 @@ impl Verb for CastVote {
             return Err(Error::invalid("digest", "", "the digest of the signed action"));
         }
 
+        if let Some(reply) = &self.reply {
+            if self.verdict == Verdict::Reject {
+                return Err(Error::invalid(
+                    "reply",
+                    "one with a rejection",
+                    "a reply only with an approval",
+                ));
+            }
+            check::json("reply", reply.json.as_deref())?;
+        }
         check::text("audit", &self.audit, limits::BLOB_BYTES)
+    }
+
+    fn blobs(&self) -> Vec<Blob> {
+        match &self.reply {
+            Some(reply) => Blob::from_text_fields("approval", &reply.id, [("reply", &reply.json)]),
+            None => Vec::new(),
+        }
     }
 }
 
@@ -321,6 +421,9 @@ pub struct Vote {
     /// The voter's signature, exactly as it was submitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signature: Option<String>,
+    /// The SHA-256 of the reply that came with it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reply_digest: Option<String>,
 }
 
 /// An approval.
@@ -335,6 +438,10 @@ pub struct ApprovalDetail {
     pub payload: Option<String>,
     /// The diff.
     pub diff: Option<String>,
+    /// The JSON Schema of the reply that it asks for, if that's known.
+    pub schema: Option<String>,
+    /// The reply that came with its approval, as JSON.
+    pub reply: Option<String>,
 }
 
 impl ApprovalDetail {
@@ -352,12 +459,12 @@ impl ApprovalDetail {
         } = &self.approval.record;
 
         let policy = (*quorum, *rejections, eligible.as_slice());
-        digest(
-            (action_type, description),
-            self.payload.as_deref(),
-            self.diff.as_deref(),
-            policy,
-        )
+        let (payload, diff) = (self.payload.as_deref(), self.diff.as_deref());
+        let action = digest((action_type, description), payload, diff, policy);
+        match self.approval.question {
+            Some(_) => digest_question(&action, self.schema.as_deref()),
+            None => action,
+        }
     }
 }
 

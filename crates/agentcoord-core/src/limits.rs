@@ -67,6 +67,8 @@ pub const STEP_BYTES: usize = 8 << 20; // bytes
 pub const STEP_CACHE_BYTES: usize = 64 << 20; // bytes
 /// Maximum messages that a task can be sent. Each may be as large as a payload.
 pub const TASK_MESSAGES: usize = 1_000;
+/// Maximum size of the JSON that a handler can set as its task's state.
+pub const STATE_BYTES: usize = 64 << 10; // bytes
 /// Maximum length of the name of a step or a wait.
 pub const STEP_NAME_BYTES: usize = 128; // bytes
 /// The most digests in a step's identity. Python combines any further arguments.
@@ -226,6 +228,8 @@ pub const PRUNE_READS: usize = 512;
 /// Maximum subtasks examined at once, to wake or cancel their parent. The same limit applies to the dependencies that
 /// are searched to find out whether one subtask can still run.
 pub const WAIT_READS: usize = 512;
+/// Maximum waits that one request withdraws.
+pub const WITHDRAWN_WAITS: usize = 16;
 /// Maximum ready tasks that a claim considers, looking for one whose files aren't in use.
 pub const TASKS_COMPARED: usize = 16;
 /// Maximum tasks in progress that a claim checks for overlapping files.

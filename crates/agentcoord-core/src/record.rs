@@ -20,7 +20,7 @@ use crate::table::Table;
 pub use crate::table::{Counts, Shape};
 pub use crate::task::{DependencyRecord, FailedAttemptRecord, Group, TaskRecord, TaskTicketRecord};
 use crate::time::{LeaseClock, LeaseMs, NEVER, Reading, WallMs};
-pub use crate::workflow::{LetterRecord, StepRecord};
+pub use crate::workflow::{LetterRecord, StepRecord, WaitRecord};
 
 /// The schema version, which is stored in the namespace's meta record and in the SQLite database's header. Data with a
 /// lower number has to be [converted](crate::formats) before it's used.
@@ -43,6 +43,7 @@ macro_rules! with_all_records {
             $crate::record::Group,
             $crate::record::StepRecord,
             $crate::record::LetterRecord,
+            $crate::record::WaitRecord,
             $crate::record::PrunedImport,
             $crate::record::ThreadRecord,
             $crate::record::MessageRecord,

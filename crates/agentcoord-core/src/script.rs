@@ -18,7 +18,7 @@ macro_rules! include_lua {
 
 /// The library's shared files, in order. Each may use the ones before it, and names the file in `machine/` that has the
 /// same rules. The generated constants come first, and the record shapes after the prelude.
-const SHARED_FILES: [&str; 36] = include_lua![
+const SHARED_FILES: [&str; 38] = include_lua![
     "order",
     "prelude",
     "scans",
@@ -52,6 +52,8 @@ const SHARED_FILES: [&str; 36] = include_lua![
     "rules",
     "completion",
     "workflows",
+    "waits",
+    "messages",
     "calendar",
     "deletion",
     "limiters",

@@ -50,6 +50,8 @@ string_enum! {
         Step = "step",
         /// Messages to tasks, by task and number.
         Letter = "letter",
+        /// Open waits for approvals and subtasks, by task, kind and name.
+        Wait = "wait",
         /// What's left of the imported tasks that were completed and then pruned, by ID.
         PrunedImport = "pruned_import",
         /// Threads, by short ID.

@@ -128,6 +128,9 @@ claim_verb! {
 }
 claim_verb! {
     /// Reports progress on a claimed task.
+    ///
+    /// # Behavior
+    /// - `state_and_progress_last_until_they_are_replaced`.
     ProgressTask, "task/progress" {
         /// A short, human-readable note.
         note: Option<String>,
@@ -324,6 +327,8 @@ pub struct Task {
     pub next_attempt_at: Option<WallMs>,
     /// Whether the task is pending but no live session has all the capabilities it requires.
     pub stranded: bool,
+    /// The state that its handler has set, as JSON. Only fetching or watching a single task fills this in.
+    pub state: Option<String>,
 }
 
 impl Task {
@@ -338,6 +343,7 @@ impl Task {
             next_attempt_at: record.retry_at.map(|at| clock.wall_at(at)),
             record,
             stranded: false,
+            state: None,
         }
     }
 }

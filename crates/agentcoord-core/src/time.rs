@@ -174,10 +174,10 @@ impl Deadline {
         self.lease.min(clock.now + self.wall.saturating_sub(clock.wall))
     }
 
-    /// Returns whether it had been reached at this wall time.
+    /// Returns what sorts deadlines in the order in which they're reached.
     #[must_use]
-    pub fn is_reached_at(self, wall: WallMs) -> bool {
-        self.wall <= wall
+    pub fn rank(self, clock: &LeaseClock) -> (LeaseMs, WallMs) {
+        (self.lease_time(clock), self.wall)
     }
 
     /// Returns whether something that happened at these times was early enough.

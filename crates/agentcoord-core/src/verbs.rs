@@ -62,6 +62,8 @@ macro_rules! with_all_verbs {
             workflow/ask: AskApproval (adds_content),
             workflow/spawn: SpawnSubtasks (adds_content),
             workflow/park: ParkTask,
+            workflow/withdraw: WithdrawWaits,
+            workflow/state: SetState,
             workflow/send: SendToTask (adds_content),
             workflow/log: SaveCallLog,
             workflow/restart: RestartTask,

@@ -6,6 +6,8 @@ mod long;
 mod messages;
 mod record;
 mod save_many;
+mod state;
+mod waits;
 
 #[doc(hidden)]
 pub use crate::step_identity::StepIdentity;
@@ -17,8 +19,8 @@ pub use long::DiscardSteps;
 pub(crate) use long::tail_key;
 #[doc(hidden)]
 pub use messages::LetterRecord;
-pub(crate) use messages::letter_name;
-pub use messages::{SendToTask, Sent, TaskMessage};
+pub use messages::{SendToTask, Sent, TaskMessage, check_topic};
+pub(crate) use messages::{chat_scope, letter_name};
 pub(crate) use record::{RETRY_KIND, step_key, steps_of, steps_of_kind};
 pub use record::{SavedStep, StepKind};
 #[doc(hidden)]
@@ -26,6 +28,11 @@ pub use record::{StepRecord, StoredKind, split_step_key};
 #[doc(hidden)]
 pub use save_many::SaveSteps;
 use serde::{Deserialize, Serialize};
+#[doc(hidden)]
+pub use state::SetState;
+pub(crate) use waits::wait_key;
+#[doc(hidden)]
+pub use waits::{Arrival, ParkTask, Subject, Suspension, WaitRecord, WithdrawWaits, Withdrawal};
 
 use crate::approval::{ApprovalRef, RequestApproval};
 #[doc(hidden)]
@@ -36,7 +43,7 @@ use crate::op::{Blob, Verb};
 use crate::task::{CreateTasks, Created, NewTask, TaskChanged, TaskOptions};
 #[doc(inline)]
 pub use crate::task::{Wait, facts::Origin};
-use crate::time::LeaseMs;
+use crate::time::{Deadline, LeaseMs, WallMs};
 use crate::{check, limits};
 
 /// Checks the name of a saved step.
@@ -93,10 +100,10 @@ pub struct SaveStep {
     /// See [`SavedStep::identity`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<Box<StepIdentity>>,
-    /// If this ends a wait for a message: how many messages the task has then read, unless there's a gap among them.
+    /// The topic of a wait for a message.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub messages_read: Option<u32>,
+    pub topic: Option<String>,
 }
 
 impl SaveStep {
@@ -116,7 +123,7 @@ impl SaveStep {
             took: 0,
             is_late: false,
             identity: None,
-            messages_read: None,
+            topic: None,
         }
     }
 
@@ -150,6 +157,7 @@ impl Verb for SaveStep {
         if let Some(timeout) = self.timeout.filter(|timeout| *timeout > limits::DURATION) {
             return Err(Error::invalid("duration", format!("{timeout} ms"), "at most ten years"));
         }
+        check_topic(self.topic.as_deref())?;
         if let Some(identity) = &self.identity {
             identity.validate()?;
         }
@@ -169,6 +177,19 @@ impl Verb for SaveStep {
 pub struct StepSaved {
     /// See [`SavedStep::until`].
     pub until: LeaseMs,
+    /// The same time on the wall clock.
+    pub wall_until: WallMs,
+}
+
+impl StepSaved {
+    /// Returns when the wait ends or times out.
+    #[must_use]
+    pub fn deadline(&self) -> Deadline {
+        Deadline {
+            lease: self.until,
+            wall: self.wall_until,
+        }
+    }
 }
 
 /// Requests an approval for a claimed task, and saves it as a step.
@@ -273,49 +294,6 @@ impl Verb for SpawnSubtasks {
 
     fn blobs(&self) -> Vec<Blob> {
         self.tasks.iter().flat_map(NewTask::blobs).collect()
-    }
-}
-
-/// Gives up a claim until a saved wait is over, without counting the attempt.
-///
-/// The task is snoozed in the meantime. The wait is also rechecked on a timer, which finds a subtask that's stuck behind
-/// an indirect dependency.
-///
-/// # Behavior
-/// - `a_waiting_task_holds_nothing`.
-/// - `any_decision_wakes_the_waiting_task`; `the_last_subtask_wakes_its_parent`, even one that can never run.
-/// - `a_wait_that_is_already_over_requeues_the_task`.
-/// - `rechecks_back_off_and_leave_the_task_waiting`.
-/// - `a_sleep_counts_from_its_first_call`, and so does a timeout.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ParkTask {
-    /// The task's short ID.
-    pub key: String,
-    /// The claim's token.
-    pub token: Token,
-    /// The wait.
-    pub wait: Wait,
-}
-
-impl ParkTask {
-    /// Creates the request for a wait.
-    #[must_use]
-    pub fn new(key: String, token: Token, wait: &Wait) -> Self {
-        Self {
-            key,
-            token,
-            wait: wait.clone(),
-        }
-    }
-}
-
-impl Verb for ParkTask {
-    const NAME: &'static str = "workflow/park";
-    type Reply = TaskChanged;
-
-    fn validate(&self) -> Result<()> {
-        IdPrefix::parse("id", &self.key)?;
-        check_name(&self.wait.step)
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use agentcoord::backend::{BackendChoice, Durability, EngineKind};
 use agentcoord::core::board::{Mail, ThreadPriority};
 use agentcoord::core::{json, limits};
+use agentcoord::internal::Letter;
 use agentcoord::session::SessionBuilder;
 use agentcoord::task::NewTask;
 use agentcoord::{CoordinationClient, Error};
@@ -326,16 +327,19 @@ impl Session {
         Ok(writer.call(move |client| async move { Ok(client.resume_tasks(convert::scope(tag, group)?).await?) }))
     }
 
-    fn send_to_task(
-        &self,
-        py: Python<'_>,
-        id: String,
-        json: String,
-        key: Option<String>,
-        trace: Option<String>,
-    ) -> PyResult<Call> {
+    fn send_to_task(&self, py: Python<'_>, id: String, letter: LetterFields) -> PyResult<Call> {
         let writer = self.writer(py)?;
-        Ok(writer.call(move |client| async move { Ok(client.send_raw_to_task(&id, json, key, trace).await?) }))
+        Ok(writer.call(move |client| async move { Ok(!client.send_letter(&id, to_letter(letter)).await?.duplicate) }))
+    }
+
+    /// Sends a message to the unfinished task with the key of `new`, or else starts that. Returns the recipient's ID.
+    fn send_or_start(&self, py: Python<'_>, mut new: TaskOptions, letter: LetterFields) -> PyResult<Call> {
+        let writer = self.writer(py)?;
+        self.resolve(&mut new.touches);
+        Ok(writer.call(move |client| async move {
+            let new = to_new_tasks(vec![new])?.remove(0);
+            Ok(client.send_letter_to_key(new, to_letter(letter)).await?.key)
+        }))
     }
 
     fn retry_task(
@@ -507,6 +511,18 @@ impl Session {
     fn log_decision(&self, py: Python<'_>, decision_type: String, context: String, reason: String) -> PyResult<Call> {
         let writer = self.writer(py)?;
         Ok(writer.call(move |client| async move { Ok(client.log_decision(decision_type, context, reason).await?) }))
+    }
+}
+
+/// A message's JSON, key, topic and trace context.
+type LetterFields = (String, Option<String>, Option<String>, Option<String>);
+
+fn to_letter((json, key, topic, trace_context): LetterFields) -> Letter {
+    Letter {
+        json,
+        key,
+        topic,
+        trace_context,
     }
 }
 

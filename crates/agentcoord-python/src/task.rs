@@ -486,12 +486,36 @@ impl Task {
         Ok(Call::new(endings.track(async move { Ok(claim.end(ending).await?) })).shielded())
     }
 
-    fn progress(&self, py: Python<'_>, note: String, percent: Option<i64>) -> PyResult<Call> {
+    fn progress(&self, py: Python<'_>, note: String, percent: Option<i64>, is_in_step: bool) -> PyResult<Call> {
         let task = self.claimed(py)?;
         Ok(Call::new(async move {
             let percent = percent.map(|value| in_range("percent", value, 0..=100)).transpose()?;
-            Ok(task.progress(note, percent).await?)
+            Ok(task.report_progress(note, percent, is_in_step).await?)
         }))
+    }
+
+    fn set_state(&self, py: Python<'_>, json: String, is_in_step: bool) -> PyResult<Call> {
+        let task = self.claimed(py)?;
+        Ok(Call::new(async move { Ok(task.report_state(json, is_in_step).await?) }))
+    }
+
+    /// Says whether all of the handler's branches are waiting, so that its task can be suspended at once.
+    fn report_branches(&self, py: Python<'_>, are_idle: bool) {
+        if let Ok(claim) = self.claim.get(py) {
+            claim.task.report_branches(are_idle);
+        }
+    }
+
+    /// Whether one of the handler's steps is running.
+    #[getter]
+    fn has_running_steps(&self, py: Python<'_>) -> bool {
+        self.claim.get(py).is_ok_and(|claim| claim.task.has_running_steps())
+    }
+
+    /// Whether a wait, a misuse or a handover has ended the handler's run.
+    #[getter]
+    fn is_halted(&self, py: Python<'_>) -> bool {
+        self.claim.get(py).is_ok_and(|claim| claim.task.is_halted())
     }
 
     fn extend(&self, py: Python<'_>, lease: f64) -> PyResult<Call> {

@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, Mutex};
 
-use agentcoord::core::approval::RequestApproval;
+use agentcoord::core::approval::{Question, RequestApproval};
 use agentcoord::core::limits;
 use agentcoord::core::time::millis;
 use agentcoord::core::workflow::StepIdentity;
 use agentcoord::internal::{StepReplay, WorkflowCall, WorkflowCaller};
-use agentcoord::workflow::{ApprovalOutcome, Description, Method, delay_after};
+use agentcoord::workflow::{ApprovalOutcome, Description, Method, delay_after, name_receive};
 use pyo3::IntoPyObjectExt;
 use pyo3::exceptions::{PyRuntimeError, PyValueError};
 use pyo3::prelude::*;
@@ -303,12 +303,39 @@ impl Step {
         }))
     }
 
+    /// Returns the name that a wait for a message is saved under.
+    #[staticmethod]
+    fn name_receive(name: &str, topic: Option<&str>) -> String {
+        name_receive(name, topic)
+    }
+
+    /// Records that `Task.report_branches` will be called for as long as this wait is open.
+    fn expect_reports(&self, py: Python<'_>) -> PyResult<()> {
+        self.parts(py)?.1.expect_reports();
+        Ok(())
+    }
+
+    /// Records whether the reply to an approval has fitted its type. If not, returns the problem to ask again with.
+    fn judge_reply(
+        &self,
+        py: Python<'_>,
+        approval: &str,
+        problem: Option<&Bound<'_, PyString>>,
+    ) -> PyResult<Option<String>> {
+        let (_, call) = self.parts(py)?;
+        let problem = problem.map(|problem| problem.to_string_lossy().into_owned());
+        let next = call
+            .judge_reply(approval, problem)
+            .map_err(|error| CallError::from(error).raise(py))?;
+        Ok(next.and_then(|question| question.problem))
+    }
+
     /// Returns the message and its trace context, or `None` after a timeout.
-    fn receive(&self, py: Python<'_>, timeout: f64) -> PyResult<Call> {
+    fn receive(&self, py: Python<'_>, topic: Option<String>, timeout: f64) -> PyResult<Call> {
         let (task, call) = self.parts(py)?;
         Ok(Call::new(async move {
             let timeout = time_limit("timeout", timeout).map_err(|error| call.fail_task(error))?;
-            Ok(task.run_receive(&call, timeout).await?)
+            Ok(task.run_receive(&call, topic, timeout).await?)
         }))
     }
 
@@ -332,9 +359,11 @@ impl Step {
         Ok(Call::with_conversion(work, outcome::to_records))
     }
 
-    /// Returns the outcome, whatever it is, and a sentence that describes it.
+    /// Returns the outcome, whatever it is, a sentence that describes it, and any reply.
+    ///
+    /// A `question` has its reply's schema, the request that it repeats, and the problem with that one's reply.
     #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
-    #[pyo3(signature = (description, *, payload, defaults, diff, quorum, expires_in))]
+    #[pyo3(signature = (description, *, payload, defaults, diff, quorum, expires_in, question))]
     fn approval(
         &self,
         py: Python<'_>,
@@ -344,6 +373,7 @@ impl Step {
         diff: Option<String>,
         quorum: i64,
         expires_in: Option<f64>,
+        question: Option<(Option<String>, Option<String>, Option<String>)>,
     ) -> PyResult<Call> {
         let (task, call) = self.parts(py)?;
         let action_type = self.given_name.clone();
@@ -356,6 +386,10 @@ impl Step {
                 expires_in: limits::WORKFLOW_APPROVAL_EXPIRY,
                 ..RequestApproval::new(action_type, description)
             };
+            if let Some((schema, previous, problem)) = question {
+                request.schema = schema;
+                request.question = Some(Question { previous, problem });
+            }
             if let Some(expiry) = expires_in {
                 request.expires_in = millis(seconds("expires_in", expiry).map_err(fatal)?);
             }
@@ -374,5 +408,5 @@ fn outcome_record(py: Python<'_>, outcome: ApprovalOutcome) -> PyResult<Object> 
         note = outcome.note(),
         votes = list_of(py, outcome.votes.clone(), vote_record)?,
     );
-    (record("ApprovalOutcome", &fields)?, outcome.to_string()).into_py_any(py)
+    (record("ApprovalOutcome", &fields)?, outcome.to_string(), outcome.reply).into_py_any(py)
 }

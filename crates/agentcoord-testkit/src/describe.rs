@@ -5,7 +5,7 @@ use agentcoord_core::op::decode;
 use agentcoord_core::record::{
     AgentRecord, ApprovalRecord, AuditRecord, ClientRecord, DependencyRecord, FailedAttemptRecord, Group,
     HandoverRecord, InboxRecord, KeyRecord, LetterRecord, LockRecord, LockTicketRecord, MessageRecord, PrunedImport,
-    RingRecord, SealRecord, SessionRecord, StepRecord, TaskRecord, TaskTicketRecord, ThreadRecord,
+    RingRecord, SealRecord, SessionRecord, StepRecord, TaskRecord, TaskTicketRecord, ThreadRecord, WaitRecord,
 };
 use agentcoord_core::table::{Record, Table};
 
@@ -32,6 +32,7 @@ pub fn describe(table: Table, bytes: &[u8]) -> String {
         Table::Dependency => as_record::<DependencyRecord>(bytes),
         Table::Group => as_record::<Group>(bytes),
         Table::Step => as_record::<StepRecord>(bytes),
+        Table::Wait => as_record::<WaitRecord>(bytes),
         Table::Letter => as_record::<LetterRecord>(bytes),
         Table::PrunedImport => as_record::<PrunedImport>(bytes),
         Table::Thread => as_record::<ThreadRecord>(bytes),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use agentcoord_core::error::IncompleteTask;
 use agentcoord_core::redact::Credentials;
-use agentcoord_core::workflow::Wait;
+use agentcoord_core::workflow::Suspension;
 use agentcoord_core::{Result, json, limits};
 use agentcoord_util::environment::Environment;
 use serde::Serialize;
@@ -21,6 +21,9 @@ const TRUNCATION_MARKER: &str = " [truncated]";
 /// Starts the reason of a failure that was a panic.
 pub(crate) const PANIC_PREFIX: &str = "panicked: ";
 
+/// Stands for the ID of the last call whose message didn't fit its type, which a Rust error can't carry.
+pub(crate) const LATEST_MISFIT: &str = "misfit";
+
 /// What happens to a task after an unsuccessful attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RetryPolicy {
@@ -28,7 +31,7 @@ pub(crate) enum RetryPolicy {
     Fatal,
     PutBack,
     Snooze(Duration),
-    Wait(Box<Wait>),
+    Wait(Box<Suspension>),
 }
 
 /// Why an attempt at a task didn't succeed, and what should happen to the task next.
@@ -187,8 +190,9 @@ impl Failure {
         &self.source.causes
     }
 
-    pub(crate) fn wait(wait: Wait) -> Self {
-        Self::new(format!("the task is {wait}"), RetryPolicy::Wait(Box::new(wait)))
+    pub(crate) fn wait(suspension: Suspension) -> Self {
+        let reason = format!("the task is {}", suspension.wait);
+        Self::new(reason, RetryPolicy::Wait(Box::new(suspension)))
     }
 
     pub(crate) fn with_causes(error: &dyn Error) -> Self {
@@ -202,6 +206,10 @@ impl Failure {
             if let Some(PolicyNote(failure)) = cause.downcast_ref() {
                 let wrapped = Self::new(reason, failure.policy.clone()).with_min_delay(failure.min_delay());
                 return wrapped.with_cause_ids(failure.source.causes.clone());
+            }
+            if cause.is::<MisfitMessage>() {
+                causes.push(LATEST_MISFIT.to_owned());
+                break;
             }
 
             let text = cause.to_string();
@@ -285,6 +293,11 @@ impl From<Failure> for anyhow::Error {
     RetryPolicy::PutBack | RetryPolicy::Snooze(_) | RetryPolicy::Wait(_) => "this will run again later",
 })]
 struct PolicyNote(Failure);
+
+/// Ends the chain of the error for a message that doesn't fit its type.
+#[derive(Debug, thiserror::Error)]
+#[error("another attempt would get the same message")]
+pub(crate) struct MisfitMessage;
 
 /// A [`Failure`] as the source of an error. When that error becomes a failure again, it gets this one's retry policy.
 #[derive(Debug, thiserror::Error)]

@@ -1,6 +1,6 @@
 -- approval/request: asks people to approve an action. Reusing a key attaches to the existing approval.
 -- request {id, action_type, description, quorum, rejections, eligible, signed, expires_in, key, digest, has_payload,
---     has_diff}
+--     has_diff, question, has_schema}
 -- returns {key, status, duplicate}
 
 return run_transaction(function(request)

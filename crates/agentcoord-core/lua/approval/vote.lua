@@ -1,5 +1,5 @@
 -- approval/vote: records a person's vote, and decides the approval once there are enough votes.
--- request {approval, verdict, digest, note, signature, audit}
+-- request {approval, verdict, digest, note, signature, audit, reply}
 -- returns {key, status, duplicate}
 
 -- Adds a vote. Returns all votes, and how many of them have the same verdict.
@@ -47,11 +47,14 @@ return run_transaction(function(request)
     if record.signed and not request.signature then
         refuse_policy('unsigned')
     end
-    if request.digest and request.digest ~= record.digest then
+    local reply = request.reply
+    local is_stray_reply = reply and (not record.question or reply.id ~= record.id)
+    if (request.digest and request.digest ~= record.digest) or is_stray_reply then
         refuse_policy('digest_mismatch')
     end
 
     local vote = {by = by, verdict = request.verdict, note = request.note, at = wall, signature = request.signature}
+    vote.reply_digest, record.has_reply = reply and reply.digest, reply and true
     local agreeing
     record.votes, agreeing = add_vote(record.votes, vote)
     if request.verdict == 'reject' and agreeing >= record.rejections then

@@ -2,27 +2,6 @@
 -- request {tasks, options, guards_old_keys, step}
 -- returns {items = {{key, duplicate} ..}}
 
--- Returns the reply, and whether the request only repeats an earlier one.
-local function create_task(new, created_by, options, guards_old_keys)
-    task.resolve_delay(new)
-    local queues = options and options.queue_rerun
-    local holder
-    if queues or (options and options.rerun) then
-        holder = reruns.free_key(new.key, queues, created_by)
-    end
-
-    local idempotency_key = new.key and key_kinds.TaskKey.prefix .. new.key
-    local existing = new.key and task.find_by_key(new, guards_old_keys)
-    if existing then
-        return {key = existing.key, duplicate = true}, true
-    end
-
-    local is_merged = holder and queues and reruns.merge(holder, new, options, created_by) or false
-    local key = is_merged and holder or task.insert(new, created_by, options, holder)
-    put_key_record(idempotency_key, key, new.digest, limits.KEY_TTL)
-    return {key = key, duplicate = is_merged}
-end
-
 return run_transaction(function(request)
     local created_by = require_principal()
     -- This comes first, because the new task may replace the one whose handler is enqueuing it.
@@ -39,7 +18,7 @@ return run_transaction(function(request)
     local blob_count = 0
     for i, new in ipairs(request.tasks) do
         local is_repeat
-        items[i], is_repeat = create_task(new, created_by, request.options and request.options[i], request.guards_old_keys)
+        items[i], is_repeat = task.create(new, created_by, request.options and request.options[i], request.guards_old_keys)
         for _ = 1, (new.has_description and 1 or 0) + (new.input_size and 1 or 0) do
             blob_count = blob_count + 1
             refused_blobs[blob_count] = is_repeat

@@ -7,7 +7,8 @@ return run_transaction(function(request)
 
     record.status = 'in_progress'
     if request.note then
-        task.set_note(record, request.note)
+        task.set_note(record, nil)
+        record.progress = request.note
     end
     record.percent = request.percent or record.percent
 

@@ -9,7 +9,6 @@ return run_transaction(function(request)
     record.attempt = math.max(0, record.attempt - 1)
     task.delay_task(record, request.delay)
     task.set_note(record, request.reason, request.task_reason)
-    record.percent = nil
 
     return {key = key, status = task.enqueue(key, record)}
 end)

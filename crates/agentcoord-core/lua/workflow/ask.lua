@@ -8,8 +8,11 @@ return run_transaction(function(request)
     local requested_by = require_principal()
     local new = request.approval
 
-    local step_key = workflow.step_key(record.id, 'approval', request.step or new.action_type)
+    local name = request.step or new.action_type
+    local step_key = workflow.step_key(record.id, 'approval', name)
     workflow.cancel_request(step_key)
+    workflow.delete_wait(workflow.step_key(key, 'approval', name))
+    workflow.follow_targets(key, record, 'approval', name)
 
     new.key = nil
     local reply = approval.insert(new, requested_by, key, request.step)

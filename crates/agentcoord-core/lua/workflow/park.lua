@@ -1,14 +1,15 @@
--- workflow/park: gives up a claim until a saved wait is over. The attempt doesn't count.
--- request {key, token, wait}
+-- workflow/park: gives up a claim until one of the task's open waits is over. The attempt doesn't count.
+-- request {key, token, suspension}
 -- returns {key, status}
 
--- Stops a request from making its worker look as if it were waiting too.
-local function detach_request(step)
-    for key in string.gmatch(step.targets, '[^,]+') do
-        local record = edit('approval', key)
-        if record then
-            record.session = nil
-            put('approval', key, record)
+local function has_arrival(id, subjects)
+    local is_awaited = {}
+    for _, subject in ipairs(subjects) do
+        is_awaited[subject] = true
+    end
+    for _, entry in ipairs(workflow.list_arrivals(id)) do
+        if is_awaited[entry[6]] then
+            return true
         end
     end
 end
@@ -18,12 +19,26 @@ return run_transaction(function(request)
     task.end_claim(key, record)
     record.attempt = math.max(0, record.attempt - 1)
     task.set_note(record, nil)
-    record.percent = nil
 
-    record.wait = request.wait
-    local step, kind = workflow.find_step(record)
-    if step and kind == 'approval' then
-        detach_request(step)
+    local suspension = request.suspension
+    local lease_end, wall_end = now + limits.DURATION, limits.NEVER
+    for _, named in ipairs(suspension.steps) do
+        local step = get('step', workflow.step_key(record.id, named[1], named[2]))
+        -- A missing step leaves it to the handler to repeat it.
+        lease_end = math.min(lease_end, not step and now or step.lease_end or lease_end)
+        wall_end = math.min(wall_end, step and step.wall_end or wall_end)
     end
-    return {key = key, status = workflow.check_wait(key, record)}
+    if wall_end < limits.NEVER then
+        lease_end = math.min(lease_end, now + math.max(0, wall_end - wall))
+    end
+
+    if lease_end > now and not has_arrival(record.id, suspension.subjects) then
+        local topics = {}
+        for _, subject in ipairs(suspension.subjects) do
+            topics[#topics + 1] = string.match(subject, '^receive/(.*)$')
+        end
+        record.wait, record.wait_topics = suspension.wait, topics[1] and topics
+        record.retry_at, record.retry_wall = lease_end, wall_end < limits.NEVER and wall_end or nil
+    end
+    return {key = key, status = task.enqueue(key, record)}
 end)

@@ -1,6 +1,6 @@
 -- workflow/save_many: saves several steps. If one is refused, the others still go ahead.
 -- request {steps}
--- returns {{Ok = {until}} | {Err = refusal} ..}
+-- returns {{Ok = {until, wall_until}} | {Err = refusal} ..}
 
 return run_transaction(function(request)
     local actor = require_actor()

@@ -1,28 +1,70 @@
--- workflow/send: sends a message to an unfinished task.
--- request {id, key, blob, trace_context}
+-- workflow/send: sends a message to an unfinished task, or to the one that has a key, which it creates if need be.
+-- request {id, key, blob, trace_context, topic, start}
 -- returns {key, duplicate}
+
+local function refuse_blobs(first)
+    for number = first, (#call_arguments - 3) / 2 do
+        refused_blobs[number] = true
+    end
+end
+
+-- Returns the short ID of the task that has been sent a message with this idempotency key, if any.
+local function find_recipient(record, chat, used)
+    chat = chat or (record.is_chat and record.key)
+    local letter = record and list_keys(1, 'letter', record.id, used)[1]
+        or chat and list_keys(1, 'letter', 'key:' .. chat, used)[1]
+    return letter and resolve('task', string.match(letter, '^[^/]*'))
+end
+
+-- Returns the short ID of the key's task if that can receive a message, and otherwise that of a new one.
+local function find_or_start(key, holder, start, by)
+    local options = start.options and start.options[1] or {}
+    if not holder or not workflow.may_receive(holder) then
+        options.rerun = true
+        local created, is_repeat = task.create(start.tasks[1], by, options, false)
+        if not is_repeat then
+            return created.key
+        end
+        key = created.key
+    elseif holder.definition ~= options.definition then
+        refuse_policy('key_reused', key_kinds.TaskKey.prefix .. holder.key)
+    end
+
+    -- The message's blob comes first.
+    refuse_blobs(2)
+    return key
+end
 
 return run_transaction(function(request)
     local by = require_principal()
-    local key, record = resolve('task', request.id)
-
-    if request.key and list_keys(1, 'letter', record.id, request.key)[1] then
-        refused_blobs[1] = true
-        return {key = key, duplicate = true}
-    elseif FINAL_STATUSES[record.status] then
-        task.wrong_state(key, record, 'unfinished')
+    local chat = request.start and request.start.tasks[1].key
+    local key, record
+    if chat then
+        key, record = task.find_holder(chat)
+    else
+        key, record = resolve('task', request.id)
     end
 
-    record.messages_sent = (record.messages_sent or 0) + 1
-    if record.messages_sent > limits.TASK_MESSAGES then
+    local recipient = request.key and find_recipient(record, chat, request.key)
+    if recipient then
+        refuse_blobs(1)
+        return {key = recipient, duplicate = true}
+    end
+
+    if chat then
+        key = find_or_start(key, record, request.start, by)
+        record = edit('task', key)
+        record.is_chat = true
+    end
+    if FINAL_STATUSES[record.status] then
+        task.wrong_state(key, record, 'unfinished')
+    elseif workflow.count_room(record) <= 0 then
         task.wrong_state(key, {status = 'full'}, 'below its limit of ' .. format_int(limits.TASK_MESSAGES) .. ' messages')
     end
 
-    local letter = {blob = request.blob, key = request.key, by = by, at = wall, arrived = now}
-    letter.trace_context = request.trace_context
-    put('letter', workflow.letter_name(record.id, record.messages_sent), letter)
-    put('task', key, record)
-
-    workflow.recheck(key)
+    workflow.deliver(key, record, {{
+        blob = request.blob, owner = request.id, by = by, at = wall, arrived = now, seq = next_seq(), key = request.key,
+        trace_context = request.trace_context, topic = request.topic,
+    }})
     return {key = key, duplicate = false}
 end)

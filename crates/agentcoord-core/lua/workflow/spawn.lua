@@ -45,5 +45,8 @@ return run_transaction(function(request)
 
     step.targets = table.concat(targets)
     put('step', step_key, step)
+    if items[1] then
+        workflow.revive_wait(workflow.step_key(key, 'subtasks', request.name), false)
+    end
     return {items = items}
 end)

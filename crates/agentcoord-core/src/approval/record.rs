@@ -1,6 +1,6 @@
 //! Stored records for approvals.
 
-use super::{ApprovalStatus, Vote};
+use super::{ApprovalStatus, Question, Vote};
 use crate::ids::Id;
 use crate::table::{Counts, Entry, Record, Table, index, record};
 use crate::task::facts::Origin;
@@ -59,7 +59,15 @@ record! {
         outlasts_downtime: bool,
         /// The name of its task's step, unless that's its kind of action.
         #[doc(hidden)]
-        parent_step: String
+        parent_step: String,
+        /// Set if it asks for a reply, and not just for a yes or a no.
+        question: Question,
+        /// Whether it has a blob with the reply's schema.
+        #[doc(hidden)]
+        has_schema: bool,
+        /// Whether it has a reply blob.
+        #[doc(hidden)]
+        has_reply: bool
     }
 }
 

@@ -300,7 +300,8 @@ fn upgrade_ticket(old: LockTicket, owners: &Owners) -> LockTicketRecord {
 
 fn upgrade_approval(old: Approval, state: &State) -> ApprovalRecord {
     migrate!(old as ApprovalRecord {
-        deadline: state.lease_at(old.expires_at), parent: None, outlasts_downtime: None, parent_step: None;
+        deadline: state.lease_at(old.expires_at), parent: None, outlasts_downtime: None, parent_step: None,
+        question: None, has_schema: None, has_reply: None;
         id, seq, action_type, description, digest, status, requested_by, requested_at, expires_at, quorum, rejections,
         eligible, votes, session, key, has_payload, has_diff, signed, decided_at, consumed_at,
     })

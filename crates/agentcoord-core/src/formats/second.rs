@@ -11,6 +11,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod texts;
+mod waits;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -20,14 +21,15 @@ pub(super) use self::records::OldTask;
 use self::records::{CallLog, OldGroup, OldImport, OldLetter, decode_members, decode_step};
 use self::side::Side;
 use self::task::{attach_blobs, attach_side_records, upgrade_task};
+use self::waits::Workflows;
 use super::{Converted, Earlier};
 use crate::error::{Error, Result};
 use crate::key_table::KeyKind;
 use crate::message_pack::decode_prefix;
 use crate::op::decode;
 use crate::record::{
-    ApprovalRecord, DependencyRecord, Event, FailedAttemptRecord, Group, Image, KeyRecord, LetterRecord, PrunedImport,
-    State, TaskRecord,
+    ApprovalRecord, DependencyRecord, Event, FailedAttemptRecord, Group, Image, KeyRecord, PrunedImport, State,
+    TaskRecord,
 };
 use crate::snapshot::Snapshot;
 use crate::table::{Record, Shape, Table};
@@ -40,13 +42,8 @@ type Records = Vec<(Table, String, ByteBuf)>;
 /// Converts everything to today's format.
 pub(super) fn upgrade(earlier: Earlier) -> Result<Converted> {
     let stored_state = earlier.state.unwrap_or_default();
-    let (state, rest) = decode_prefix::<State>(&stored_state).map_err(|error| Error::corrupt("shared state", error))?;
-    // Only the last release kept a task's count of read messages up to date, and it noted here since when it had.
-    let trusted_seq = if rest.is_empty() {
-        u64::MAX
-    } else {
-        decode(rest, "shared state")?
-    };
+    // What follows it in the last release only vouched for a count of read messages.
+    let (state, _) = decode_prefix::<State>(&stored_state).map_err(|error| Error::corrupt("shared state", error))?;
 
     let decode_event = |bytes: Vec<u8>| decode::<Event>(&bytes, "event");
     let mut events = earlier
@@ -54,7 +51,7 @@ pub(super) fn upgrade(earlier: Earlier) -> Result<Converted> {
         .into_iter()
         .map(decode_event)
         .collect::<Result<Vec<_>>>()?;
-    let side = Side::collect(&earlier.records, &events, trusted_seq)?;
+    let side = Side::collect(&earlier.records, &events)?;
 
     let mut blobs = earlier.blobs;
     let mut tasks = BTreeMap::new();
@@ -80,7 +77,9 @@ pub(super) fn upgrade(earlier: Earlier) -> Result<Converted> {
         records.push((table, key, bytes.into()));
     }
     number_dependencies(dependencies, &tasks, &mut records)?;
-    upgrade_key_table(&side, &tasks, &mut records)?;
+    let mut workflows = Workflows::default();
+    upgrade_key_table(&side, &tasks, &mut workflows, &mut records)?;
+    workflows.upgrade(&mut tasks, &blobs, state.clock.now, &mut records)?;
     delete_stray_blobs(&tasks, &mut blobs);
     for (key, task) in tasks {
         add(&mut records, key, &task)?;
@@ -148,7 +147,12 @@ fn number_dependencies(
 
 /// Moves the `key` table's records to their own tables, or keeps them. The side records that have become fields or
 /// index entries are left out, and so is whatever an earlier release left behind when it deleted a task.
-fn upgrade_key_table(side: &Side, tasks: &BTreeMap<String, TaskRecord>, records: &mut Records) -> Result<()> {
+fn upgrade_key_table(
+    side: &Side,
+    tasks: &BTreeMap<String, TaskRecord>,
+    workflows: &mut Workflows,
+    records: &mut Records,
+) -> Result<()> {
     let keys_by_id: HashMap<&str, &str> = tasks.iter().map(|(key, task)| (task.id.as_str(), &**key)).collect();
 
     for (key, record) in &side.records {
@@ -160,13 +164,13 @@ fn upgrade_key_table(side: &Side, tasks: &BTreeMap<String, TaskRecord>, records:
                 let log = side.read::<CallLog>("calls", id)?;
                 if step_kind != "tail" || !log.is_some_and(|log| log.is_long) {
                     let (key, step) = decode_step(name, record, task)?;
-                    add(records, key, &step)?;
+                    workflows.steps.insert(key, step);
                 }
             }
             ("calls", Some(_)) => add(records, key.clone(), &upgrade_call_log(key, record)?)?,
-            ("letter", Some(_)) => {
-                let letter = LetterRecord::from(decode_members::<OldLetter>(key, record)?);
-                add(records, name.to_owned(), &letter)?;
+            ("letter", Some(task)) => {
+                let letter = decode_members::<OldLetter>(key, record)?.upgrade(tasks[*task].id.clone());
+                workflows.letters.insert(name.to_owned(), letter);
             }
             ("imported", _) => {
                 let import = PrunedImport::from(decode_members::<OldImport>(key, record)?);

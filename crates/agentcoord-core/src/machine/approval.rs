@@ -1,17 +1,19 @@
 //! The rules for approvals, which people vote on and agents wait for.
 
 use crate::approval::{
-    ApprovalRef, ApprovalStatus, CancelApproval, CastVote, ConsumeApproval, Consumed, RequestApproval, Verdict, Vote,
-    same_name,
+    ApprovalRef, ApprovalStatus, CancelApproval, CastVote, ConsumeApproval, Consumed, Reply, RequestApproval, Verdict,
+    Vote, same_name,
 };
 use crate::error::{Noun, Policy, Refusal};
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::audit;
 use crate::machine::transaction::{Transaction, TransactionResult};
+use crate::machine::work::Cue;
 use crate::op::Actor;
 use crate::principal::Principal;
 use crate::record::ApprovalRecord;
+use crate::workflow::StoredKind;
 
 pub(super) fn request(txn: &mut Transaction<'_>, request: RequestApproval) -> TransactionResult<ApprovalRef> {
     let requested_by = txn.require_principal()?;
@@ -45,8 +47,9 @@ pub(super) fn insert(
 ) -> TransactionResult<ApprovalRef> {
     let key = txn.allocate_key::<ApprovalRecord>(&request.id, |record| &record.id)?;
     let session = match &txn.call.actor {
-        Actor::Session(id) => Some(id.clone()),
-        Actor::Human(_) | Actor::System => None,
+        // A task's request outlives its claim, and mustn't make its worker look as if it were waiting too.
+        Actor::Session(id) if parent.is_none() => Some(id.clone()),
+        Actor::Session(_) | Actor::Human(_) | Actor::System => None,
     };
     let approval = ApprovalRecord {
         id: request.id,
@@ -73,6 +76,9 @@ pub(super) fn insert(
         parent,
         outlasts_downtime: None,
         parent_step,
+        question: request.question,
+        has_schema: request.has_schema.then_some(true),
+        has_reply: None,
     };
 
     txn.put(&key, &approval)?;
@@ -109,16 +115,20 @@ pub(super) fn vote(txn: &mut Transaction<'_>, request: CastVote) -> TransactionR
     if approval.signed == Some(true) && request.signature.is_none() {
         return Err(Policy::Unsigned.into());
     }
-    if request.digest.as_ref().is_some_and(|digest| *digest != approval.digest) {
+    let is_other_action = request.digest.as_ref().is_some_and(|digest| *digest != approval.digest);
+    let is_stray_reply = |reply: &Reply| approval.question.is_none() || reply.id != approval.id;
+    if is_other_action || request.reply.as_ref().is_some_and(is_stray_reply) {
         return Err(Policy::DigestMismatch.into());
     }
 
+    approval.has_reply = request.reply.is_some().then_some(true);
     approval.votes.push(Vote {
         by,
         verdict: request.verdict,
         note: request.note,
         at: txn.wall,
         signature: request.signature,
+        reply_digest: request.reply.map(|reply| reply.digest),
     });
 
     let count_votes = |verdict| approval.votes.iter().filter(|vote| vote.verdict == verdict).count();
@@ -167,7 +177,8 @@ pub(super) fn decide(txn: &mut Transaction<'_>, key: &str, approval: &mut Approv
     approval.status = status;
     approval.decided_at = Some(txn.wall);
     txn.wake(format!("approval/{key}"));
-    txn.work.cue_origin(approval.origin());
+    txn.work
+        .cue_wait(Cue::TargetEnded, StoredKind::Approval, approval.origin());
 }
 
 pub(super) fn cancel(txn: &mut Transaction<'_>, request: CancelApproval) -> TransactionResult<ApprovalRef> {

@@ -7,7 +7,7 @@
 use crate::key_table::KeyKind;
 use crate::limits;
 use crate::machine::transaction::{Transaction, TransactionResult};
-use crate::machine::{approval, task, workflow};
+use crate::machine::{approval, task};
 use crate::record::{ApprovalRecord, KeyRecord, TaskRecord};
 use crate::table::{Range, Table};
 use crate::task::TaskStatus;
@@ -59,14 +59,10 @@ fn correct_task(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
         return Ok(());
     };
 
-    if let Some(deadline) = workflow::find_deadline(txn, &task)? {
-        if Some(deadline.lease_time(&txn.state.clock)) < task.retry_at {
-            workflow::recheck(txn, key)?;
-        }
-    } else if let (Some(retry_at), Some(retry_wall)) = (task.retry_at, task.retry_wall) {
-        let left = retry_wall.saturating_sub(txn.wall);
-        if txn.now + left < retry_at {
-            task::delay_task(txn, &mut task, left);
+    if let (Some(retry_at), Some(retry_wall)) = (task.retry_at, task.retry_wall) {
+        let corrected = txn.now + retry_wall.saturating_sub(txn.wall);
+        if corrected < retry_at {
+            task.retry_at = Some(corrected);
             task::enqueue(txn, key, task)?;
         }
     }

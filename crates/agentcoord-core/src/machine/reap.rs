@@ -32,11 +32,8 @@ pub(super) fn reap(txn: &mut Transaction<'_>, limit: usize) -> TransactionResult
             Table::Lock => lock::handle_due(txn, key)?,
             Table::LockTicket => lock::time_out_waiter(txn, key)?,
             Table::Handover => lock::resume_handover(txn, key)?,
-            Table::Task => {
-                if !workflow::recheck(txn, key)? {
-                    task::handle_due(txn, key)?;
-                }
-            }
+            Table::Task => task::handle_due(txn, key)?,
+            Table::Wait => workflow::check_wait(txn, key)?,
             Table::TaskTicket => task::time_out_waiter(txn, key)?,
             Table::Approval => approval::expire(txn, key)?,
             Table::Client => delete_client(txn, key)?,

@@ -106,6 +106,8 @@ pub(crate) struct Transaction<'a> {
     wakes: Vec<String>,
     /// The blobs of the records that this transaction deletes.
     deleted_blobs: Vec<String>,
+    /// The names of the blobs that it copies, each with its copy's.
+    pub(crate) copied_blobs: Vec<(String, String)>,
     /// How many due items this transaction has processed.
     pub(crate) reaped: u64,
     /// How many records were written or deleted.
@@ -135,6 +137,7 @@ impl<'a> Transaction<'a> {
             index_delta: BTreeMap::new(),
             wakes: Vec::new(),
             deleted_blobs: Vec::new(),
+            copied_blobs: Vec::new(),
             reaped: 0,
             changed: 0,
             work: PendingWork::default(),

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use crate::limits;
 use crate::lock::LockPath;
-use crate::workflow::Origin;
+use crate::workflow::{Origin, StoredKind, wait_key};
 
 /// A freed lock path, and the index position from which its waiters still have to be checked.
 #[derive(Clone, Debug)]
@@ -14,19 +14,21 @@ pub(crate) struct FreedPath {
     pub(crate) from: Vec<u8>,
 }
 
-/// Something that has happened to a task, which matters if the task has saved steps.
+/// Something that has happened to a task or one of its waits, which matters to the rules for workflows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cue {
-    /// One of its approvals has been decided, or one of its subtasks has finished or can never run.
+    /// The wait's approval has been decided, or one of its subtasks has finished or can never run.
     TargetEnded,
-    /// One of its subtasks may run after all, because a lost dependency has been retried.
+    /// One of the wait's subtasks may run after all.
     TargetRevived,
-    /// It has been cancelled, or completed by hand.
+    /// The task has been cancelled, or completed by hand.
     Abandoned,
     /// It has been retried by hand, perhaps with `--resume`.
     Retried { resume: bool },
     /// It has failed while a rerun was waiting for it.
     Superseded,
+    /// It's a chat, and has finished.
+    ChatEnded,
 }
 
 /// One transaction's work budget, which locks and tasks share.
@@ -42,23 +44,23 @@ pub(crate) struct PendingWork {
     pub(crate) empty_queues: BTreeSet<String>,
     /// Whether any pause is in effect, once this transaction has looked.
     pub(crate) has_pauses: Option<bool>,
-    /// The cues that the rules for workflows still have to handle, each with its task's key.
+    /// The cues that the rules for workflows still have to handle, each with its task's or its wait's key.
     pub(crate) cues: VecDeque<(Cue, String)>,
 }
 
 impl PendingWork {
-    pub(crate) fn cue(&mut self, cue: Cue, task: &str) {
-        let cue = (cue, task.to_owned());
+    pub(crate) fn cue(&mut self, cue: Cue, key: &str) {
+        let cue = (cue, key.to_owned());
         // Subtasks often finish in batches.
         if self.cues.back() != Some(&cue) {
             self.cues.push_back(cue);
         }
     }
 
-    /// Has the task that created a subtask or an approval check its wait.
-    pub(crate) fn cue_origin(&mut self, origin: Option<Origin<'_>>) {
+    /// Leaves a cue for the wait that has created a subtask or an approval, if any.
+    pub(crate) fn cue_wait(&mut self, cue: Cue, kind: StoredKind, origin: Option<Origin<'_>>) {
         if let Some(origin) = origin {
-            self.cue(Cue::TargetEnded, origin.task);
+            self.cue(cue, &wait_key(origin.task, kind.word(), origin.step));
         }
     }
 }

@@ -58,11 +58,14 @@ impl ApprovalWorkflow for Store {
 
     async fn show(&self, id: &IdPrefix) -> Result<ApprovalDetail> {
         let approval = ApprovalWorkflow::find(self, id).await?;
-        let [payload, diff] = self.read_texts("approval", &approval.id, ["payload", "diff"]).await?;
+        let fields = ["payload", "diff", "schema", "reply"];
+        let [payload, diff, schema, reply] = self.read_texts("approval", &approval.id, fields).await?;
         Ok(ApprovalDetail {
             approval,
             payload,
             diff,
+            schema,
+            reply,
         })
     }
 }

@@ -11,10 +11,10 @@ use crate::ids::Id;
 use crate::op::Blob;
 use crate::table::Keyed;
 use crate::task::TaskRecord;
-use crate::time::{Deadline, WallMs};
+use crate::time::WallMs;
 use crate::workflow::{
     CallLogRecord, KnownSteps, RETRY_KIND, SavedStep, StepKind, StepRecord, StoredKind, split_step_key, step_key,
-    steps_of, steps_of_kind, tail_key,
+    steps_of, tail_key,
 };
 
 impl Store {
@@ -48,28 +48,6 @@ impl Store {
         };
         let key = step_key(&task.id, wait.cause.word(), &wait.step);
         Ok(self.get::<StepRecord>(&key).await?.map(|record| record.at))
-    }
-
-    /// Reads when one of a task's waits times out.
-    #[doc(hidden)]
-    pub async fn wait_deadline(&self, task: &Id, kind: StoredKind, name: &str) -> Result<Option<Deadline>> {
-        let key = step_key(task, kind.word(), name);
-        Ok(self.get::<StepRecord>(&key).await?.map(|record| record.deadline()))
-    }
-
-    /// Works out from a task's waits which messages it has read.
-    #[boxed]
-    pub(super) async fn list_read_messages(&self, task: &Id) -> Result<HashSet<u32>> {
-        let mut keys = record_keys(&self.scan_all(steps_of_kind(task, StoredKind::Receive)).await?);
-        keys.push(tail_key(task));
-        let mut records = self.get_keyed::<StepRecord>(keys).await?;
-        remove_forgotten(task, &mut records);
-        let mut values = self.complete_values(task, &records, HashMap::new()).await?;
-
-        // A wait only lacks its value if a retry or a prune has just deleted it.
-        let waits = records.iter();
-        let waits = waits.filter_map(|wait| build_step(&wait.key, wait, values.remove(&wait.blob)).ok());
-        Ok(SavedStep::list_read_messages(&Vec::from_iter(waits)))
     }
 
     #[boxed]
@@ -186,6 +164,8 @@ fn build_step(key: &str, record: &StepRecord, value: Option<String>) -> Result<S
         deadline: record.deadline(),
         retried_at: None,
         identity: record.identity.clone(),
+        topic: record.topic.clone(),
+        withdrawn_after: record.withdrawn_after,
     })
 }
 
@@ -195,7 +175,9 @@ fn build_step(key: &str, record: &StepRecord, value: Option<String>) -> Result<S
 /// step counts as the last unless the retry `is_latest`.
 fn mark_retried(earlier: &mut [SavedStep], retry: &StepRecord, log: &CallLogRecord, is_latest: bool) {
     let stop = log.retried_stop();
-    let calls = earlier.iter_mut().filter(|step| !step.is_enqueue());
+    let calls = earlier
+        .iter_mut()
+        .filter(|step| !step.is_enqueue() && step.withdrawn_after.is_none());
     for (distance, step) in calls.rev().enumerate() {
         if stop.includes(&step.name, step.value.is_some(), distance == 0 && is_latest) {
             step.retried_at = Some(retry.at);

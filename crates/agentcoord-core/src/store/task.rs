@@ -402,7 +402,9 @@ impl TaskQueue for Store {
 
     async fn show(&self, id: &IdPrefix) -> Result<TaskDetail> {
         let (Keyed { key, record }, (_, clock)) = try_join(self.resolve_durably(id), self.now()).await?;
-        self.read_detail(key, record, None, &clock).await
+        let mut detail = self.read_detail(key, record, None, &clock).await?;
+        detail.task.state = self.latest_task_state(&detail.task).await?;
+        Ok(detail)
     }
 
     async fn list(&self, filter: &TaskFilter) -> Result<Page<Task>> {

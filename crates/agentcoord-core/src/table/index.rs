@@ -168,9 +168,20 @@ pub(crate) fn steps_under(folder: &str) -> Range {
     }
 }
 
-/// Messages to a task, by their idempotency keys.
-pub(crate) fn letter(task: &str, idempotency_key: &str, key: &str) -> Entry {
-    Entry::of(&["letter", task, idempotency_key, key])
+/// Messages by their idempotency keys, within a task or a chat.
+pub(crate) fn letter(scope: &str, idempotency_key: &str, key: &str) -> Entry {
+    Entry::of(&["letter", scope, idempotency_key, key])
+}
+
+/// Range of the entries for what a task's handler has yet to take: its unread messages, and the waits whose approval or
+/// subtasks have ended. They're in the order in which that happened.
+pub(crate) fn arrivals(task: &str) -> Range {
+    Range::under(&["arrival", task])
+}
+
+/// Chats that have finished with unread messages, by when they finished.
+pub(crate) fn unread(at: u64, key: &str) -> Entry {
+    Entry::of(&["unread", &pad(at), key])
 }
 
 /// Dependencies on a task, by state.

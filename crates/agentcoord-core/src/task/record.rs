@@ -102,8 +102,11 @@ record! {
 
         /// The last error.
         error: String,
-        /// The last progress note. In a [`Task`](super::Task), it says what the task is waiting for instead, if anything.
+        /// Why it was snoozed, handed over or settled. In a [`Task`](super::Task), it's what the task is waiting for if
+        /// there's anything, and it falls back on `progress`.
         note: String,
+        /// The last progress note, which lasts through waits and retries.
+        progress: String,
         /// The last reported progress, as a percentage.
         percent: u8,
         /// What its note, error or title stands for. Read it through [`TaskRecord::facts`].
@@ -192,15 +195,21 @@ record! {
         /// The wait at which its handler has stopped.
         #[doc(hidden)]
         wait: Wait,
-        /// How many bytes of that step's targets are subtasks that have finished or can never run.
+        /// The topics on which a message ends that wait, or another one that's open beside it.
         #[doc(hidden)]
-        wait_offset: u32,
+        wait_topics: Vec<String>,
         /// How many messages it has been sent.
         #[doc(hidden)]
         messages_sent: u32,
-        /// If it's set, the task has read this many messages, and none of the later ones. That saves reading its steps.
+        /// Whether it's a *chat*: a task that has been sent a message by its key, or has taken over from one.
         #[doc(hidden)]
-        messages_read: u32,
+        is_chat: bool,
+        /// How many messages it has finished without reading, if it's a chat and no other task has taken them.
+        #[doc(hidden)]
+        unread: u32,
+        /// Names the blob with the state that its handler has set.
+        #[doc(hidden)]
+        state_id: Id,
         /// Set once pruning has begun to delete its steps, if that takes several transactions.
         #[doc(hidden)]
         is_being_deleted: bool,
@@ -250,12 +259,17 @@ impl TaskRecord {
 
     pub(crate) fn end_wait(&mut self) {
         self.wait = None;
-        self.wait_offset = None;
+        self.wait_topics = None;
     }
 
     /// Returns the name of its input's blob.
     pub(crate) fn input_blob(&self) -> String {
         Blob::name("task", self.input_id.as_ref().unwrap_or(&self.id), "input")
+    }
+
+    /// Returns the name of its state's blob.
+    pub(crate) fn state_blob(&self) -> Option<String> {
+        Some(Blob::name("task", &self.id, self.state_id.as_ref()?.as_str()))
     }
 
     /// Returns the sequence number that it was created with. Its own changes whenever its group admits it.
@@ -336,6 +350,7 @@ impl TaskRecord {
 
         if let Some(at) = self.completed_at {
             out.push(index::finished(Table::Task, at, key));
+            out.extend(self.unread.map(|_| index::unread(at, key)));
         }
         if let Some(tag) = &self.paused_by {
             out.push(index::paused(tag, &order, key));

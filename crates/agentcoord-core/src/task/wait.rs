@@ -12,11 +12,12 @@ pub struct Wait {
     pub step: String,
     /// What it's waiting for.
     pub cause: WaitCause,
+    /// How many other waits are open beside it.
+    pub others: u32,
 }
 
 /// What a [`Wait`] is for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-// The Lua rules take these names for the kinds of step.
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum WaitCause {
@@ -38,6 +39,7 @@ impl Wait {
         Self {
             step: step.to_owned(),
             cause,
+            others: 0,
         }
     }
 }
@@ -64,6 +66,11 @@ impl fmt::Display for Wait {
             WaitCause::Sleep => f.write_str("sleeping")?,
             WaitCause::Message => f.write_str("waiting for a message")?,
         }
-        write!(f, " (step: {})", self.step)
+        write!(f, " (step: {})", self.step)?;
+        match self.others {
+            0 => Ok(()),
+            1 => f.write_str(", with 1 other wait open"),
+            count => write!(f, ", with {count} other waits open"),
+        }
     }
 }

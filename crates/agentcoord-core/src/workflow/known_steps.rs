@@ -29,7 +29,7 @@ pub struct KnownSteps {
     pub(crate) retry: Option<StepRecord>,
     /// The keys of the other steps, and of those that have probably been saved since.
     unsettled: BTreeSet<String>,
-    /// By the name of their blob. A finished wait for subtasks may have their outcomes here too.
+    /// By the name of their blob. A finished wait for an approval or subtasks may have its outcome here too.
     values: HashMap<String, String>,
     value_bytes: usize,
     /// The steps that a retry has left for the next run to delete, as `KIND/NAME` and in the order to do so.
@@ -59,20 +59,22 @@ impl KnownSteps {
 
     /// Returns what [`KnownSteps::keep_outcomes`] was given for a wait, unless that has been reopened or saved again.
     #[must_use]
-    pub fn outcomes(&self, task: &Id, name: &str) -> Option<&str> {
-        self.values.get(&self.locate_outcomes(task, name)?).map(String::as_str)
+    pub fn outcomes(&self, task: &Id, kind: StoredKind, name: &str) -> Option<&str> {
+        self.values
+            .get(&self.locate_outcomes(task, kind, name)?)
+            .map(String::as_str)
     }
 
-    /// Keeps the outcomes that a settled wait for subtasks returns. They can't change, because its value has those that
-    /// could.
-    pub fn keep_outcomes(&mut self, task: &Id, name: &str, outcomes: &str) {
-        if let Some(name) = self.locate_outcomes(task, name) {
+    /// Keeps what a settled wait for an approval or subtasks returns. That can't change: a decision is final, and the
+    /// wait's value has the outcomes of the subtasks that aren't.
+    pub fn keep_outcomes(&mut self, task: &Id, kind: StoredKind, name: &str, outcomes: &str) {
+        if let Some(name) = self.locate_outcomes(task, kind, name) {
             self.keep_value(&name, outcomes);
         }
     }
 
-    fn locate_outcomes(&self, task: &Id, name: &str) -> Option<String> {
-        let key = step_key(task, StoredKind::Subtasks.word(), name);
+    fn locate_outcomes(&self, task: &Id, kind: StoredKind, name: &str) -> Option<String> {
+        let key = step_key(task, kind.word(), name);
         self.settled.get(&key).map(outcomes_name)
     }
 

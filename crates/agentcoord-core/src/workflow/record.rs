@@ -33,7 +33,7 @@ pub enum StepKind {
     Sleep,
     /// A wait for a message.
     Receive {
-        /// The message that it waits for or has received. A task's messages are numbered from 1.
+        /// The message that it has received, or 0. A task's messages are numbered from 1.
         number: u32,
     },
 }
@@ -43,6 +43,13 @@ impl StepKind {
     #[must_use]
     pub fn word(self) -> &'static str {
         self.encode().0.word()
+    }
+
+    /// Returns the kind in the step's key.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn stored(self) -> StoredKind {
+        self.encode().0
     }
 
     /// Returns the kind in the step's key, and the `total` in its record.
@@ -146,7 +153,11 @@ record! {
         /// The same time on the wall clock.
         wall_end: WallMs,
         /// The names of the steps that a tail doesn't hide.
-        kept: Vec<String>
+        kept: Vec<String>,
+        /// See [`SavedStep::topic`].
+        topic: String,
+        /// See [`SavedStep::withdrawn_after`].
+        withdrawn_after: u64
     }
 }
 
@@ -198,6 +209,10 @@ pub struct SavedStep {
     /// The digests of a Python step's function and arguments.
     #[doc(hidden)]
     pub identity: Option<Box<StepIdentity>>,
+    /// The topic of a wait for a message, if it has one.
+    pub topic: Option<String>,
+    /// Set if the handler has dropped the wait: how many milliseconds it had been open in that run.
+    pub withdrawn_after: Option<u64>,
 }
 
 impl SavedStep {
@@ -206,6 +221,12 @@ impl SavedStep {
     #[must_use]
     pub fn is_enqueue(&self) -> bool {
         self.identity.as_ref().is_some_and(|identity| identity.is_enqueue)
+    }
+
+    /// Returns whether it's a wait that the handler has neither got past nor dropped.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.value.is_none() && self.withdrawn_after.is_none()
     }
 
     /// Creates a step without any times or targets, for tests.
@@ -223,6 +244,8 @@ impl SavedStep {
             deadline: NEVER.into(),
             retried_at: None,
             identity: None,
+            topic: None,
+            withdrawn_after: None,
         }
     }
 

@@ -34,6 +34,7 @@ fn table_sql(table: Table) -> TableSql {
             | Table::Dependency
             | Table::Step
             | Table::Letter
+            | Table::Wait
             | Table::Thread
             | Table::Message
             | Table::Approval

@@ -1,7 +1,6 @@
 //! Reads approvals, and records votes.
 
 use agentcoord::approval::Ballot;
-use agentcoord::approval::approver::statement;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};
 use agentcoord::core::ids::IdPrefix;
 use agentcoord::{CoordinationClient, Error};
@@ -49,7 +48,8 @@ impl Approvals {
     }
 
     /// Returns the approval's status after the vote.
-    #[pyo3(signature = (id, verdict, *, by, note, signature))]
+    #[expect(clippy::too_many_arguments, reason = "they are keywords in Python")]
+    #[pyo3(signature = (id, verdict, *, by, note, signature, reply))]
     fn vote(
         &self,
         py: Python<'_>,
@@ -58,6 +58,7 @@ impl Approvals {
         by: String,
         note: Option<String>,
         signature: Option<String>,
+        reply: Option<String>,
     ) -> PyResult<Call> {
         let client = self.session.get().client(py)?;
         Ok(Call::new(async move {
@@ -65,6 +66,7 @@ impl Approvals {
                 verdict: parse_verdict(&verdict)?,
                 note,
                 signature,
+                reply,
             };
             let approval = find_approval(&client, &id).await?;
             let outcome = client.connection().vote(&by, &approval, ballot).await;
@@ -72,15 +74,16 @@ impl Approvals {
         }))
     }
 
-    fn statement(&self, py: Python<'_>, id: String, verdict: String) -> PyResult<Call> {
+    fn statement(&self, py: Python<'_>, id: String, verdict: String, reply: Option<String>) -> PyResult<Call> {
         let client = self.session.get().client(py)?;
         Ok(Call::new(async move {
             let approval = find_approval(&client, &id).await?;
-            Ok(statement(
-                client.connection().namespace(),
-                &approval,
-                parse_verdict(&verdict)?,
-            ))
+            let ballot = Ballot {
+                verdict: parse_verdict(&verdict)?,
+                reply,
+                ..Ballot::approve()
+            };
+            Ok(ballot.statement(client.connection().namespace(), &approval))
         }))
     }
 
@@ -125,6 +128,8 @@ fn approval_fields(py: Python<'_>, Approval { key, record: approval }: Approval)
         expires_at = moment(approval.expires_at),
         task_id = approval.parent,
         quorum = approval.quorum,
+        is_question = approval.question.is_some(),
+        problem = approval.question.and_then(|question| question.problem),
         votes = list_of(py, approval.votes, vote_record)?,
     ))
 }
@@ -134,7 +139,13 @@ fn approval_record(py: Python<'_>, approval: Approval) -> PyResult<Object> {
 }
 
 fn detail_record(py: Python<'_>, detail: ApprovalDetail) -> PyResult<Object> {
-    let fields = fields!(py, payload = detail.payload, diff = detail.diff);
+    let fields = fields!(
+        py,
+        payload = detail.payload,
+        diff = detail.diff,
+        schema = detail.schema,
+        reply = detail.reply
+    );
     fields.update(approval_fields(py, detail.approval)?.as_mapping())?;
     record("ApprovalDetail", &fields)
 }

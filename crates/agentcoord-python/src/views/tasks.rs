@@ -160,7 +160,7 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
     let stored = task.record;
     let wait = stored.facts().wait();
     let start = match &wait {
-        // The time is only when the wait will be rechecked.
+        // The time is only when the wait runs out.
         Some(wait) if wait.cause != WaitCause::Sleep => None,
         _ => task.next_attempt_at.or(stored.not_before),
     };
@@ -202,7 +202,9 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
         lease_until = task.deadline_at.map(moment),
         finished_at = stored.completed_at.map(moment),
         note = stored.note,
+        progress = stored.progress,
         percent = stored.percent,
+        _state = task.state,
         error = stored.error,
     ))
 }
@@ -262,7 +264,13 @@ fn wait_record(py: Python<'_>, wait: Wait) -> PyResult<Object> {
     };
     record(
         "Wait",
-        &fields!(py, step = wait.step, kind = wait.cause.word(), approval_id = approval),
+        &fields!(
+            py,
+            step = wait.step,
+            kind = wait.cause.word(),
+            approval_id = approval,
+            others = wait.others
+        ),
     )
 }
 
@@ -285,6 +293,8 @@ fn step_record(py: Python<'_>, step: SavedStep) -> PyResult<Object> {
         result = result,
         approval_id = approval,
         subtask_ids = subtasks,
+        topic = step.topic,
+        is_withdrawn = step.withdrawn_after.is_some(),
     );
     record("SavedStep", &fields)
 }

@@ -40,6 +40,7 @@ pub fn vote(approval: &str, verdict: Verdict) -> CastVote {
         note: Some("looked at it".to_owned()),
         signature: None,
         audit: r#"{"decision_type":"approval_vote"}"#.to_owned(),
+        reply: None,
     }
 }
 

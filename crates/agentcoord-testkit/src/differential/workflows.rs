@@ -300,7 +300,6 @@ impl Generator {
                 if self.random.one_in(4) {
                     body.blob = Some(self.random.id());
                     body.value = Some("[1]".to_owned());
-                    body.messages_read = self.maybe(2, number);
                 }
                 body
             }

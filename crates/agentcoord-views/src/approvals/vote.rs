@@ -108,6 +108,7 @@ pub async fn cast_votes(
                 verdict,
                 note: note.clone(),
                 signature: signed.or_else(|| given_signature.clone()),
+                reply: None,
             };
             Ok::<_, CliError>(connection.vote(&name, approval, ballot).await?)
         };

@@ -31,7 +31,7 @@ pub use crate::backend::connection::Ballot;
 #[rustfmt::skip]
 pub use agentcoord_core::{
     approval::{Approval as ApprovalInfo, ApprovalDetail, ApprovalStatus, ApprovalWorkflow},
-    approval::{ApprovalRecord, ApprovalRef, Verdict, Vote},
+    approval::{ApprovalRecord, ApprovalRef, Question, Verdict, Vote},
 };
 
 /// The outcome of an approval request. A timeout is never reported as a rejection.

@@ -5,7 +5,7 @@ use agentcoord_core::ids::Id;
 use agentcoord_core::principal::Principal;
 use agentcoord_core::time::WallMs;
 
-use super::{Doubt, Roll, format_statement};
+use super::{Doubt, Roll, add_reply, format_statement};
 
 /// The terms of an approval request. A requester that knows them uses its own copy rather than trusting the backend's.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -112,6 +112,7 @@ impl<'a> Tally<'a> {
         let name = Principal::parse_person(&vote.by).ok_or(Doubt::NotAPerson)?;
         let signature = vote.signature.as_deref().ok_or(Doubt::Unsigned)?;
         let statement = format_statement(self.namespace, id, digest, vote.verdict, self.expires_at);
+        let statement = add_reply(statement, vote.reply_digest.as_deref());
         let key = self.roll.verify_signature(name, &statement, signature, self.now)?;
 
         // A person may have several names, but the key shows that it's the same person.

@@ -108,12 +108,20 @@ impl Approvers {
     }
 }
 
-/// Returns the exact text that a person signs to cast a vote. It has six lines, each ending in a line feed.
+/// Returns the exact text that a person signs to cast a vote without a reply. It has six lines, each ending in a line feed.
 ///
 /// To sign a vote, run `ssh-keygen -Y sign -n agentcoord-approval` on this text.
 #[must_use]
 pub fn statement(namespace: &str, approval: &Approval, verdict: Verdict) -> String {
     format_statement(namespace, &approval.id, &approval.digest, verdict, approval.expires_at)
+}
+
+/// Adds the line for a vote's reply, if it has one.
+pub(crate) fn add_reply(statement: String, reply_digest: Option<&str>) -> String {
+    match reply_digest {
+        Some(digest) => format!("{statement}reply {digest}\n"),
+        None => statement,
+    }
 }
 
 fn format_statement(namespace: &str, approval: &Id, digest: &str, verdict: Verdict, expires_at: WallMs) -> String {

@@ -9,23 +9,19 @@ use agentcoord_core::workflow::{SavedStep, check_name};
 use super::course::call_digest;
 use super::log::{Fault, Role};
 use super::open_calls::{Caller, Delivery, Method, OpenCall, Opened, Poller};
-use super::{Replay, Stage, WorkflowError};
+use super::{Phase, Replay, Stage, WorkflowError};
 
 impl Replay {
     /// Opens a call, unless that's a mistake or the run is over.
     pub(crate) fn open(&mut self, method: Method, name: &str, mut caller: Caller) -> Result<Opened, WorkflowError> {
         caller.enclosing.take_if(|step| !self.open.is_running(step));
-        // Two waits side by side are a misuse even if the first one has already ended the run.
-        if self.find_clashing_wait(method).is_none() {
-            self.require_running(caller.enclosing.is_some())?;
-        }
+        self.require_running(caller.enclosing.is_some())?;
         let name = &self.choose_name(method, name, &mut caller);
         if let Some(reason) = self.find_misuse(method, name, &caller) {
             return Err(self.refuse(name, reason));
         }
 
         let sections = self.join_section(name, &mut caller);
-        let has_neighbors = self.open.calls.len() > sections.len() + usize::from(caller.enclosing.is_some());
         // An enqueue has no place in the order. It may block an event loop, and so can't wait for another branch.
         let is_ordered = !caller.description.as_ref().is_some_and(|call| call.identity.is_enqueue);
         let mut is_concurrent = caller.poller == Poller::Spawned && caller.enclosing.is_none();
@@ -73,36 +69,22 @@ impl Replay {
             was_concurrent: false,
             has_started: false,
             is_held_for_handover: false,
+            is_held_for_waits: false,
             is_stranded: false,
+            phase: Phase::Opening,
+            has_reports: false,
             delivery: Delivery::NotReady,
             has_result: false,
             members: BTreeSet::new(),
             handled_failures: Vec::new(),
         };
         self.open.calls.insert(name.to_owned(), call);
-        if method.is_wait() {
-            self.record_blocked_wait(name);
-        }
+        self.open.wait_count += usize::from(method.is_wait());
         Ok(Opened {
             name: name.to_owned(),
             id,
             after_cancelled: self.open.last_cancelled.take(),
-            has_neighbors,
         })
-    }
-
-    /// Returns an open wait that a new call can't be beside. Only approvals can follow one another.
-    fn find_clashing_wait(&self, method: Method) -> Option<&String> {
-        if !method.is_wait() {
-            return None;
-        }
-        let (first, call) = self.open.waits().next()?;
-        match (method, call.method) {
-            (Method::Approval, Method::Approval) => None,
-            // Approvals that were in line may still be open while the handler unwinds through a `finally`.
-            (_, Method::Approval) if self.halt.is_some() => None,
-            _ => Some(first),
-        }
     }
 
     /// Returns why a call can't be made.
@@ -124,17 +106,10 @@ impl Replay {
                 place.unwrap_or_default()
             ));
         }
-        if let Some(step) = caller.enclosing.as_ref().filter(|_| method.is_wait()) {
-            return Some(format!(
-                "`{name}` waits inside step `{step}`, which would have to run again afterwards; move it out of the step"
-            ));
-        }
-        self.find_clashing_wait(method).map(|other| {
-            format!(
-                "`{name}` waits at the same time as `{other}`; let one finish first, even if a call beside it has \
-                 failed, or give each a subtask"
-            )
-        })
+        let step = caller.enclosing.as_ref().filter(|_| method.is_wait())?;
+        Some(format!(
+            "`{name}` waits inside step `{step}`, which would have to run again afterwards; move it out of the step"
+        ))
     }
 
     /// Returns how this try failed in an earlier run, or else what has been saved under its name.
@@ -156,6 +131,9 @@ impl Replay {
             return Err(self.fail_task(name, reason));
         }
         if method.is_wait() {
+            if self.is_wait_over(name) {
+                self.set_phase(name, Phase::Replaying);
+            }
             return Ok((None, saved));
         }
         if saved.is_some() {
@@ -174,7 +152,7 @@ impl Replay {
 
     /// Returns whether an open step has nothing to replay, and so would run.
     pub(crate) fn is_new(&self, name: &str) -> bool {
-        !self.history.earlier.contains_key(name) && !self.history.has_failure_to_replay(name)
+        self.history.has_nothing_to_replay(name)
     }
 
     /// Returns whether an earlier run has been past a wait, and no retry has reopened it.
@@ -197,25 +175,16 @@ impl Replay {
         let method = call.method;
         // A step that was opened in time counts as running.
         self.require_running(method == Method::Step || call.scope().is_some())?;
-        if let Some(refusal) = self.find_lost_race(|wait| !self.open.calls.contains_key(wait)) {
+        if let Some(refusal) = self.find_lost_race() {
             return Err(self.halt_with(refusal));
         }
         if method == Method::Section {
             self.seal_section(name);
         }
-        if method == Method::Receive
-            && let Some(abandoned) = self.waits.open_receive.replace(name.to_owned())
-        {
-            let reason = format!(
-                "`{abandoned}` was cancelled, and may have taken a message; use the timeout of `receive` instead"
-            );
-            return Err(self.fail_task(name, reason));
-        }
 
         self.advance(Stage::Acting);
         self.keep_gates_closed();
         self.drop_reached_lookalikes(name);
-        self.waits.blocked.remove(name);
 
         let call = self.open.get_mut(name);
         call.has_started = true;
@@ -284,17 +253,12 @@ impl Replay {
             self.names.new.remove(name);
             self.release_name(name);
             self.history.mark_seen(&call.id, now, call.caller.place.clone());
-            // If the handler drops a wait now, as `try_join!` does, it's because of this failure and not a race.
-            if call.delivery == Delivery::Due {
-                self.waits.blocked.clear();
-                self.excuse_open_waits();
-            }
         } else if call.method == Method::Step {
             self.record_reaction(name, &call);
-        } else if call.method == Method::Approval && self.waits.unsuccessful.values().any(|wait| wait == name) {
-            // Python's `gather` leaves the approvals behind a denied one open while the handler deals with it. They may
-            // not have been open yet when a replay read the denial.
-            self.excuse_open_waits();
+        }
+        self.open.wait_count -= usize::from(call.method.is_wait());
+        if call.delivery == Delivery::Due {
+            self.record_outcome(name, &call);
         }
         self.record_delivery(name, &call);
         self.history.order.next_call(call.scope())

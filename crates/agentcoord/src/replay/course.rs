@@ -44,8 +44,8 @@ impl Replay {
             let reason = format!("the task would complete {}", self.describe_gate(gate));
             self.refusal(gate, reason)
         });
-        // An open wait counts as dropped, since Python may still be cancelling the loser of a race.
-        let lost_race = self.find_lost_race(|_| true);
+        self.abandon_waits();
+        let lost_race = self.find_lost_race();
         // A run that has already ended hasn't had the chance to make its calls.
         if let Some(refusal) = self.find_reordering().or(skipped).or(lost_race)
             && self.halt.is_none()

@@ -7,14 +7,14 @@ use agentcoord_core::workflow::FailureSite;
 
 use super::Replay;
 use super::open_calls::{OpenCall, Poller};
-use crate::failure::{Failure, RetryPolicy};
+use crate::failure::{Failure, LATEST_MISFIT, RetryPolicy};
 
 impl Replay {
     /// Updates the call log for a run that has completed its task.
     pub(crate) fn end_with_success(&mut self) {
         self.history.set_advice(None);
 
-        let unfinished = self.history.earlier.values().filter(|step| step.value.is_none());
+        let unfinished = self.history.earlier.values().filter(|step| step.is_open());
         let skipped = unfinished
             .map(|step| &step.name)
             .filter(|name| !self.names.tries.contains_key(*name));
@@ -32,6 +32,11 @@ impl Replay {
             let panic = self.history.find_quoted_panic(failure.reason());
             failure = failure.with_cause_ids(Vec::from_iter(panic));
         }
+        if failure.is_retry()
+            && let Some(wait) = self.find_escaped_misfit(&failure)
+        {
+            failure = self.stop_for_misfit(&wait, &failure);
+        }
         if matches!(failure.policy(), RetryPolicy::Retry | RetryPolicy::Fatal) {
             self.history.set_failure_site(task, self.find_site(&failure));
         }
@@ -48,10 +53,34 @@ impl Replay {
         failure
     }
 
+    /// Returns the wait whose message has caused a failure, by not fitting its type.
+    fn find_escaped_misfit(&self, failure: &Failure) -> Option<String> {
+        let is_cause = |id: &String| {
+            failure
+                .causes()
+                .iter()
+                .any(|cause| cause == id || cause == LATEST_MISFIT)
+        };
+        let (_, wait) = self.outcomes.misfits.iter().rfind(|(id, _)| is_cause(id))?;
+        Some(wait.clone())
+    }
+
+    /// Stops the task, since every attempt would get the same message.
+    fn stop_for_misfit(&mut self, wait: &str, failure: &Failure) -> Failure {
+        self.history.record_misfit(wait);
+        let reason = format!(
+            "`{wait}` has received a message that doesn't fit its type ({failure}). An ordinary retry reads it again. \
+             To discard it, and wait for the next one, run {}",
+            self.resume_command()
+        );
+        let refusal = Failure::refusal(wait, reason).with_cause_ids(failure.causes().to_vec());
+        refusal.with_location(failure.location().map(str::to_owned))
+    }
+
     fn find_site(&self, failure: &Failure) -> FailureSite {
         let step = self.history.escaped_steps(failure.causes()).into_iter().next();
         let waits = self.find_escaped_waits(failure);
-        let has_rejection = waits.iter().any(|wait| self.waits.rejected.contains(wait));
+        let has_rejection = waits.iter().any(|wait| self.outcomes.rejected.contains(wait));
 
         let mut site = FailureSite::default();
         site.is_rejected = step.is_none() && !failure.is_retry() && has_rejection;
@@ -62,7 +91,10 @@ impl Replay {
 
     /// Returns the waits whose denial or failed subtasks have caused a failure.
     fn find_escaped_waits(&self, failure: &Failure) -> BTreeSet<String> {
-        let waits = failure.causes().iter().filter_map(|id| self.waits.unsuccessful.get(id));
+        let waits = failure
+            .causes()
+            .iter()
+            .filter_map(|id| self.outcomes.unsuccessful.get(id));
         waits.cloned().collect()
     }
 
@@ -120,7 +152,7 @@ impl Replay {
     /// Returns the IDs of the task's own subtasks whose missing results have caused a failure.
     pub(crate) fn list_failed_subtasks(&self, failure: &Failure) -> Vec<String> {
         let is_subtask = |id: &&String| {
-            let wait = self.waits.unsuccessful.get(*id);
+            let wait = self.outcomes.unsuccessful.get(*id);
             wait.is_some_and(|wait| self.history.is_subtasks(wait))
         };
         failure.causes().iter().filter(is_subtask).cloned().collect()
@@ -138,7 +170,7 @@ impl Replay {
                 .find_failure(&error)
                 .is_some_and(|(_, tried)| tried.step == step);
             // Waits have their own rule.
-            if !is_next_try && !self.waits.unsuccessful.contains_key(&error) {
+            if !is_next_try && !self.outcomes.unsuccessful.contains_key(&error) {
                 self.reactions
                     .entry(error)
                     .or_insert_with(|| (step.to_owned(), call.caller.poller));

@@ -6,7 +6,7 @@ use agentcoord_core::Error;
 use agentcoord_core::approval::{ApprovalStatus, Vote};
 use serde::{Deserialize, Serialize};
 
-use crate::failure::{Failure, FailureCause};
+use crate::failure::{Failure, FailureCause, MisfitMessage};
 
 /// The error of [`Task::step`](crate::Task::step) and of a task's waits.
 ///
@@ -78,6 +78,7 @@ impl std::error::Error for WorkflowError {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         match self {
             Self::Denied { source, .. } | Self::NoMessage { source } | Self::Failed { source, .. } => Some(source),
+            Self::Backend(Error::Invalid { field: "message", .. }) => Some(&MisfitMessage),
             Self::Backend(error) => error.source(),
             Self::RunEnded | Self::Fatal(_) => None,
         }
@@ -100,6 +101,10 @@ pub struct ApprovalOutcome {
     pub status: ApprovalStatus,
     /// The votes, oldest first, with the voters' notes.
     pub votes: Vec<Vote>,
+    /// The reply to an approved question, as JSON.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reply: Option<String>,
 }
 
 impl ApprovalOutcome {

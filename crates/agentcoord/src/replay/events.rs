@@ -4,7 +4,7 @@ use agentcoord_core::Error;
 use agentcoord_core::approval::ApprovalStatus;
 
 use super::log::{FailedTry, Fault};
-use super::open_calls::Delivery;
+use super::open_calls::{Delivery, Method};
 use super::{Replay, Stage, WorkflowError};
 use crate::failure::Failure;
 
@@ -16,8 +16,8 @@ pub(crate) enum Event<'a> {
     Failed { fault: Fault, causes: &'a [String] },
     /// People have decided the request with this short ID.
     Decided { id: &'a str, status: ApprovalStatus },
-    /// A wait has taken the message with this number, or has timed out.
-    Answered(Option<u32>),
+    /// A wait has taken a message, or has timed out.
+    Answered,
     /// The wait returns a subtask with this ID that hasn't completed, or has the ID of its own call and no message.
     Unsuccessful(&'a str),
     /// The handler has asked for the list of subtasks with this digest.
@@ -37,17 +37,14 @@ impl Replay {
                 self.history.record_decided(name);
                 self.history.record_verdict(name, status == ApprovalStatus::Approved);
                 if status == ApprovalStatus::Rejected {
-                    self.waits.rejected.insert(name.to_owned());
+                    self.outcomes.rejected.insert(name.to_owned());
                 }
                 if status != ApprovalStatus::Approved {
-                    self.waits.unsuccessful.insert(id.to_owned(), name.to_owned());
+                    self.outcomes.unsuccessful.insert(id.to_owned(), name.to_owned());
                 }
             }
-            Event::Answered(number) => {
-                self.waits.open_receive = None;
-                self.history.record_answer(name, number);
-            }
-            Event::Unsuccessful(id) => drop(self.waits.unsuccessful.insert(id.to_owned(), name.to_owned())),
+            Event::Answered => self.history.record_answer(name),
+            Event::Unsuccessful(id) => drop(self.outcomes.unsuccessful.insert(id.to_owned(), name.to_owned())),
             Event::Listed(digest) => drop(self.history.edit_log().subtask_lists.insert(name.to_owned(), digest)),
         }
     }
@@ -144,40 +141,20 @@ impl Replay {
         self.halt_with(Failure::refusal(step, reason))
     }
 
-    /// Records that a wait can't go ahead yet, if it's next and any steps are running.
-    pub(crate) fn record_blocked_wait(&mut self, name: &str) {
-        // An approval that's behind another one may be dropped because of that one's denial.
-        let is_next = self.open.waits().next().is_some_and(|(first, _)| first == name);
-        if is_next && self.open.has_steps() && !self.waits.excused.contains(name) {
-            self.waits.blocked.insert(name.to_owned());
-        }
-    }
-
-    /// Lets the handler carry on without the waits that are open now.
-    pub(super) fn excuse_open_waits(&mut self) {
-        let names = self.open.waits().map(|(name, _)| name.clone());
-        self.waits.excused.extend(names);
-    }
-
-    /// Refuses a wait that steps have kept from beginning. Call this once the handler has carried on without it, because
-    /// any error that ends the handler drops waits too.
-    pub(super) fn find_lost_race(&self, is_dropped: impl Fn(&str) -> bool) -> Option<Failure> {
-        let mut blocked = self.waits.blocked.iter();
-        let wait = blocked.find(|wait| is_dropped(wait) && !self.is_wait_over(wait) && !self.is_over())?;
-        let reason = format!(
-            "the handler dropped `{wait}` before it could begin. A wait lets the running steps finish first, so it can't \
-             win a race against them. To limit a step's time, put an ordinary timeout inside its function. To stop on \
-             request, cancel the task, or call `receive` with a timeout of zero between the steps"
-        );
-        Some(self.refusal(wait, reason))
-    }
-
-    /// Keeps a deploy that changes a message's type from changing whether the handler has acted on the message.
+    /// Keeps a deploy that changes the type of a message or a reply from changing whether the handler has acted on it.
     pub(crate) fn check_reading(&mut self, name: &str, problem: Option<&str>) -> Result<(), WorkflowError> {
-        match (self.history.settle_reading(name, problem.is_none()), problem) {
+        let call = self.open.get(name);
+        let has_fitted = self.history.settle_reading(name, problem.is_none());
+        let is_message = call.method == Method::Receive;
+        if is_message && !has_fitted {
+            self.outcomes.misfits.push((call.id.clone(), name.to_owned()));
+        }
+
+        let noun = if is_message { "message" } else { "reply" };
+        match (has_fitted, problem) {
             (true, Some(problem)) => {
                 let reason = format!(
-                    "an earlier run has acted on its message, which no longer fits its type ({problem}); make the type \
+                    "an earlier run has acted on its {noun}, which no longer fits its type ({problem}); make the type \
                      accept it"
                 );
                 Err(self.fail_task(name, reason))
@@ -187,7 +164,7 @@ impl Replay {
                     "one that fitted its type at the time; to read it again, run {}",
                     self.redo_command(name)
                 );
-                Err(Error::invalid("message", "one that an earlier run rejected", allowed).into())
+                Err(Error::invalid(noun, "one that an earlier run rejected", allowed).into())
             }
             _ => Ok(()),
         }

@@ -34,6 +34,9 @@ pub(super) struct CallLog {
     /// Whether each message that the handler has read as a type has fitted it, by the name of its wait.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) readings: BTreeMap<String, bool>,
+    /// The wait whose message has stopped the task by not fitting, and which `--resume` discards.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) misfit: Option<String>,
     /// The names of the calls that each section's function has made.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) sections: BTreeMap<String, BTreeSet<String>>,

@@ -13,7 +13,7 @@
 //! | [`turn`](Replay::turn) | May its outcome be delivered to the handler yet? [`turns`] has the rules. |
 //! | [`close`](Replay::close) | Whose turn is next? |
 //!
-//! [`ending`] decides what the next run gets to see. The locks and timers are in [`crate::run`].
+//! [`waits`] has the rules for the waits that are open. [`ending`] decides what the next run gets to see. The locks and timers are in [`crate::run`].
 
 mod calls;
 mod course;
@@ -32,6 +32,7 @@ mod state;
 mod tests;
 mod tries;
 mod turns;
+mod waits;
 
 use std::collections::HashMap;
 use std::fmt::Display;
@@ -50,12 +51,14 @@ use self::matching::Matching;
 pub(crate) use self::matching::with_suffix;
 use self::open_calls::OpenCalls;
 pub use self::open_calls::{Caller, Method};
-pub(crate) use self::open_calls::{Opened, Place, Poller};
+pub(crate) use self::open_calls::{OpenCall, Opened, Place, Poller};
 pub(crate) use self::order::{NOT_CONCURRENT, ORDERED_BY_LOG};
 pub(crate) use self::state::{Context, Stage};
-use self::state::{Course, Names, Turns, Waits};
+use self::state::{Course, Names, Outcomes, Turns};
 pub use self::tries::delay_after;
 pub(crate) use self::turns::Turn;
+use self::waits::Waits;
+pub(crate) use self::waits::{Ending, PendingWait, Phase, Survey};
 use crate::failure::{Failure, RetryPolicy};
 
 /// One run of a handler. Its calls are identified by their names, since no two open ones can share a name.
@@ -72,7 +75,8 @@ pub(crate) struct Replay {
     pub(crate) clock: u64,
     pub(crate) open: OpenCalls,
     names: Names,
-    waits: Waits,
+    pub(crate) waits: Waits,
+    outcomes: Outcomes,
     course: Course,
     matching: Matching,
     /// The first step that has reacted to each error, by the ID of the call that raised it, or by Python's own.
@@ -153,6 +157,12 @@ impl Replay {
     pub(crate) fn is_replaying(&self) -> bool {
         let last = self.history.saved.last();
         self.stage == Stage::Replaying && last.is_some_and(|name| !self.names.ended.contains(name))
+    }
+
+    /// Returns whether a report of progress or state only repeats one from an earlier run.
+    pub(crate) fn repeats_reports(&self, is_in_step: bool) -> bool {
+        // One branch may be acting while another is still catching up.
+        !is_in_step && (self.is_replaying() || self.history.order.next(None).is_some())
     }
 
     /// Fails if the run is over. While it's draining, the calls that are already under way may continue.

@@ -6,7 +6,7 @@ use std::panic::Location;
 use agentcoord_core::workflow::{StepKind, StoredKind};
 use hashlink::LinkedHashMap;
 
-use super::Description;
+use super::{Description, Phase};
 
 /// The method of [`Task`](crate::Task) that a handler has called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ impl Method {
         )
     }
 
-    pub(super) fn is_wait(self) -> bool {
+    pub(crate) fn is_wait(self) -> bool {
         self.stored_kind() != StoredKind::Step
     }
 }
@@ -105,8 +105,6 @@ pub(crate) struct Opened {
     pub(crate) id: String,
     /// The ID of the step that the handler cancelled just before, if any.
     pub(crate) after_cancelled: Option<String>,
-    /// Whether other calls were already open.
-    pub(crate) has_neighbors: bool,
 }
 
 #[derive(Default)]
@@ -115,6 +113,8 @@ pub(crate) struct OpenCalls {
     pub(super) calls: LinkedHashMap<String, OpenCall>,
     /// The [scopes](OpenCall::scope) that have had concurrent calls in this run.
     pub(super) concurrent_scopes: HashSet<Option<String>>,
+    /// How many of the calls are waits.
+    pub(super) wait_count: usize,
     /// The ID of the last step that was cancelled, until the next call is opened.
     pub(super) last_cancelled: Option<String>,
 }
@@ -161,20 +161,12 @@ impl OpenCalls {
     pub(super) fn waits(&self) -> impl Iterator<Item = (&String, &OpenCall)> {
         self.calls.iter().filter(|(_, call)| call.method.is_wait())
     }
-
-    /// Lists the calls that have to end before a wait may begin: the approvals ahead of it, or else the running steps.
-    pub(crate) fn blockers(&self, wait: &str) -> impl Iterator<Item = &String> {
-        let mut ahead = self.waits().take_while(move |(name, _)| *name != wait).peekable();
-        let is_first = ahead.peek().is_none();
-        let steps = self.calls.iter().filter(move |(_, call)| is_first && call.is_step());
-        ahead.chain(steps).map(|(name, _)| name)
-    }
 }
 
 pub(crate) struct OpenCall {
     pub(super) id: String,
     pub(super) method: Method,
-    pub(super) caller: Caller,
+    pub(crate) caller: Caller,
     pub(super) opened_at: u64,
     /// Whether another call's outcome could reach the handler first.
     pub(crate) is_concurrent: bool,
@@ -183,10 +175,15 @@ pub(crate) struct OpenCall {
     /// Whether it has begun to act, which a replayed call never does.
     pub(crate) has_started: bool,
     pub(super) is_held_for_handover: bool,
+    pub(super) is_held_for_waits: bool,
     pub(crate) is_stranded: bool,
+    /// Only a wait's changes.
+    pub(crate) phase: Phase,
+    /// Whether it's an asyncio handler's wait, so that Python reports on the other branches while it's open.
+    pub(crate) has_reports: bool,
     pub(super) delivery: Delivery,
     /// Until a step has a result, it may be tried again in the same run.
-    pub(super) has_result: bool,
+    pub(crate) has_result: bool,
     /// Whether another branch has really had a call open beside it, in this run.
     pub(super) has_overlapped: bool,
     /// The calls that a section's function has made in this run.
@@ -202,7 +199,7 @@ impl OpenCall {
     }
 
     /// A section counts as a step while its result is being saved.
-    fn is_step(&self) -> bool {
+    pub(super) fn is_step(&self) -> bool {
         self.method == Method::Step || (self.method == Method::Section && self.has_started)
     }
 }

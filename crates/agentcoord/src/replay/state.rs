@@ -1,6 +1,6 @@
 //! The parts of a replay's state that only last for one run.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 
 use super::course::CallDigest;
 use super::open_calls::Method;
@@ -41,18 +41,14 @@ pub(super) struct Names {
     pub(super) ended: HashSet<String>,
 }
 
-/// What has happened to this run's waits.
+/// How this run's waits have turned out.
 #[derive(Default)]
-pub(super) struct Waits {
+pub(super) struct Outcomes {
     /// The wait that returned each denied approval and incomplete subtask, by its short ID.
     pub(super) unsuccessful: HashMap<String, String>,
     pub(super) rejected: HashSet<String>,
-    /// The wait for a message that has begun, and hasn't been answered.
-    pub(super) open_receive: Option<String>,
-    /// Those that are behind running steps, or that were when the handler dropped them.
-    pub(super) blocked: BTreeSet<String>,
-    /// Those that were open when a step failed or an approval was denied, which is a reason to drop them.
-    pub(super) excused: HashSet<String>,
+    /// The ID and the name of each call whose message hasn't fitted its type.
+    pub(super) misfits: Vec<(String, String)>,
 }
 
 /// How this run's Python steps compare with the saved ones.

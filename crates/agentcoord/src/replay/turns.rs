@@ -42,7 +42,6 @@ impl Replay {
 
     /// Returns whether the handler may have a call's outcome yet.
     pub(crate) fn turn(&mut self, name: &str) -> Turn {
-        self.waits.blocked.remove(name);
         let turn = self.find_turn(name);
         let call = self.open.get_mut(name);
         call.delivery = match call.delivery {
@@ -71,11 +70,18 @@ impl Replay {
 
         let call = self.open.get(name);
         let Some(next) = self.history.order.next(call.scope()) else {
-            return Turn::Now;
+            let is_replayed_wait = call.method.is_wait() && !call.has_started;
+            return if is_replayed_wait && call.delivery == Delivery::NotReady {
+                Turn::Soon
+            } else {
+                Turn::Now
+            };
         };
 
         // A saved result doesn't yield if it's next, since a deadline around it may have passed long ago.
-        if call.delivery == Delivery::NotReady && (call.has_started || matches!(outcome, Outcome::Failure(..))) {
+        // A wait's does, so that the waits that it has beaten are opened too, and keep their numbers.
+        let yields = call.has_started || call.method.is_wait() || matches!(outcome, Outcome::Failure(..));
+        if call.delivery == Delivery::NotReady && yields {
             Turn::Soon
         } else if next.step() == name || (call.has_started && !call.is_concurrent) {
             Turn::Now
@@ -174,7 +180,7 @@ impl Replay {
     }
 
     /// Whether an earlier run got further than this one has.
-    fn has_later_saved_calls(&self) -> bool {
+    pub(super) fn has_later_saved_calls(&self) -> bool {
         let last = self.history.saved.last();
         last.is_some_and(|last| !self.names.tries.contains_key(last))
     }

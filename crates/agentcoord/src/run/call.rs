@@ -22,6 +22,7 @@ pub struct Call {
     pub(super) run: Arc<Run>,
     pub(super) opened: Opened,
     pub(crate) method: Method,
+    pub(super) opened_at: Instant,
     /// When it began to act, which a replayed call never does.
     started_at: OnceLock<Instant>,
     /// Whether its event loop has [reported](Call::record_pulse) since the last tick. `None` if no reports are expected.
@@ -52,26 +53,24 @@ impl fmt::Debug for Call {
 impl Call {
     pub(crate) fn open(run: &Arc<Run>, method: Method, name: &str, caller: Caller) -> Result<Self, WorkflowError> {
         let opened = run.replay().open(method, name, caller)?;
-        run.first_call_at.get_or_init(Instant::now);
+        let opened_at = Instant::now();
+        run.first_call_at.get_or_init(|| opened_at);
         Ok(Self {
             run: Arc::clone(run),
             opened,
             method,
+            opened_at,
             started_at: OnceLock::new(),
             has_pulse: Mutex::default(),
             mark: OnceLock::new(),
         })
     }
 
-    /// Runs the call for a Rust handler, which has to poll it. The other calls can tell if it doesn't.
-    pub(crate) fn watch<F: Future + Unpin>(&self, work: F) -> impl Future<Output = F::Output> {
-        self.run.watches.add(self.name()).run(work)
-    }
-
-    /// Like [`Call::watch`], but records a cancellation if the handler drops the future.
+    /// Runs the call for a Rust handler, and records a cancellation if that drops the future. The other calls can tell
+    /// if the handler doesn't poll it.
     pub(crate) async fn run_cancellable<F: Future + Unpin>(&self, work: F) -> F::Output {
         let mut cancellation = CancelOnDrop(Some(self));
-        let outcome = self.watch(work).await;
+        let outcome = self.run.watches.add(self.name()).run(work).await;
         cancellation.0 = None;
         outcome
     }
@@ -194,13 +193,19 @@ impl Call {
         self.record_fault(Fault::Exception(exception), causes);
     }
 
-    /// Records whether a wait's message has fitted its type. Fails if an earlier run has found otherwise, and gone on.
+    /// Records whether a wait's message or reply has fitted its type. Fails if an earlier run has found otherwise, and gone on.
     pub fn record_reading(&self, problem: Option<&str>) -> Result<(), WorkflowError> {
         self.run.replay().check_reading(self.name(), problem)
     }
 
-    /// Records that the handler has given up on a step.
+    /// Records that the handler has given up on a step or a wait.
     pub fn record_cancellation(&self) {
+        if self.method.is_wait() {
+            return self
+                .run
+                .replay()
+                .drop_wait(self.name(), millis(self.opened_at.elapsed()));
+        }
         let after_ms = self.run.first_call_at.get().map_or(0, |at| millis(at.elapsed()));
         self.record_fault(Fault::Cancelled { after_ms }, &[]);
     }
@@ -220,6 +225,9 @@ impl Drop for Call {
     fn drop(&mut self) {
         // Once it's closed, another call may take its name.
         self.run.watches.remove(self.name());
+        if self.method.is_wait() {
+            self.run.chosen.0.lock().remove(self.name());
+        }
         let next = self.run.replay().close(self.name());
         self.run.held.wake(next.as_deref());
         self.run.changed.notify_waiters();

@@ -2,7 +2,6 @@
 //!
 //! The [`Replay`] makes the decisions. This adds the lock, the wake-ups, and the timers that detect a stall or a deadlock.
 
-mod blockers;
 mod cache;
 mod call;
 mod delivery_gate;
@@ -11,9 +10,11 @@ mod held_calls;
 mod poll_watch;
 mod saves;
 mod turns;
+mod wait_watcher;
+mod waits;
 mod worker_mode;
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use agentcoord_core::workflow::KnownSteps;
 use parking_lot::{Mutex, MutexGuard};
@@ -25,8 +26,10 @@ pub use self::call::Call;
 use self::delivery_gate::DeliveryGate;
 use self::held_calls::HeldCalls;
 pub(crate) use self::held_calls::TICK;
+pub(crate) use self::poll_watch::PollWatch;
 use self::poll_watch::PollWatches;
 pub(crate) use self::saves::save_alone;
+pub(crate) use self::wait_watcher::WaitWatcher;
 pub(crate) use self::worker_mode::WorkerMode;
 use crate::backend::connection::streams::StreamWriter;
 use crate::replay::{Replay, Stage};
@@ -51,11 +54,23 @@ pub(crate) struct Run {
     held: HeldCalls,
     pub(crate) gate: DeliveryGate,
     watches: PollWatches,
+    /// Set if a worker is polling the handler.
+    handler: Option<Arc<PollWatch>>,
+    /// Each request that saves a wait shares this, so that it can't overtake the wait's withdrawal.
+    pub(crate) wait_requests: Arc<tokio::sync::RwLock<()>>,
+    /// The pending waits.
+    chosen: HeldCalls,
+    /// Tells the [`WaitWatcher`] of a change that concerns no other call.
+    watcher_news: Notify,
+    /// Announces that the steps that were held for the waits may start.
+    released: Notify,
+    slow_step_notice: OnceLock<()>,
 }
 
 impl Run {
-    pub(crate) fn new(replay: Replay) -> Self {
+    pub(crate) fn new(replay: Replay, handler: Option<Arc<PollWatch>>) -> Self {
         Self {
+            handler,
             replay: Mutex::new(replay),
             ..Self::default()
         }
@@ -68,6 +83,11 @@ impl Run {
     pub(crate) fn advance(&self, stage: Stage) {
         self.replay().advance(stage);
         self.changed.notify_waiters();
+    }
+
+    /// Stops watching the waits that have been abandoned.
+    pub(crate) fn notify_watcher(&self) {
+        self.watcher_news.notify_one();
     }
 
     /// Waits until the replay meets a condition.

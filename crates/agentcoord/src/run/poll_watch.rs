@@ -1,4 +1,4 @@
-//! Notices a call that's ready to go on, but that its handler isn't polling.
+//! Notices a call that's ready to go on, but that its handler isn't polling, and a handler that only its calls can wake.
 
 use std::collections::HashMap;
 use std::future::poll_fn;
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 pub(super) struct PollWatches(Mutex<HashMap<String, Arc<PollWatch>>>);
 
 #[derive(Default)]
-pub(super) struct PollWatch(Mutex<State>);
+pub(crate) struct PollWatch(Mutex<State>);
 
 #[derive(Default)]
 struct State {
@@ -39,7 +39,13 @@ impl PollWatch {
         self.0.lock().is_unpolled()
     }
 
-    pub(super) fn run<F: Future + Unpin>(self: Arc<Self>, mut work: F) -> impl Future<Output = F::Output> {
+    /// Returns whether the work is waiting to be woken.
+    pub(super) fn is_asleep(&self) -> bool {
+        let state = self.0.lock();
+        !state.is_woken && !state.is_polling
+    }
+
+    pub(crate) fn run<F: Future + Unpin>(self: Arc<Self>, mut work: F) -> impl Future<Output = F::Output> {
         let waker = Waker::from(Arc::clone(&self));
         poll_fn(move |context| {
             *self.0.lock() = State {
@@ -70,7 +76,21 @@ impl PollWatches {
     }
 
     pub(super) fn remove(&self, call: &str) {
-        self.0.lock().remove(call);
+        // A socket that the call has used may keep its watch, which mustn't count as a waker of the handler.
+        let removed = self.0.lock().remove(call);
+        drop(removed.and_then(|watch| watch.0.lock().waker.take()));
+    }
+
+    /// Returns whether a handler is asleep, and nothing but its open calls can wake it. At least `calls` of them have to
+    /// be polled by the handler itself.
+    pub(super) fn are_only_wakers_of(&self, handler: &Arc<PollWatch>, calls: usize) -> bool {
+        /// The worker and the run each have one, and the future that polls the handler has two.
+        const OWN_REFERENCES: usize = 4;
+
+        let is_handlers = |waker: &Waker| std::ptr::addr_eq(waker.data(), Arc::as_ptr(handler));
+        let holds_waker = |watch: &&Arc<PollWatch>| watch.0.lock().waker.as_ref().is_some_and(is_handlers);
+        let held = self.0.lock().values().filter(holds_waker).count();
+        held >= calls && Arc::strong_count(handler) == OWN_REFERENCES + held && handler.is_asleep()
     }
 
     pub(super) fn is_watching(&self, call: &str) -> bool {

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 use super::cache::StepCache;
+use super::poll_watch::PollWatch;
 use super::saves::SaveBatcher;
 
 /// What a task gets from the worker that's running its handler.
@@ -16,6 +17,8 @@ pub(crate) struct WorkerMode {
     pub(crate) is_stopping: Arc<AtomicBool>,
     /// The Tokio task that runs the handler.
     pub(crate) handler: Option<tokio::task::Id>,
+    /// Shows whether the handler is being polled, and what could wake it.
+    pub(crate) watch: Arc<PollWatch>,
     pub(crate) steps: Arc<Mutex<StepCache>>,
     pub(crate) saves: Arc<SaveBatcher>,
     /// The runtime that runs the handler.

@@ -211,7 +211,7 @@ impl Task {
         match failure.policy() {
             RetryPolicy::PutBack => Fate::Released(Duration::ZERO),
             RetryPolicy::Snooze(delay) => Fate::Released(*delay),
-            RetryPolicy::Wait(wait) => Fate::Waiting(Wait::clone(wait)),
+            RetryPolicy::Wait(suspension) => Fate::Waiting(suspension.wait.clone()),
             RetryPolicy::Fatal => Fate::Failed(reason),
             RetryPolicy::Retry if self.counted_attempts() < self.detail.task.max_attempts => {
                 Fate::Retried(reason, self.max_retry_delay())

@@ -30,8 +30,7 @@ use agentcoord_core::ids::Token;
 use agentcoord_core::op::Verb;
 use agentcoord_core::owner::{Lane, Owner};
 use agentcoord_core::task::{
-    ClaimRef, CompleteTask, ExtendTask, FailTask, ProgressTask, ReleaseTask, SnoozeTask, StartTask, TaskChanged,
-    TaskReason,
+    ClaimRef, CompleteTask, ExtendTask, FailTask, ReleaseTask, SnoozeTask, StartTask, TaskChanged, TaskReason,
 };
 use agentcoord_core::time::millis;
 use agentcoord_core::workflow::ParkTask;
@@ -371,21 +370,6 @@ impl Task {
         self.update(request).await.map(drop)
     }
 
-    /// Reports progress, so that the agent isn't flagged as stuck. A [replay](Task::step) doesn't repeat old reports.
-    ///
-    /// # Errors
-    /// `Stale` if the claim is over.
-    pub async fn progress(&self, note: impl Into<String> + Send, percent: Option<u8>) -> Result<()> {
-        let request = ProgressTask {
-            key: self.key(),
-            token: self.token(),
-            note: Some(note.into()),
-            percent,
-        };
-        self.record_progress();
-        self.report_progress(request).await
-    }
-
     /// Records that the task's handler has made progress. The next heartbeat reports it.
     #[doc(hidden)]
     pub fn record_progress(&self) {
@@ -471,7 +455,7 @@ impl Task {
                 })
                 .await
             }
-            RetryPolicy::Wait(wait) => self.end(ParkTask::new(key, token, wait)).await,
+            RetryPolicy::Wait(suspension) => self.end(ParkTask::new(key, token, (**suspension).clone())).await,
             _ => self.end(ReleaseTask { key, token }).await,
         }
     }

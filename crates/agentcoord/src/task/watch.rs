@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use agentcoord_core::ids::{Csn, IdPrefix};
+use agentcoord_core::ids::{Csn, Id, IdPrefix};
 use agentcoord_core::op::decode;
 use agentcoord_core::record::TaskRecord;
 use agentcoord_core::task::{Task as TaskInfo, TaskStatus};
@@ -23,7 +23,8 @@ use crate::session::{CloseSignal, CoordinationClient};
 const EVENT_PAGE_SIZE: u64 = 500;
 
 impl CoordinationClient {
-    /// Returns a stream of a task's current state, followed by each progress note and change until it finishes.
+    /// Returns a stream of a task's current state, followed by each progress note and change until it finishes. Each
+    /// item has the latest [state](crate::Task::set_state) that the handler has set.
     ///
     /// If part of the event log is missing, as it may be after a failover, the stream skips to the current state. All
     /// of a client's watchers share one follower of the log, and a slow one doesn't hold up the others.
@@ -169,6 +170,8 @@ struct Watcher {
     listener: TaskListener,
     latest: Snapshot,
     is_reported: bool,
+    /// The last state that has been read, and its ID.
+    state: (Option<Id>, Option<String>),
     /// What comes before the listener's notices, if the watcher has fallen behind.
     backlog: Option<Backlog>,
 }
@@ -195,6 +198,7 @@ impl Watcher {
             connection: connection.waiting_until(None),
             listener,
             is_reported: false,
+            state: (None, None),
             backlog: None,
         })
     }
@@ -217,8 +221,16 @@ impl Watcher {
         if self.latest.task.status.is_final() {
             self.connection.store().await?.engine().wait_for_disk().await?;
         }
+        let mut task = self.latest.task.clone();
+        if task.state_id != self.state.0 {
+            // If the handler has replaced it since, the watcher gets the newer one early.
+            let state = self.connection.store().await?.latest_task_state(&task).await?;
+            self.state = (task.state_id.clone(), state);
+        }
+        task.state.clone_from(&self.state.1);
+
         self.is_reported = true;
-        Ok(self.latest.task.clone())
+        Ok(task)
     }
 
     async fn listen_again(&mut self) -> Result<()> {
@@ -307,9 +319,10 @@ fn looks_the_same(before: &TaskRecord, after: &TaskRecord) -> bool {
         superseded_by: None,
         has_dependents: None,
         has_history: None,
-        wait_offset: None,
+        wait_topics: None,
         messages_sent: None,
-        messages_read: None,
+        is_chat: None,
+        unread: None,
         last_cleanup: None,
         stopping: None,
         holds_group: None,

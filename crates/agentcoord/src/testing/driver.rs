@@ -148,9 +148,9 @@ impl TestDriver {
 
         let mut deadlines = Vec::from_iter(self.list_requests().await?.iter().map(|request| request.deadline));
         for task in self.list(TaskStatus::Scheduled).await? {
-            if let Some(wait) = task.facts().wait() {
-                let steps = store.saved_steps(&task.id).await?;
-                deadlines.extend(steps.iter().find(|step| step.name == wait.step).map(|step| step.until));
+            if task.facts().wait().is_some() {
+                // A task whose waits have no time limit is only due in the distant future.
+                deadlines.extend(task.retry_wall.and(task.retry_at));
             } else {
                 deadlines.extend(
                     task.retry_at

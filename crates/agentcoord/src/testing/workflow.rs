@@ -137,6 +137,11 @@ impl WorkflowTest {
         self.vote(Ballot::approve()).await
     }
 
+    /// Answers the oldest pending request, which has to be a [question](crate::Task::ask).
+    pub async fn reply(&mut self, reply: impl Serialize) -> Result<()> {
+        self.vote(Ballot::reply(reply)?).await
+    }
+
     /// Rejects the oldest pending request.
     pub async fn reject(&mut self, reason: impl Into<String>) -> Result<()> {
         self.vote(Ballot::reject(reason)).await
@@ -157,6 +162,12 @@ impl WorkflowTest {
     /// Sends the task a message.
     pub async fn send(&mut self, message: impl Serialize) -> Result<()> {
         self.client.send_to_task(&self.id, message).await?;
+        self.run().await
+    }
+
+    /// Sends the task a message with a topic.
+    pub async fn send_on(&mut self, topic: impl Into<String>, message: impl Serialize) -> Result<()> {
+        self.client.send_to_task(&self.id, message).topic(topic).await?;
         self.run().await
     }
 

@@ -4,19 +4,21 @@ use std::collections::HashSet;
 use std::fmt;
 use std::time::Duration;
 
-use agentcoord_core::approval::{ApprovalDetail, ApprovalStatus, Consumed, RequestApproval};
+use agentcoord_core::approval::{ApprovalDetail, ApprovalStatus, RequestApproval, Vote, digest_reply};
 use agentcoord_core::ids::IdPrefix;
 use agentcoord_core::task::WaitCause;
-use agentcoord_core::time::millis;
-use agentcoord_core::workflow::{AskApproval, SavedStep, StepKind};
+use agentcoord_core::time::{NEVER, millis};
+use agentcoord_core::workflow::{AskApproval, SavedStep, StepKind, StoredKind, Subject};
 use agentcoord_core::{Error, Result, Store, boxed, json};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 use tokio::time::Instant;
 
+use super::approval_changes::require_same_request;
+use super::wait::is_reopened;
 use crate::backend::connection::Asked;
 use crate::failure::{Failure, FailureCause};
-use crate::replay::{Event, History, Method};
+use crate::replay::{Event, History, Method, PendingWait};
 use crate::run::Call;
 use crate::task::Task;
 use crate::workflow::{ApprovalOutcome, WorkflowError};
@@ -25,11 +27,8 @@ impl Task {
     /// Asks people to approve an action, and waits for their decision, in the way that [`Task::sleep`] describes.
     ///
     /// The task only asks once, however often its handler runs. `name` is also the request's kind of action. Make the
-    /// payload in a [step](Task::step), because it has to be the same on every run. Several approvals can be awaited at
-    /// once, and are asked for in turn.
-    ///
-    /// In a worker, a Tokio timeout around this can't fire. Use [`expires_in`](TaskApprovalBuilder::expires_in)
-    /// instead.
+    /// payload in a [step](Task::step), because it has to be the same on every run. To limit the wait, use
+    /// [`expires_in`](TaskApprovalBuilder::expires_in). Dropping it cancels the request.
     ///
     /// ```no_run
     /// # async fn write_draft() -> std::io::Result<String> { Ok(String::new()) }
@@ -43,7 +42,7 @@ impl Task {
     ///
     /// # Errors
     /// - `Denied` if the request is rejected, expires or is cancelled.
-    /// - `Fatal` if the payload, diff or voting policy differs from what people were asked, or if approvers are
+    /// - `Fatal` if the payload, the diff, the voting policy or a number in the description differs from what people were asked, or if approvers are
     ///   configured and the votes' signatures aren't valid.
     /// - Otherwise, the same as [`Task::sleep`].
     pub fn approval(&self, name: impl Into<String>, description: impl Into<String>) -> TaskApprovalBuilder<'_> {
@@ -71,6 +70,20 @@ impl Task {
         self.run_wait(call, self.ask_once(call, request, defaults)).await
     }
 
+    /// Like [`Task::run_approval`], for a Rust handler.
+    pub(super) async fn require_approval(
+        &self,
+        call: &Call,
+        request: RequestApproval,
+    ) -> Result<ApprovalOutcome, WorkflowError> {
+        let outcome = call.run_cancellable(self.run_approval(call, request, &[])).await?;
+        if outcome.status == ApprovalStatus::Approved {
+            return Ok(outcome);
+        }
+        let source = FailureCause(Failure::fatal(&outcome).with_cause_ids(vec![outcome.id.clone()]));
+        Err(WorkflowError::Denied { outcome, source })
+    }
+
     async fn ask_once(
         &self,
         call: &Call,
@@ -78,126 +91,216 @@ impl Task {
         defaults: &[String],
     ) -> Result<ApprovalOutcome, WorkflowError> {
         let saved = self.prepare_wait(call).await?;
-        let standing = match &saved {
-            Some(saved) => self.find_standing_request(call, saved, &request, defaults).await?,
-            None => None,
-        };
-        let is_replay = standing.is_some() && saved.is_some_and(|saved| saved.value.is_some());
-
-        let decision = match standing {
-            Some((_, decision)) if decision.status != ApprovalStatus::Pending => decision,
-            Some((asked, _)) => self.wait_for_votes(call, &asked).await?,
-            None => self.wait_for_votes(call, &self.ask(call, request).await?).await?,
+        let outcome = match saved.as_deref() {
+            Some(saved) if self.run().replay().is_wait_over(call.name()) => {
+                self.replay_verdict(call, saved, request, defaults).await?
+            }
+            Some(saved) if saved.is_open() && !is_reopened(saved) => {
+                self.wait_for_votes(call, &saved.targets.concat()).await?;
+                self.check_request(call, saved, &request, defaults).await?
+            }
+            saved => self.reopen_or_ask(call, saved, request, defaults).await?,
         };
 
         call.record(Event::Decided {
-            id: &decision.key,
-            status: decision.status,
+            id: &outcome.id,
+            status: outcome.status,
         });
-
         // This only records that the task has moved on. Each replay verifies the votes again.
-        if !is_replay {
-            let status = json::encode("status", &decision.status)?;
-            self.save_value(self.save_request(call, StepKind::Approval), status, 0)
-                .await?;
+        if call.has_ended() {
+            let status = json::encode("status", &outcome.status)?;
+            let request = self.save_request(call, StepKind::Approval);
+            self.save_outcome(call, request, status).await?;
         }
+        Ok(outcome)
+    }
+
+    /// Returns the outcome that an earlier run has got. Unless there are signatures to verify, a worker remembers it for
+    /// as long as the request stays the same.
+    async fn replay_verdict(
+        &self,
+        call: &Call,
+        saved: &SavedStep,
+        request: RequestApproval,
+        defaults: &[String],
+    ) -> Result<ApprovalOutcome, WorkflowError> {
+        let (task, kind, request) = (&self.detail().task.id, StoredKind::Approval, request.seal());
+        let decode = |json: &str| serde_json::from_str::<(String, ApprovalOutcome)>(json).ok();
+        let known = self
+            .run()
+            .known
+            .lock()
+            .outcomes(task, kind, &saved.name)
+            .and_then(decode);
+        if let Some((_, outcome)) = known.filter(|(digest, _)| *digest == request.digest) {
+            return Ok(outcome);
+        }
+
+        let outcome = self.check_request(call, saved, &request, defaults).await?;
+        if self.client().connection().config().approvers.is_none() {
+            let json = json::encode("outcome", &(&request.digest, &outcome))?;
+            self.run().known.lock().keep_outcomes(task, kind, &saved.name, &json);
+        }
+        Ok(outcome)
+    }
+
+    /// Asks, unless a reopened wait's earlier request still stands.
+    #[boxed]
+    async fn reopen_or_ask<'a>(
+        &'a self,
+        call: &'a Call,
+        saved: Option<&'a SavedStep>,
+        mut request: RequestApproval,
+        defaults: &'a [String],
+    ) -> Result<ApprovalOutcome, WorkflowError> {
+        if let Some(saved) = saved
+            && let Some(outcome) = self.find_standing_request(call, saved, &request, defaults).await?
+        {
+            if saved.value.is_some() {
+                return Ok(outcome);
+            }
+            let begin = self.save_request(call, StepKind::Approval);
+            self.send_for_wait(call, self.patient_client(), begin).await?;
+            self.wait_for_votes(call, &outcome.id).await?;
+            return self.check_request(call, saved, &request, defaults).await;
+        }
+
+        let client = self.creating_client();
+        request.signed |= client.connection().config().approvers.is_some();
+        let approval = request.seal();
+        let (digest, is_question) = (approval.digest.clone(), approval.question.is_some());
+        let ask = AskApproval {
+            key: self.short_id().to_owned(),
+            token: self.token(),
+            step: (call.name() != approval.action_type).then(|| call.name().to_owned()),
+            approval,
+        };
+
+        let id = self.send_for_wait(call, client, ask).await?.key;
+        self.wait_for_votes(call, &id).await?;
+        let stored = if is_question {
+            Some(self.read_request(&id).await?)
+        } else {
+            None
+        };
+        Ok(self.read_verdict(id, digest, stored).await?)
+    }
+
+    async fn wait_for_votes(&self, call: &Call, approval: &str) -> Result<(), WorkflowError> {
+        let wait = PendingWait {
+            cause: WaitCause::Approval(approval.to_owned()),
+            subject: Some(Subject::new(StoredKind::Approval, call.name())),
+            deadline: NEVER.into(),
+        };
+        self.wait_for_ending(call, wait).await.map(drop)
+    }
+
+    /// Uses the approval if it has been granted. An earlier run may have done so already, which counts just the same.
+    /// A question's reply comes from `stored`.
+    #[boxed]
+    async fn read_verdict(
+        &self,
+        id: String,
+        digest: String,
+        stored: Option<ApprovalDetail>,
+    ) -> Result<ApprovalOutcome> {
+        let client = self.patient_client();
+        let asked = Asked::by_task(id, self.short_id(), digest.clone());
+        let now = Some(Instant::now());
+        let decision = client.connection().verdict(client.actor(), &asked, now).await?;
+
+        let question = stored.filter(|stored| stored.approval.question.is_some());
+        let reply = match question {
+            Some(stored) if stored.approval.status == ApprovalStatus::Approved => {
+                read_reply(stored, &digest, decision.votes.last())?
+            }
+            _ => None,
+        };
         Ok(ApprovalOutcome {
             id: decision.key,
             status: decision.status,
             votes: decision.votes,
+            reply,
         })
     }
 
-    async fn ask(&self, call: &Call, mut request: RequestApproval) -> Result<Asked> {
-        let client = self.creating_client();
-        request.signed |= client.connection().config().approvers.is_some();
-        let approval = request.seal();
-        let digest = approval.digest.clone();
-        let step = (call.name() != approval.action_type).then(|| call.name().to_owned());
-
-        let reply = client
-            .run(AskApproval {
-                key: self.short_id().to_owned(),
-                token: self.token(),
-                approval,
-                step,
-            })
-            .await?;
-        Ok(Asked::by_task(reply.key, self.short_id(), digest))
-    }
-
+    /// Returns the verdict on the request that an earlier run made, provided that this run makes the same one.
     #[boxed]
-    async fn wait_for_votes(&self, call: &Call, asked: &Asked) -> Result<Consumed, WorkflowError> {
-        call.record(Event::Saved);
-        let awaited = WaitCause::Approval(asked.id().to_owned());
-        self.wait_for(call, awaited, self.read_verdict(asked, None)).await
+    async fn check_request(
+        &self,
+        call: &Call,
+        saved: &SavedStep,
+        request: &RequestApproval,
+        defaults: &[String],
+    ) -> Result<ApprovalOutcome, WorkflowError> {
+        let stored = self.read_request(&saved.targets.concat()).await?;
+        require_same_request(call, saved, &stored, request, defaults)?;
+        Ok(self
+            .read_verdict(stored.approval.key.clone(), stored.digest(), Some(stored))
+            .await?)
     }
 
-    /// Uses the approval if it has been granted. An earlier run may have done so already, which counts just the same.
-    #[boxed]
-    async fn read_verdict(&self, asked: &Asked, deadline: Option<Instant>) -> Result<Consumed> {
-        let client = self.patient_client();
-        client.connection().verdict(client.actor(), asked, deadline).await
-    }
-
-    /// Returns the request that an earlier run made, with its current verdict. Returns `None` if the task should ask
-    /// again, because the request went badly and someone has retried the task since.
+    /// Like [`Task::check_request`], for a reopened wait. Returns `None` if the task should ask again, because the request
+    /// was withdrawn, or went badly before someone retried the task.
     async fn find_standing_request(
         &self,
         call: &Call,
         saved: &SavedStep,
         request: &RequestApproval,
         defaults: &[String],
-    ) -> Result<Option<(Asked, Consumed)>, WorkflowError> {
+    ) -> Result<Option<ApprovalOutcome>, WorkflowError> {
+        if saved.targets.is_empty() {
+            return Ok(None);
+        }
         let check = async {
-            let stored = self.read_request(saved).await?;
-            if was_denied_before_retry(saved, &stored) {
+            let stored = self.read_request(&saved.targets.concat()).await?;
+            let was_withdrawn = saved.withdrawn_after.is_some() && stored.approval.status == ApprovalStatus::Cancelled;
+            if was_withdrawn || was_denied_before_retry(saved, &stored) {
                 return Ok(None);
             }
-            if let Some(difference) = find_difference(&stored, request, defaults) {
-                return Err(refuse_changed_request(call, saved, &difference).into());
-            }
-            // Without a payload or a diff, the description is all that people saw.
-            if request.payload.is_none() && request.diff.is_none() && request.description != stored.approval.description
-            {
-                return Err(call.fail_task(format!(
-                    "its description differs from the one that people saw in approval {}; make the details in a step, \
-                     and pass them as the payload. To ask again, run {}",
-                    stored.approval.key,
-                    call.redo_command()
-                )));
-            }
-
-            let asked = Asked::by_task(stored.approval.key.clone(), self.short_id(), stored.digest());
-            let decision = self.read_verdict(&asked, Some(Instant::now())).await?;
-            Ok(Some((asked, decision)))
+            self.check_request(call, saved, request, defaults).await.map(Some)
         };
 
         match check.await {
-            Err(WorkflowError::Backend(Error::NotFound { .. } | Error::Refused { .. }))
-                if saved.retried_at.is_some() =>
-            {
-                Ok(None)
-            }
+            Err(WorkflowError::Backend(Error::NotFound { .. } | Error::Refused { .. })) => Ok(None),
             standing => standing,
         }
     }
 
-    async fn read_request(&self, saved: &SavedStep) -> Result<ApprovalDetail> {
-        let id = IdPrefix::parse("approval", &saved.targets.concat())?;
+    async fn read_request(&self, id: &str) -> Result<ApprovalDetail> {
+        let id = IdPrefix::parse("approval", id)?;
         self.patient_client().store().await?.approvals().show(&id).await
     }
 }
 
+/// Returns the reply to an approved question, provided that it's the one that the vote is for.
+fn read_reply(stored: ApprovalDetail, digest: &str, vote: Option<&Vote>) -> Result<Option<String>> {
+    let voted = vote.and_then(|vote| vote.reply_digest.clone());
+    if stored.digest() != digest || stored.reply.as_deref().map(digest_reply) != voted {
+        return Err(Error::Refused {
+            policy: "digest_mismatch",
+            reason: format!(
+                "the stored reply to approval {} isn't the one that was voted for",
+                stored.approval.key
+            ),
+        });
+    }
+    Ok(stored.reply.or(stored.payload))
+}
+
 /// Finds out which of the unfinished approvals have been granted.
 pub(super) async fn read_verdicts(store: &Store, history: &mut History) -> Result<()> {
-    for step in history.list_unread_verdicts() {
-        let id = IdPrefix::parse("approval", &step.targets.concat())?;
-        let is_approved = match store.approvals().find(&id).await {
-            Err(Error::NotFound { .. }) => false,
-            approval => approval?.status == ApprovalStatus::Approved,
-        };
-        history.record_verdict(&step.name, is_approved);
+    let steps = history.list_unread_verdicts();
+    if steps.is_empty() {
+        return Ok(());
+    }
+
+    let keys = steps.iter().map(|step| step.targets.concat()).collect();
+    let mut approvals = store.approvals_by_key(keys).await?;
+    approvals.retain(|approval| approval.status == ApprovalStatus::Approved);
+    let granted: HashSet<String> = approvals.into_iter().map(|approval| approval.key).collect();
+    for step in steps {
+        history.record_verdict(&step.name, granted.contains(&step.targets.concat()));
     }
     Ok(())
 }
@@ -211,66 +314,13 @@ fn was_denied_before_retry(saved: &SavedStep, stored: &ApprovalDetail) -> bool {
     stored.approval.status != ApprovalStatus::Approved && (was_seen || decided_at <= retried_at)
 }
 
-fn refuse_changed_request(call: &Call, saved: &SavedStep, difference: &str) -> Error {
-    // An ordinary retry doesn't reopen a wait that the handler has been past.
-    let reason = match saved.value {
-        None => format!("{difference}. A retry will ask again"),
-        Some(_) => format!(
-            "{difference}. If a deploy has changed it, undo that. To ask again, and repeat everything after it, run {}",
-            call.redo_command()
-        ),
-    };
-    Error::Refused {
-        policy: "digest_mismatch",
-        reason,
-    }
-}
-
-/// Says how a request differs from what people were asked. A deploy may reword the description, or change the expiry.
-fn find_difference(stored: &ApprovalDetail, request: &RequestApproval, defaults: &[String]) -> Option<String> {
-    let approval = &stored.approval;
-    let additions = match (&stored.payload, &request.payload) {
-        (Some(shown), Some(given)) => json::list_additions(shown, given),
-        (None, None) => Some(Vec::new()),
-        _ => None,
-    };
-    let has_same_policy = approval.quorum == request.quorum
-        && approval.rejections == request.rejections
-        && approval.eligible == request.eligible;
-
-    // Even a new null can be another action, since it deletes something in a patch. JSON alone can't rule that out.
-    let defaults: HashSet<&String> = defaults.iter().collect();
-    if let Some(field) = additions.iter().flatten().find(|field| !defaults.contains(field)) {
-        return Some(format!(
-            "its payload differs from the one in approval {}, which doesn't have `{field}`; leave a new field unset \
-             in Python, or give it `skip_serializing_if` in Rust",
-            approval.key
-        ));
-    }
-
-    let difference = if additions.is_none() {
-        "payload"
-    } else if stored.diff != request.diff {
-        "diff"
-    } else if !has_same_policy {
-        "voting policy"
-    } else {
-        return None;
-    };
-    Some(format!(
-        "its {difference} differs from the one in approval {}; make it in a step so that it's the same on every run, \
-         and sort any set in it",
-        approval.key
-    ))
-}
-
 /// Builds a task's request for approval. Await it to ask, and to wait for the decision.
 #[must_use = "an approval is requested when it is awaited"]
 pub struct TaskApprovalBuilder<'a> {
-    task: &'a Task,
-    request: RequestApproval,
+    pub(super) task: &'a Task,
+    pub(super) request: RequestApproval,
     /// If the payload couldn't be encoded, the error is returned when the request is awaited.
-    payload: Option<Result<String>>,
+    pub(super) payload: Option<Result<String>>,
 }
 
 impl fmt::Debug for TaskApprovalBuilder<'_> {
@@ -336,13 +386,7 @@ impl<'a> IntoFuture for TaskApprovalBuilder<'a> {
         let name = request.action_type.clone();
         let ask = move |call: Call| async move {
             request.payload = payload.transpose().map_err(|error| call.fail_task(error))?;
-
-            let outcome = call.watch(task.run_approval(&call, request, &[])).await?;
-            if outcome.status == ApprovalStatus::Approved {
-                return Ok(outcome);
-            }
-            let source = FailureCause(Failure::fatal(&outcome).with_cause_ids(vec![outcome.id.clone()]));
-            Err(WorkflowError::Denied { outcome, source })
+            task.require_approval(&call, request).await
         };
         Box::pin(async move { task.call_in_rust(Method::Approval, &name, ask).await })
     }

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use agentcoord_core::{Error, Result, boxed, limits};
 
+use super::wait::ListWaits;
 use crate::failure::{Failure, Outcome, RetryPolicy};
-use crate::replay::Stage;
+use crate::replay::{Replay, Stage};
 use crate::run::Call;
 use crate::task::Task;
 use crate::task::claim_check::stale_claim_error;
@@ -49,6 +50,20 @@ impl Task {
                 RetryPolicy::Wait(_) | RetryPolicy::Snooze(_) | RetryPolicy::PutBack
             )
         })
+    }
+
+    /// Returns whether a wait, a misuse or a handover has ended this run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_halted(&self) -> bool {
+        self.halt().is_some()
+    }
+
+    /// Returns whether a step of this run has yet to finish.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_running_steps(&self) -> bool {
+        self.run.get().is_some_and(|run| run.replay().open.has_steps())
     }
 
     /// Lets a run that was suspended end with an error after all. Its next attempt comes back to the same wait.
@@ -105,6 +120,7 @@ impl Task {
         let load = async { Ok(self.load(self.patient_client()).await?) };
         if self.within_session(load).await.is_ok() {
             self.run().replay().check_completion();
+            self.run().notify_watcher();
         }
     }
 
@@ -140,6 +156,12 @@ impl Task {
         let Some(run) = self.run.get() else { return };
         run.replay().end_with_success();
         self.store_final_log().await;
+
+        // A task that has had no wait doesn't pay for this.
+        if run.replay().has_waits() || run.replay().history.has_open_waits() {
+            self.withdraw_at_end(Replay::list_withdrawals).await;
+            self.withdraw_at_end(|replay| replay.list_open_waits(Some(0))).await;
+        }
     }
 
     /// Updates the call log just before the claim is released, and returns the failure to record.
@@ -160,7 +182,27 @@ impl Task {
 
         let failure = self.run().replay().end_with_failure(&self.detail().task, failure);
         self.store_final_log().await;
+
+        match failure.policy() {
+            RetryPolicy::Wait(_) => self.withdraw_at_end(Replay::list_withdrawals).await,
+            // Once the handler has been fixed, it needs its waits again.
+            _ if failure.refused_call().is_some() => {}
+            RetryPolicy::Retry if self.counted_attempts() < self.detail().task.max_attempts => {}
+            // Nobody should be asked about a task that has failed, and no subtask should run beside its cleanup.
+            RetryPolicy::Retry | RetryPolicy::Fatal => {
+                self.withdraw_at_end(|replay| replay.list_open_waits(None)).await
+            }
+            RetryPolicy::PutBack | RetryPolicy::Snooze(_) => {}
+        }
         failure
+    }
+
+    async fn withdraw_at_end(&self, list: ListWaits) {
+        match self.within_session(async { Ok(self.withdraw(list).await?) }).await {
+            // Whoever records the outcome finds out about a lost claim.
+            Ok(()) | Err(WorkflowError::Backend(Error::Stale { .. })) => {}
+            Err(error) => tracing::warn!(task = self.short_id(), %error, "could not withdraw the task's waits"),
+        }
     }
 
     #[boxed]

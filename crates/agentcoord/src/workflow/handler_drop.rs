@@ -1,5 +1,7 @@
 //! Drops a Rust handler at the call that ends its run, so that it can't mistake that for the call's outcome.
 
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord_core::{Error, boxed, limits};
@@ -20,6 +22,10 @@ impl Task {
             // A step that takes longer will run again.
             drop(timeout(Duration::from_millis(limits::STEP_GRACE), self.run().let_steps_finish()).await);
         };
+
+        let watch = self.worker_mode.get().map(|mode| Arc::clone(&mode.watch));
+        let handler = pin!(handler);
+        let handler = watch.unwrap_or_default().run(handler);
 
         tokio::select! {
             biased;

@@ -1,93 +1,40 @@
-//! Sends messages to a task, and waits for them.
+//! Waits for a message.
 
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use agentcoord_core::ids::IdPrefix;
-use agentcoord_core::op::Verb;
 use agentcoord_core::task::WaitCause;
-use agentcoord_core::time::Deadline;
-use agentcoord_core::workflow::{SendToTask, StepKind, TaskMessage};
-use agentcoord_core::{Error, Result, boxed, json};
+use agentcoord_core::workflow::{StepKind, StoredKind, Subject, check_topic};
+use agentcoord_core::{Error, Result, boxed};
 use futures_util::future::BoxFuture;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::step_builder::name_with_key;
+use super::wait::is_reopened;
 use crate::failure::{Failure, FailureCause};
-use crate::messaging::StreamItem;
-use crate::replay::{Event, Method};
+use crate::replay::{Ending, Event, Method, PendingWait};
 use crate::run::Call;
-use crate::session::{CoordinationClient, timeout_millis};
+use crate::session::timeout_millis;
 use crate::task::Task;
 use crate::workflow::WorkflowError;
 
 /// A message as JSON, and its sender's trace context. A replay only has the first.
 type Received = (String, Option<String>);
 
-impl CoordinationClient {
-    /// Sends a message for a task to [receive](Task::receive). Await the builder to send it. That returns `false` if its
-    /// [key](SendBuilder::key) has been used before.
-    ///
-    /// # Errors
-    /// `NotFound` if the task doesn't exist, `WrongState` if it has finished or been sent 1,000 messages, or `Invalid` if
-    /// the message isn't JSON of at most 1 MiB.
-    pub fn send_to_task(&self, id: impl Into<String>, message: impl Serialize) -> SendBuilder<'_> {
-        SendBuilder {
-            client: self,
-            id: id.into(),
-            json: json::encode("message", &message),
-            key: None,
-        }
-    }
-
-    /// Like [`CoordinationClient::send_to_task`], for a message that's already JSON.
-    #[doc(hidden)]
-    pub async fn send_raw_to_task(
-        &self,
-        id: &str,
-        json: String,
-        key: Option<String>,
-        trace_context: Option<String>,
-    ) -> Result<bool> {
-        let task = self.store().await?.tasks().find(&IdPrefix::parse("id", id)?).await?;
-        let mut request = SendToTask::new(task.record.id, json, key);
-        request.trace_context = trace_context;
-        Ok(!self.run(request).await?.duplicate)
-    }
-}
-
-/// Builds a message to a task. Await it to send the message.
-#[derive(Debug)]
-#[must_use = "a message is sent when it is awaited"]
-pub struct SendBuilder<'a> {
-    client: &'a CoordinationClient,
-    id: String,
-    json: Result<String>,
-    key: Option<String>,
-}
-
-impl SendBuilder<'_> {
-    /// Sends nothing if the task has already been sent a message with this key.
-    pub fn key(mut self, key: impl Into<String>) -> Self {
-        self.key = Some(key.into());
-        self
-    }
-}
-
-impl<'a> IntoFuture for SendBuilder<'a> {
-    type Output = Result<bool>;
-    type IntoFuture = BoxFuture<'a, Self::Output>;
-
-    fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move { self.client.send_raw_to_task(&self.id, self.json?, self.key, None).await })
-    }
+/// Returns the name that a wait for a message is saved under. Each topic has its own, so that branches that only differ
+/// in their topics can't get each other's messages in a replay.
+#[doc(hidden)]
+#[must_use]
+pub fn name_receive(name: &str, topic: Option<&str>) -> String {
+    topic.map_or_else(|| name.to_owned(), |topic| name_with_key(name, topic))
 }
 
 impl Task {
     /// Takes the task's oldest unread message, and saves it under `name`. If there's none, this waits in the way that
     /// [`Task::sleep`] describes.
     ///
-    /// In a worker, a Tokio timeout around this can't fire. Use its own [`timeout`](ReceiveBuilder::timeout):
+    /// It only takes a message with the same [`topic`](ReceiveBuilder::topic), and can have a
+    /// [`timeout`](ReceiveBuilder::timeout):
     ///
     /// ```no_run
     /// # async fn handle(task: agentcoord::Task) -> Result<(), agentcoord::Failure> {
@@ -97,12 +44,14 @@ impl Task {
     ///
     /// # Errors
     /// - `NoMessage` if the wait times out.
-    /// - `Backend`, with [`Error::Invalid`], if the message isn't a `T`. It still counts as read.
+    /// - `Backend`, with [`Error::Invalid`], if the message isn't a `T`. It still counts as read. If you return that
+    ///   error, the task stops, and `tasks retry --resume` discards the message.
     /// - Otherwise, the same as [`Task::sleep`].
     pub fn receive<T: DeserializeOwned>(&self, name: impl Into<String>) -> ReceiveBuilder<'_, T> {
         ReceiveBuilder {
             task: self,
             name: name.into(),
+            topic: None,
             timeout: Duration::MAX,
             message: PhantomData,
         }
@@ -111,88 +60,65 @@ impl Task {
     /// Carries out [`Task::receive`]. Returns `None` after a timeout.
     #[doc(hidden)]
     #[boxed]
-    pub async fn run_receive(&self, call: &Call, timeout: Duration) -> Result<Option<Received>, WorkflowError> {
-        let message = self.run_wait(call, self.receive_once(call, timeout)).await?;
+    pub async fn run_receive(
+        &self,
+        call: &Call,
+        topic: Option<String>,
+        timeout: Duration,
+    ) -> Result<Option<Received>, WorkflowError> {
+        let message = self.run_wait(call, self.receive_once(call, topic, timeout)).await?;
         if message.is_none() {
             call.record(Event::Unsuccessful(call.id()));
         }
         Ok(message)
     }
 
-    async fn receive_once(&self, call: &Call, timeout: Duration) -> Result<Option<Received>, WorkflowError> {
+    async fn receive_once(
+        &self,
+        call: &Call,
+        topic: Option<String>,
+        timeout: Duration,
+    ) -> Result<Option<Received>, WorkflowError> {
+        check_topic(topic.as_deref())?;
         if let Some(message) = self.find_saved(call).await?.as_ref().and_then(|saved| saved.message()) {
             return Ok(Some((message.to_owned(), None)));
         }
 
-        let client = self.patient_client();
-        let saved = self.prepare_wait(call).await?;
-        if self.run().replay().is_wait_over(call.name()) {
-            return Ok(None);
-        }
-
-        let number = self.run().replay().history.first_unread_message();
-        let kind = StepKind::Receive { number };
-        let mut request = self.save_request(call, kind);
-
-        let mut until = match saved {
-            Some(saved) if saved.kind == kind && saved.retried_at.is_none() => saved.deadline,
-            // It's new, or a retry has reopened it, or a wait that a deploy has added has taken its message.
-            _ => client
-                .run(request.clone().with_timeout(timeout_millis(timeout)))
-                .await?
-                .until
-                .into(),
+        let subject = Subject::new(StoredKind::Receive, topic.as_deref().unwrap_or_default());
+        let request = |number| {
+            let mut request = self.save_request(call, StepKind::Receive { number });
+            request.topic.clone_from(&topic);
+            request
         };
-        call.record(Event::Saved);
-
-        let message = loop {
-            // The clock comes first, so that a message that's just in time is never missed.
-            let left = self.time_left(until).await?;
-            let message = self.read_message(number).await?;
-            if message.is_some() || left.is_zero() {
-                // A worker that's late mustn't extend the timeout.
-                break message
-                    .filter(|message| until.admits(message.arrived, message.at))
-                    .map(|message| (message.json, message.trace_context));
+        let deadline = match self.prepare_wait(call).await?.filter(|saved| !is_reopened(saved)) {
+            Some(saved) if saved.value.is_some() => return Ok(None),
+            Some(saved) => saved.deadline,
+            None => {
+                let begin = request(0).with_timeout(timeout_millis(timeout));
+                self.send_for_wait(call, self.patient_client(), begin).await?.deadline()
             }
-            self.wait_for(call, WaitCause::Message, self.wait_for_message(number, left))
-                .await?;
-            until = self.read_deadline(call).await?.unwrap_or(until);
+        };
+
+        let wait = PendingWait {
+            cause: WaitCause::Message,
+            subject: Some(subject),
+            deadline,
+        };
+        let (number, message) = match self.wait_for_ending(call, wait).await? {
+            Ending::Deadline => (0, None),
+            Ending::Arrival(arrival) => {
+                let store = self.patient_client().store().await?;
+                let message = store.task_message(&self.detail().task.id, arrival.number).await?;
+                // Redis may have lost it just now, so another attempt is worth making.
+                let message = message.ok_or_else(|| Error::unavailable("the task's next message is missing"))?;
+                (arrival.number, Some((message.json, message.trace_context)))
+            }
         };
 
         let outcome = format!("[{}]", message.as_ref().map_or("", |(json, _)| json));
-        let taken = message.is_some().then_some(number);
-        request.messages_read = self.run().replay().history.count_read_messages(taken);
-        self.save_value(request, outcome, 0).await?;
-        call.record(Event::Answered(taken));
+        self.save_outcome(call, request(number), outcome).await?;
+        call.record(Event::Answered);
         Ok(message)
-    }
-
-    /// The reply to a save only has the lease time, which would leave out an outage during the wait.
-    async fn read_deadline(&self, call: &Call) -> Result<Option<Deadline>> {
-        let store = self.patient_client().store().await?;
-        store
-            .wait_deadline(&self.detail().task.id, call.method.stored_kind(), call.name())
-            .await
-    }
-
-    async fn read_message(&self, number: u32) -> Result<Option<TaskMessage>> {
-        let store = self.patient_client().store().await?;
-        Ok(store.task_messages(&self.detail().task.id, number - 1, 1).await?.pop())
-    }
-
-    #[boxed]
-    async fn wait_for_message(&self, number: u32, timeout: Duration) -> Result<()> {
-        let mut events = self.patient_client().connection().events(None);
-        events.begin().await?;
-
-        let arrival = async {
-            while self.read_message(number).await?.is_none() {
-                while matches!(events.next().await?, StreamItem::Event(event) if event.verb != SendToTask::NAME) {}
-            }
-            Ok(())
-        };
-        tokio::time::timeout(timeout, arrival).await.unwrap_or(Ok(()))
     }
 }
 
@@ -202,11 +128,18 @@ impl Task {
 pub struct ReceiveBuilder<'a, T> {
     task: &'a Task,
     name: String,
+    topic: Option<String>,
     timeout: Duration,
     message: PhantomData<fn() -> T>,
 }
 
 impl<T> ReceiveBuilder<'_, T> {
+    /// Waits for a message that was sent with this topic. By default, it waits for one that was sent without any.
+    pub fn topic(mut self, topic: impl Into<String>) -> Self {
+        self.topic = Some(topic.into());
+        self
+    }
+
     /// Sets how long to wait, from when the task first made this call. By default, there's no limit.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
@@ -220,10 +153,15 @@ impl<'a, T: DeserializeOwned + 'a> IntoFuture for ReceiveBuilder<'a, T> {
 
     fn into_future(self) -> Self::IntoFuture {
         let Self {
-            task, name, timeout, ..
+            task,
+            name,
+            topic,
+            timeout,
+            ..
         } = self;
+        let name = name_receive(&name, topic.as_deref());
         let receive = move |call: Call| async move {
-            let Some((json, _)) = call.watch(task.run_receive(&call, timeout)).await? else {
+            let Some((json, _)) = call.run_cancellable(task.run_receive(&call, topic, timeout)).await? else {
                 let failure = Failure::fatal(format!("no message arrived in time for `{}`", call.name()));
                 let source = FailureCause(failure.with_cause_ids(vec![call.id().to_owned()]));
                 return Err(WorkflowError::NoMessage { source });

@@ -9,9 +9,12 @@
 //! | stream a step's output while it runs | [`Task::emit`] |
 //! | skip a finished part of the handler | [`Task::section`] |
 //! | wait for a person's decision | [`Task::approval`] |
+//! | ask a person for data | [`Task::ask`] |
 //! | hand out work, and wait for it | [`Task::subtasks`] |
 //! | wait for a message | [`Task::receive`] |
 //! | wait for some time | [`Task::sleep`] |
+//!
+//! Several waits can be open at once, as in `join!` and `select!`.
 //!
 //! In a worker, a call that ends the run never returns: the worker drops the handler once its running steps are saved.
 //! To test a handler, see [`WorkflowTest`](crate::testing::WorkflowTest).
@@ -19,15 +22,18 @@
 // Each method opens a `Call` in the task's current `run`, asks `replay` what an earlier run has saved under the same
 // name, and only does what's left. The halves that take a `Call` are shared with Python.
 mod approval;
+mod approval_changes;
 mod emit;
 mod ending;
 mod enqueue;
 mod handler_drop;
 mod messages;
 mod progress;
+mod question;
 mod redo;
 mod results;
 mod section;
+mod sending;
 mod sleep;
 pub(crate) mod step;
 mod step_builder;
@@ -42,7 +48,13 @@ use agentcoord_core::workflow::{CallLogRecord, DiscardSteps, KnownSteps, SaveCal
 use agentcoord_core::{Result, Store, boxed, limits};
 use agentcoord_system::polling::keep_polling;
 pub use approval::TaskApprovalBuilder;
-pub use messages::{ReceiveBuilder, SendBuilder};
+pub use messages::ReceiveBuilder;
+#[doc(hidden)]
+pub use messages::name_receive;
+pub use question::AskBuilder;
+#[doc(hidden)]
+pub use sending::Letter;
+pub use sending::{SendBuilder, SendOrStartBuilder};
 pub use step_builder::Step;
 pub use subtasks::SubtasksBuilder;
 
@@ -130,6 +142,12 @@ impl Task {
         self.run().replay().mark_done(names.into_iter().collect());
     }
 
+    /// Records whether all the branches of a Python handler are waiting.
+    #[doc(hidden)]
+    pub fn report_branches(&self, are_idle: bool) {
+        self.run().report_branches(are_idle);
+    }
+
     /// Adds a warning to the task. Its earlier calls have to have been read.
     #[doc(hidden)]
     pub fn warn(&self, warning: &str) {
@@ -144,11 +162,13 @@ impl Task {
 
     fn run(&self) -> &Arc<Run> {
         self.run.get_or_init(|| {
-            Arc::new(Run::new(Replay::new(Context {
+            let replay = Replay::new(Context {
                 task: self.short_id().to_owned(),
                 attempt: self.attempt(),
                 is_in_worker: self.is_in_worker(),
-            })))
+            });
+            let handler = self.worker_mode.get().map(|mode| Arc::clone(&mode.watch));
+            Arc::new(Run::new(replay, handler))
         })
     }
 
@@ -156,6 +176,7 @@ impl Task {
     pub(crate) fn enter_worker(&self, mode: WorkerMode) {
         self.worker_mode.get_or_init(|| WorkerMode {
             handler: tokio::task::try_id(),
+            watch: Arc::default(),
             runtime: tokio::runtime::Handle::try_current().ok(),
             ..mode
         });
@@ -256,9 +277,19 @@ impl Task {
         Ok(saved)
     }
 
-    /// Lets a call act, once the failures and the order that have led the handler to it are safely stored.
+    /// Lets a new call act, once the waits that the handler has dropped are withdrawn.
     async fn start_call(&self, call: &Call) -> Result<(), WorkflowError> {
+        self.let_call_act(call).await?;
+        let withdrawn = self.withdraw_dropped_waits().await;
+        withdrawn.map_err(|error| call.escalate(error.into()))
+    }
+
+    /// Lets a call act, once the failures and the order that have led the handler to it are safely stored.
+    async fn let_call_act(&self, call: &Call) -> Result<(), WorkflowError> {
         call.require_same_course().await?;
+        if self.run().replay().may_yield_to_waits(call.name()) {
+            call.let_ended_waits_pass().await;
+        }
         self.hand_over_if_stopping(call).await?;
         call.start()?;
         let (task, kind) = (&self.detail().task.id, call.method.stored_kind());
@@ -300,7 +331,7 @@ impl Task {
         request
     }
 
-    /// Finishes a step or a wait with a JSON value, which the next run won't have to read back. `took` is how long a
+    /// Finishes a step with a JSON value, which the next run won't have to read back. `took` is how long a
     /// step's function ran, in milliseconds.
     #[boxed]
     async fn save_value(&self, request: SaveStep, value: String, took: u64) -> Result<()> {

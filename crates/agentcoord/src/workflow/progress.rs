@@ -1,28 +1,78 @@
-//! Reports progress, without repeating it in a replay or changing the order of concurrent results.
+//! Reports progress and state, without repeating them in a replay or changing the order of concurrent results.
 
 use std::pin::pin;
 
+use agentcoord_core::op::Verb;
 use agentcoord_core::task::ProgressTask;
-use agentcoord_core::{Result, boxed};
+use agentcoord_core::workflow::SetState;
+use agentcoord_core::{Result, boxed, json};
+use serde::Serialize;
 
 use crate::task::Task;
 use crate::task::claim_check::require_claim;
 
 impl Task {
-    /// Carries out [`Task::progress`].
-    #[boxed]
-    pub(crate) async fn report_progress(&self, request: ProgressTask) -> Result<()> {
-        self.run()
-            .gate
-            .report(pin!(self.report_unless_replaying(request)))
-            .await
+    /// Reports progress, so that the agent isn't flagged as stuck. It lasts through waits and retries, and a
+    /// [replay](Task::step) doesn't repeat old reports.
+    ///
+    /// # Errors
+    /// `Stale` if the claim is over.
+    pub async fn progress(&self, note: impl Into<String> + Send, percent: Option<u8>) -> Result<()> {
+        let is_in_step = self.enclosing_step().is_some();
+        self.report_progress(note.into(), percent, is_in_step).await
     }
 
-    async fn report_unless_replaying(&self, request: ProgressTask) -> Result<()> {
-        self.load(self.client().clone()).await?;
-        if self.run().replay().is_replaying() {
-            return require_claim(self.client(), self.short_id(), self.token()).await;
-        }
-        self.client().run(request).await.map(drop)
+    /// Replaces the task's state, which is for a page or another program to show. Fetching or
+    /// [watching](crate::CoordinationClient::watch_task) the task returns it.
+    ///
+    /// It lasts through waits, retries and deploys, and a [replay](Task::step) doesn't move it backwards.
+    ///
+    /// ```no_run
+    /// # async fn handle(task: agentcoord::Task) -> Result<(), agentcoord::Failure> {
+    /// task.set_state(serde_json::json!({"phase": "sending", "sent": 3})).await?;
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    /// `Invalid` if it isn't JSON of at most 64 KiB, or `Stale` if the claim is over.
+    pub async fn set_state(&self, state: impl Serialize + Send) -> Result<()> {
+        let json = json::encode("state", &state)?;
+        self.report_state(json, self.enclosing_step().is_some()).await
+    }
+
+    /// Carries out [`Task::progress`].
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn report_progress(&self, note: String, percent: Option<u8>, is_in_step: bool) -> Result<()> {
+        let request = ProgressTask {
+            key: self.short_id().to_owned(),
+            token: self.token(),
+            note: Some(note),
+            percent,
+        };
+        self.report(request, is_in_step).await
+    }
+
+    /// Carries out [`Task::set_state`].
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn report_state(&self, json: String, is_in_step: bool) -> Result<()> {
+        let request = SetState::new(self.detail().task.id.clone(), self.token(), json);
+        self.report(request, is_in_step).await
+    }
+
+    async fn report(&self, request: impl Verb, is_in_step: bool) -> Result<()> {
+        // A replay has to get the same error.
+        request.validate()?;
+        self.record_progress();
+
+        let report = async {
+            self.load(self.client().clone()).await?;
+            if self.run().replay().repeats_reports(is_in_step) {
+                return require_claim(self.client(), self.short_id(), self.token()).await;
+            }
+            self.client().run(request).await.map(drop)
+        };
+        self.run().gate.report(pin!(report)).await
     }
 }

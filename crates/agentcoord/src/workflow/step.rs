@@ -262,7 +262,11 @@ impl Task {
     #[must_use]
     pub fn can_replay_in_memory(&self) -> bool {
         // The history was loaded for the step whose save vouches for the claim.
-        self.claim_check.is_vouched_for(self.client()) && self.run().replay().history.is_stored()
+        if !self.claim_check.is_vouched_for(self.client()) {
+            return false;
+        }
+        let replay = self.run().replay();
+        replay.history.is_stored() && !replay.has_waits()
     }
 
     /// Returns the saved outcome of this try of a step. If there's none, the function may be called.

@@ -9,16 +9,17 @@ use agentcoord_core::op::Verb;
 use agentcoord_core::task::WaitCause;
 use agentcoord_core::task::{CreateTasks, NewTask, Untyped};
 use agentcoord_core::time::Deadline;
-use agentcoord_core::workflow::{SavedStep, SpawnSubtasks, StepKind};
+use agentcoord_core::workflow::{SavedStep, SpawnSubtasks, StepKind, StoredKind, Subject};
 use agentcoord_core::{Error, Noun, Result, boxed, json, limits};
 use futures_util::future::BoxFuture;
 
-use crate::replay::{Event, Method};
-use crate::run::Call;
+use crate::replay::{Ending, Event, Method, PendingWait};
+use crate::run::{Call, TICK};
 use crate::session::timeout_millis;
 use crate::task::Task;
 use crate::task::outcome::{OutcomeKind, TaskOutcome, read_outcomes, read_states};
 use crate::workflow::WorkflowError;
+use crate::workflow::wait::is_reopened;
 
 /// The subtasks that hadn't completed when the wait ended, by short ID. This is the step's saved value, because those
 /// can still change. A completed task can't, so a replay reads its result from the task itself.
@@ -35,7 +36,7 @@ impl Task {
     /// If you return the error from an outcome's [`result`](TaskOutcome::result), this task fails without a
     /// retry.
     ///
-    /// In a worker, a Tokio timeout around this can't fire. Use its own [`timeout`](SubtasksBuilder::timeout) instead.
+    /// To limit the wait, use its own [`timeout`](SubtasksBuilder::timeout). Dropping it cancels the subtasks.
     ///
     /// ```
     /// use agentcoord::NewTask;
@@ -117,23 +118,32 @@ impl Task {
             }
         }
 
-        let (keys, until) = self.start_subtasks(call, saved, tasks, timeout).await?;
-        let client = self.patient_client();
-        let left = self.time_left(until).await?;
-        let mut outcomes = client.wait_tasks(&keys).timeout(Duration::ZERO).await?;
-        if !left.is_zero() && !outcomes.iter().all(TaskOutcome::is_finished) {
-            let block = client.wait_tasks(&keys).timeout(left).into_future();
-            outcomes = self.wait_for(call, WaitCause::Subtasks(keys.len()), block).await?;
-        }
+        let (keys, deadline) = self.start_subtasks(call, saved, tasks, timeout).await?;
+        let wait = PendingWait {
+            cause: WaitCause::Subtasks(keys.len()),
+            subject: Some(Subject::new(StoredKind::Subtasks, call.name())),
+            deadline,
+        };
+
+        let mut outcomes = loop {
+            let ending = self.wait_for_ending(call, wait.clone()).await?;
+            let outcomes = self.patient_client().wait_tasks(&keys).timeout(Duration::ZERO).await?;
+            // A person may have retried one of them just now.
+            if matches!(ending, Ending::Deadline) || outcomes.iter().all(TaskOutcome::is_finished) {
+                break outcomes;
+            }
+            tokio::time::sleep(TICK).await;
+        };
 
         require_all_stored(&outcomes)?;
         let count = count(keys.len());
         let request = self.save_request(call, StepKind::Subtasks { count });
-        self.save_value(request, encode_incomplete(&mut outcomes)?, 0).await?;
+        self.save_outcome(call, request, encode_incomplete(&mut outcomes)?)
+            .await?;
         Ok(outcomes)
     }
 
-    /// Creates the subtasks that don't exist yet and, after a manual retry, retries the ones that failed. Returns all
+    /// Creates the subtasks that don't exist yet and, if the wait has been reopened, retries the ones that failed. Returns all
     /// their IDs, and when the wait times out.
     #[boxed]
     async fn start_subtasks<'a>(
@@ -144,7 +154,6 @@ impl Task {
         timeout: Duration,
     ) -> Result<(Vec<String>, Deadline), WorkflowError> {
         let client = self.creating_client();
-        let saved = saved.filter(|saved| !saved.targets.is_empty());
         let mut keys = saved.map(|saved| saved.targets.clone()).unwrap_or_default();
         let total = count(tasks.len());
 
@@ -155,36 +164,37 @@ impl Task {
             self.plan_batches(call, skip_created(tasks, &keys))?
         };
 
-        let until = match saved {
-            Some(saved) if saved.retried_at.is_none() => saved.deadline,
+        // The earlier run was interrupted, and `prepare_wait` took this for a wait that had fully begun.
+        let is_resumed = saved.is_some_and(|saved| !is_reopened(saved));
+        if is_resumed && !batches.is_empty() {
+            self.start_call(call).await?;
+        }
+
+        let deadline = match saved {
+            Some(saved) if is_resumed && (!keys.is_empty() || total == 0) => saved.deadline,
             _ => {
                 // Saving the step uses up the retry, so it has to come last.
                 for retry in keys.chunks(limits::WORK_PER_STEP) {
-                    let after = keys.last().cloned();
-                    client
-                        .run(SpawnSubtasks {
-                            after,
-                            retry: retry.to_vec(),
-                            ..self.spawn_request(call)
-                        })
-                        .await?;
+                    let request = SpawnSubtasks {
+                        after: keys.last().cloned(),
+                        retry: retry.to_vec(),
+                        ..self.spawn_request(call)
+                    };
+                    self.send_for_wait(call, client.clone(), request).await?;
                 }
                 let request = self.save_request(call, StepKind::Subtasks { count: total });
-                client
-                    .run(request.with_timeout(timeout_millis(timeout)))
-                    .await?
-                    .until
-                    .into()
+                let request = request.with_timeout(timeout_millis(timeout));
+                self.send_for_wait(call, client.clone(), request).await?.deadline()
             }
         };
         call.record(Event::Saved);
 
         for mut batch in batches {
             batch.after = keys.last().cloned();
-            let created = client.run(batch).await?;
+            let created = self.send_for_wait(call, client.clone(), batch).await?;
             keys.extend(created.items.into_iter().map(|task| task.key));
         }
-        Ok((keys, until))
+        Ok((keys, deadline))
     }
 
     /// Refuses a subtask that would need the only place in a group, while a task that's waiting for it has that place.
@@ -244,7 +254,7 @@ impl Task {
 
     async fn replay_outcomes(&self, saved: &SavedStep, mut incomplete: Incomplete) -> Result<Vec<TaskOutcome>> {
         let id = &self.detail().task.id;
-        if let Some(json) = self.run().known.lock().outcomes(id, &saved.name) {
+        if let Some(json) = self.run().known.lock().outcomes(id, StoredKind::Subtasks, &saved.name) {
             return serde_json::from_str(json).map_err(|error| Error::corrupt(&saved.name, error));
         }
 
@@ -260,7 +270,10 @@ impl Task {
         require_all_stored(&outcomes)?;
 
         let json = json::encode("outcomes", &outcomes)?;
-        self.run().known.lock().keep_outcomes(id, &saved.name, &json);
+        self.run()
+            .known
+            .lock()
+            .keep_outcomes(id, StoredKind::Subtasks, &saved.name, &json);
         Ok(outcomes)
     }
 }
@@ -350,7 +363,7 @@ impl<'a, R: 'a> IntoFuture for SubtasksBuilder<'a, R> {
     fn into_future(self) -> Self::IntoFuture {
         let (task, name, tasks, timeout) = (self.task, self.name, self.tasks, self.timeout);
         let fan_out = move |call: Call| async move {
-            let outcomes = call.watch(task.run_subtasks(&call, tasks, timeout)).await?;
+            let outcomes = call.run_cancellable(task.run_subtasks(&call, tasks, timeout)).await?;
             Ok(outcomes.into_iter().map(TaskOutcome::cast).collect())
         };
         Box::pin(async move { task.call_in_rust(Method::Subtasks, &name, fan_out).await })

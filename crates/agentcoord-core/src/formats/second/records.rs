@@ -67,13 +67,11 @@ pub(super) struct Delay {
     pub(super) ends_at: WallMs,
 }
 
-/// `mailbox/TASK_ID`. `read` was true as of `read_seq`.
+/// `mailbox/TASK_ID`.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Mailbox {
     pub(super) sent: u32,
-    pub(super) read: Option<u32>,
-    pub(super) read_seq: u64,
 }
 
 /// The members of `calls/TASK_ID` that the conversion needs.
@@ -115,15 +113,20 @@ pub(super) struct OldLetter {
     trace_context: Option<String>,
 }
 
-impl From<OldLetter> for LetterRecord {
-    fn from(old: OldLetter) -> Self {
-        Self {
-            blob: old.blob,
-            by: old.by,
-            at: old.at,
-            arrived: old.arrived,
-            key: old.key,
-            trace_context: old.trace_context,
+impl OldLetter {
+    pub(super) fn upgrade(self, task: Id) -> LetterRecord {
+        LetterRecord {
+            blob: self.blob,
+            owner: task,
+            by: self.by,
+            at: self.at,
+            arrived: self.arrived,
+            seq: 0,
+            is_read: None,
+            key: self.key,
+            trace_context: self.trace_context,
+            topic: None,
+            chat: None,
         }
     }
 }
@@ -176,6 +179,8 @@ pub(super) fn decode_step(name: &str, record: &KeyRecord, task: &str) -> Result<
         lease_end: Some(until.parse().map_err(corrupt)?).filter(|until| *until < NEVER),
         wall_end: fields.get(6).and_then(|at| at.parse().ok()),
         kept: None,
+        topic: None,
+        withdrawn_after: None,
     };
 
     let [id, mut kind, step_name] = split_step_key(name);

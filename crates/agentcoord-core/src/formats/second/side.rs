@@ -24,16 +24,10 @@ pub(super) struct Side {
     /// The keys that are longer than a short ID, since that was taken.
     long_keys: HashSet<String>,
     pub(super) calendar_start: u64,
-    /// The sequence number from which a mailbox's count of read messages can be trusted.
-    pub(super) trusted_seq: u64,
 }
 
 impl Side {
-    pub(super) fn collect(
-        stored: &BTreeMap<(String, String), Vec<u8>>,
-        events: &[Event],
-        trusted_seq: u64,
-    ) -> Result<Self> {
+    pub(super) fn collect(stored: &BTreeMap<(String, String), Vec<u8>>, events: &[Event]) -> Result<Self> {
         let mut side = Self {
             records: BTreeMap::new(),
             deleted: HashMap::new(),
@@ -42,7 +36,6 @@ impl Side {
             dependents: HashSet::new(),
             long_keys: HashSet::new(),
             calendar_start: u64::MAX,
-            trusted_seq,
         };
 
         for ((table, key), bytes) in stored {

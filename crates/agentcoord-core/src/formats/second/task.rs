@@ -128,7 +128,6 @@ pub(super) fn attach_side_records(key: &str, task: &mut TaskRecord, side: &Side)
 
     if let Some(mailbox) = side.read::<Mailbox>("mailbox", task.id.as_str())? {
         task.messages_sent = Some(mailbox.sent);
-        task.messages_read = mailbox.read.filter(|_| mailbox.read_seq >= side.trusted_seq);
     }
     let delay = side.read::<Delay>("delay", key)?;
     task.retry_wall = delay.and_then(|delay| (task.retry_at == Some(delay.retry_at)).then_some(delay.ends_at));

@@ -167,11 +167,16 @@ fn visit_approval(txn: &mut Transaction<'_>, key: &str, _reads: &mut usize) -> T
         return Ok(Visit::Kept);
     }
 
-    if approval.has_payload == Some(true) {
-        txn.delete_blob("approval", &approval.id, "payload");
-    }
-    if approval.has_diff == Some(true) {
-        txn.delete_blob("approval", &approval.id, "diff");
+    let blobs = [
+        ("payload", approval.has_payload),
+        ("diff", approval.has_diff),
+        ("schema", approval.has_schema),
+        ("reply", approval.has_reply),
+    ];
+    for (field, is_stored) in blobs {
+        if is_stored == Some(true) {
+            txn.delete_blob("approval", &approval.id, field);
+        }
     }
 
     delete_idempotency_key(txn, approval.key.as_deref(), key)?;

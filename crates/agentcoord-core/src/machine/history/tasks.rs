@@ -132,6 +132,9 @@ fn delete_task(
     *has_freed |= task.ending.is_some();
 
     task::delete_texts(txn, &task);
+    if let Some(state) = task.state_blob() {
+        txn.delete_named_blob(state);
+    }
     if task.has_result.is_some() {
         txn.delete_blob("task", &task.id, "result");
     }

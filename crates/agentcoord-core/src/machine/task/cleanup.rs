@@ -81,9 +81,9 @@ pub(super) fn follow_ending(
     enqueue(txn, &new_key, cleanup).map(drop)
 }
 
-/// Derives a cleanup's ID from its task's, because the rules have no random numbers. Its short ID is free. Returns its
+/// Derives a new task's ID from another's, because the rules have no random numbers. Its short ID is free. Returns its
 /// sequence number too.
-fn choose_id(txn: &mut Transaction<'_>, task: &Id) -> TransactionResult<(Id, u64)> {
+pub(in crate::machine) fn choose_id(txn: &mut Transaction<'_>, task: &Id) -> TransactionResult<(Id, u64)> {
     /// Spreads consecutive numbers over all short IDs.
     const STRIDE: u64 = 0x9e37_79b1;
 

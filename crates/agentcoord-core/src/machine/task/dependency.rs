@@ -14,6 +14,7 @@ use crate::machine::work::Cue;
 use crate::record::{DependencyRecord, TaskRecord};
 use crate::table::index;
 use crate::task::{DependencyState, TaskStatus};
+use crate::workflow::StoredKind;
 
 /// Links a new task to the tasks that it depends on.
 pub(super) fn link_dependencies(
@@ -204,12 +205,11 @@ fn change_dependency(txn: &mut Transaction<'_>, edge: &str, to: DependencyState)
     };
     count_dependency(&mut task, from, -1);
     count_dependency(&mut task, to, 1);
+    let origin = task.facts().origin();
     if to == DependencyState::Lost {
-        txn.work.cue_origin(task.facts().origin());
-    } else if from == DependencyState::Lost
-        && let Some(origin) = task.facts().origin()
-    {
-        txn.work.cue(Cue::TargetRevived, origin.task);
+        txn.work.cue_wait(Cue::TargetEnded, StoredKind::Subtasks, origin);
+    } else if from == DependencyState::Lost {
+        txn.work.cue_wait(Cue::TargetRevived, StoredKind::Subtasks, origin);
     }
 
     // A dependent that was cancelled in the meantime stays cancelled.

@@ -215,9 +215,7 @@ pub(super) fn begin_claim(
     task.ticket = Some(ticket);
     task.claimed_at = Some(txn.wall);
 
-    // The note and progress belong to the previous attempt.
     task.set_note(None);
-    task.percent = None;
     task.search = None;
     task.passed_over = None;
     task.is_unclaimed = None;

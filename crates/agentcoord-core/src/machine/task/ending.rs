@@ -4,8 +4,10 @@ use super::claimed::end_claim;
 use super::dependency::update_dependents;
 use super::{cleanup, group, successor};
 use crate::machine::transaction::{Transaction, TransactionResult};
+use crate::machine::work::Cue;
 use crate::record::TaskRecord;
 use crate::task::TaskStatus;
+use crate::workflow::StoredKind;
 
 /// Moves a task to a terminal state. Its last holder's name is kept, but the claim ends and nothing more is due.
 pub(super) fn finish_task(
@@ -35,7 +37,11 @@ pub(super) fn finish_task(
         .and_then(|ending| ending.group.clone());
     task.status = status;
     task.completed_at = Some(txn.wall);
-    txn.work.cue_origin(task.facts().origin());
+    txn.work
+        .cue_wait(Cue::TargetEnded, StoredKind::Subtasks, task.facts().origin());
+    if task.is_chat.is_some() {
+        txn.work.cue(Cue::ChatEnded, key);
+    }
 
     // Finished tasks are listed in the order in which they were created.
     task.seq = task.created_seq();

@@ -48,6 +48,23 @@ pub(super) fn find_by_key(
     Ok(None)
 }
 
+/// Returns the task that has a key, with its short ID.
+pub(in crate::machine) fn find_holder(
+    txn: &mut Transaction<'_>,
+    name: &str,
+) -> TransactionResult<Option<(String, TaskRecord)>> {
+    for kind in [KeyKind::TaskKey, KeyKind::KeptTaskKey] {
+        // Another task may have been given a pruned one's short ID.
+        if let Some(used) = txn.get::<KeyRecord>(&kind.key(name))?
+            && let Some(task) = txn.get::<TaskRecord>(&used.key)?
+            && task.key.as_deref() == Some(name)
+        {
+            return Ok(Some((used.key, task)));
+        }
+    }
+    Ok(None)
+}
+
 /// Ends a key's first day.
 pub(in crate::machine) fn expire_key(txn: &mut Transaction<'_>, fresh_key: &str) -> TransactionResult<()> {
     let Some(mut record) = txn.get::<KeyRecord>(fresh_key)? else {

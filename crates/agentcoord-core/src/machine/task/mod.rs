@@ -38,7 +38,9 @@ pub(super) use assign::assign;
 pub(super) use cancelling::{cancel, cancel_list, cancel_many, continue_cancelling};
 use claimed::{changed_reply, stale_claim};
 pub(super) use claimed::{end_claim, require_claim, wrong_state};
-pub(super) use cleanup::{is_needed_by_cleanup, list_unfinished as list_unfinished_cleanups, require_stopping_claim};
+pub(super) use cleanup::{
+    choose_id, is_needed_by_cleanup, list_unfinished as list_unfinished_cleanups, require_stopping_claim,
+};
 pub(super) use completion::{complete, fail, turn};
 pub(super) use dependency::update_dependents;
 pub(super) use dispatch::{claim, confirm, remove_waiter, time_out_waiter, withdraw};
@@ -46,12 +48,13 @@ use dispatch::{hand_over_task, make_ready, suspend_waiter};
 pub(super) use edit::edit;
 use ending::finish_task;
 pub(super) use group::choose_companion;
-pub(super) use keys::{expire_key, release_key};
+pub(super) use keys::{expire_key, find_holder, release_key};
 pub(super) use pausing::{pause, resume, sweep, sweep_tag};
 pub(super) use placement::enqueue;
 use placement::leave_line;
 pub(super) use rerun::{delete_texts, supersede_if_failed};
-pub(super) use retry::{delay_task, handle_crash, may_be_to_blame, redrive, requeue};
+use retry::delay_task;
+pub(super) use retry::{handle_crash, may_be_to_blame, redrive, requeue};
 pub(super) use stopping::outdate_run;
 pub(super) use successor::has_unfinished_predecessor;
 pub(super) use unsafe_retry::{find_undone, may_be_undone, require_latest};
@@ -105,7 +108,7 @@ pub(super) fn create(txn: &mut Transaction<'_>, request: CreateTasks) -> Transac
 }
 
 /// `blobs` has the positions of the task's blobs among the call's.
-fn create_task(
+pub(super) fn create_task(
     txn: &mut Transaction<'_>,
     mut new: NewTask,
     options: TaskOptions,
@@ -205,7 +208,8 @@ pub(super) fn progress(txn: &mut Transaction<'_>, request: ProgressTask) -> Tran
 
     task.status = TaskStatus::InProgress;
     if request.note.is_some() {
-        task.set_note(request.note);
+        task.set_note(None);
+        task.progress = request.note;
     }
     task.percent = request.percent.or(task.percent);
 
@@ -333,7 +337,6 @@ pub(super) fn snooze(txn: &mut Transaction<'_>, request: SnoozeTask) -> Transact
     task.attempt = task.attempt.saturating_sub(1);
     delay_task(txn, &mut task, request.delay);
     task.explain(request.reason, request.task_reason);
-    task.percent = None;
 
     let status = enqueue(txn, &key, task)?;
     Ok(changed_reply(key, status))

@@ -19,7 +19,10 @@ pub(in crate::machine) fn enqueue(
     // A backoff is dropped once it has ended, or if the task has to wait longer for its start time anyway.
     let earliest = txn.now + start_at.map_or(0, |at| at - txn.wall);
     task.retry_at = task.retry_at.filter(|at| *at > earliest);
-    task.retry_wall = task.retry_at.and(task.retry_wall);
+    if task.retry_at.is_none() {
+        task.retry_wall = None;
+        task.end_wait();
+    }
 
     if task.waits_for.is_some() {
         task.status = TaskStatus::Blocked;

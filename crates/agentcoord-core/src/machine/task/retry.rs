@@ -17,7 +17,7 @@ use crate::record::{FailedAttemptRecord, TaskRecord};
 use crate::task::{RedriveTask, TIMED_OUT, TaskChanged, TaskStatus};
 
 /// Keeps a task out of the queue for a while. The caller then enqueues it.
-pub(in crate::machine) fn delay_task(txn: &Transaction<'_>, task: &mut TaskRecord, delay: u64) {
+pub(super) fn delay_task(txn: &Transaction<'_>, task: &mut TaskRecord, delay: u64) {
     task.retry_at = Some(txn.now + delay);
     // A short one isn't worth correcting, since a pause can't extend it by more than its own length.
     task.retry_wall = (delay > limits::SHORT_DELAY).then_some(txn.wall + delay);
@@ -136,7 +136,7 @@ pub(in crate::machine) fn requeue(
     task.completed_at = None;
     task.error = None;
     task.set_note(None);
-    task.percent = None;
+    task.unread = None;
     task.end_wait();
     if resume {
         // That is noted in its call log.

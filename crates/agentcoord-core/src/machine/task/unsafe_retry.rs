@@ -153,7 +153,8 @@ fn list_repeated_subtasks(
     // A long task's last step may not be among these, so a wait that came before it may be checked too.
     for kind in StoredKind::ALL {
         for entry in txn.scan(&steps_of_kind(&task.id, kind), limits::STEPS_AT_ONCE)? {
-            let Some(step) = txn.get::<StepRecord>(entry.key())? else {
+            let step = txn.get::<StepRecord>(entry.key())?;
+            let Some(step) = step.filter(|step| step.withdrawn_after.is_none()) else {
                 continue;
             };
             if !step.identity.as_ref().is_some_and(|identity| identity.is_enqueue) {

@@ -120,6 +120,12 @@ impl Transaction<'_> {
                 stored.push(blob.name.clone());
             }
         }
+        for (original, name) in std::mem::take(&mut self.copied_blobs) {
+            if let Some(bytes) = self.rows.blob(&original)? {
+                stored.push(name.clone());
+                self.rows.put_blob(&crate::op::Blob { name, bytes })?;
+            }
+        }
 
         for name in &self.deleted_blobs {
             self.rows.delete_blob(name)?;

@@ -11,9 +11,10 @@ mod steps;
 mod waits;
 
 pub(super) use call_log::{delete_call_log, log};
+pub(super) use cancellation::withdraw;
 pub(super) use messages::{delete_messages, send};
 pub(super) use steps::{delete_step, discard, forget_steps, save, save_enqueue, save_many};
-pub(super) use waits::{find_deadline, park, recheck};
+pub(super) use waits::{check_wait, park};
 
 use crate::approval::ApprovalRef;
 use crate::error::{Noun, Refusal};
@@ -23,11 +24,11 @@ use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::machine::work::Cue;
 use crate::machine::{approval, task};
 use crate::record::TaskRecord;
-use crate::task::{Created, CreatedTask, TaskChanged};
+use crate::task::{Created, CreatedTask, TaskChanged, TaskStatus};
 use crate::time::NEVER;
 use crate::workflow::{
-    AskApproval, CallLogRecord, Origin, RETRY_KIND, RedoStep, RestartTask, SpawnSubtasks, StepRecord, StoredKind,
-    step_key, steps_of,
+    AskApproval, CallLogRecord, Origin, RETRY_KIND, RedoStep, RestartTask, SetState, SpawnSubtasks, StepRecord,
+    StoredKind, WaitRecord, step_key, steps_of, wait_key,
 };
 
 pub(super) fn ask(txn: &mut Transaction<'_>, request: AskApproval) -> TransactionResult<ApprovalRef> {
@@ -39,6 +40,8 @@ pub(super) fn ask(txn: &mut Transaction<'_>, request: AskApproval) -> Transactio
     let name = step.as_ref().unwrap_or(&request.action_type);
     let record_key = step_key(&task.id, StoredKind::Approval.word(), name);
     cancellation::cancel_request(txn, &record_key)?;
+    txn.delete_if_stored::<WaitRecord>(&wait_key(&key, StoredKind::Approval.word(), name))?;
+    waits::follow_targets(txn, &key, &task, StoredKind::Approval, name)?;
 
     request.key = None;
     let reply = approval::insert(txn, request, requested_by, Some(key.clone()), step)?;
@@ -98,7 +101,30 @@ pub(super) fn spawn(txn: &mut Transaction<'_>, request: SpawnSubtasks) -> Transa
     }
 
     txn.put(&record_key, &record)?;
+    if !items.is_empty() {
+        waits::revive_wait(txn, &wait_key(&key, StoredKind::Subtasks.word(), &request.name), false)?;
+    }
     Ok(Created { items })
+}
+
+pub(super) fn state(txn: &mut Transaction<'_>, request: SetState) -> TransactionResult<TaskChanged> {
+    let (key, mut task) = task::require_claim(txn, request.id.as_str(), request.token)?;
+    if task.state_id.as_ref() != Some(&request.blob) {
+        delete_state(txn, &mut task);
+    }
+    task.state_id = Some(request.blob);
+    task.status = TaskStatus::InProgress;
+    txn.put(&key, &task)?;
+
+    let status = task.status;
+    Ok(TaskChanged { key, status })
+}
+
+fn delete_state(txn: &mut Transaction<'_>, task: &mut TaskRecord) {
+    if let Some(name) = task.state_blob() {
+        txn.delete_named_blob(name);
+    }
+    task.state_id = None;
 }
 
 pub(super) fn restart(txn: &mut Transaction<'_>, request: RestartTask) -> TransactionResult<TaskChanged> {
@@ -146,7 +172,10 @@ fn start_over(txn: &mut Transaction<'_>, typed_id: &str, keep: &[String]) -> Tra
 
     let id = task.id.clone();
     task.retry_at = None;
-    task.messages_read = None;
+    if keep.is_empty() {
+        delete_state(txn, &mut task);
+        (task.progress, task.percent) = (None, None);
+    }
     // A retry from a step gets a new call log.
     task.has_history = Some(true);
     let status = task::requeue(txn, &key, task, false)?;
@@ -156,19 +185,28 @@ fn start_over(txn: &mut Transaction<'_>, typed_id: &str, keep: &[String]) -> Tra
 /// Handles the cues that the other rules have left, and any that this leads to.
 pub(super) fn follow_cues(txn: &mut Transaction<'_>) -> TransactionResult<()> {
     while let Some((cue, key)) = txn.work.cues.pop_front() {
-        let Some(task) = txn.get::<TaskRecord>(&key)? else {
-            continue;
-        };
         // The rule may have added a claim to a wait queue that was empty.
         txn.work.empty_queues.clear();
 
         match cue {
-            Cue::TargetEnded => recheck(txn, &key).map(drop)?,
-            Cue::TargetRevived => waits::rewind(txn, &key)?,
-            Cue::Abandoned if task.has_history.is_none() => {}
-            Cue::Abandoned => cancellation::cancel_outstanding(txn, &key, &task.id, task.status.word(), &[])?,
-            Cue::Retried { resume } => record_retry(txn, &key, &task, resume)?,
+            Cue::TargetEnded => check_wait(txn, &key)?,
+            Cue::TargetRevived => waits::revive_wait(txn, &key, true)?,
             Cue::Superseded => task::supersede_if_failed(txn, &key, "system")?,
+            Cue::Abandoned => {
+                if let Some(task) = txn.get::<TaskRecord>(&key)?.filter(|task| task.has_history.is_some()) {
+                    cancellation::cancel_outstanding(txn, &key, &task.id, task.status.word(), &[])?;
+                }
+            }
+            Cue::Retried { resume } => {
+                if let Some(task) = txn.get(&key)? {
+                    record_retry(txn, &key, &task, resume)?;
+                }
+            }
+            Cue::ChatEnded => {
+                if let Some(task) = txn.get(&key)? {
+                    messages::pass_on_unread(txn, &key, &task)?;
+                }
+            }
         }
     }
     Ok(())
@@ -176,9 +214,8 @@ pub(super) fn follow_cues(txn: &mut Transaction<'_>) -> TransactionResult<()> {
 
 /// Records a manual retry among a task's steps, so that its handler repeats a wait that went badly.
 fn record_retry(txn: &mut Transaction<'_>, key: &str, task: &TaskRecord, resume: bool) -> TransactionResult<()> {
-    if let Some(origin) = task.facts().origin() {
-        waits::rewind(txn, origin.task)?;
-    }
+    txn.work
+        .cue_wait(Cue::TargetRevived, StoredKind::Subtasks, task.facts().origin());
     call_log::reopen_calls(txn, &task.id, resume)?;
     if txn.scan(&steps_of(&task.id), 1)?.is_empty() {
         return Ok(());

@@ -2,18 +2,20 @@
 
 use std::collections::HashSet;
 
+use super::messages::mark_read;
+use super::waits::follow_targets;
 use crate::error::{Policy, Refusal};
 use crate::ids::Id;
 use crate::limits;
 use crate::machine::task;
 use crate::machine::transaction::{Transaction, TransactionError, TransactionResult};
+use crate::machine::work::Cue;
 use crate::record::TaskRecord;
 use crate::table::{Entry, Range};
 use crate::task::{EnqueueStep, TaskChanged, TaskStatus};
-use crate::time::NEVER;
 use crate::workflow::{
-    DiscardSteps, SaveStep, SaveSteps, StepKind, StepRecord, StepSaved, StoredKind, split_step_key, step_key, steps_of,
-    tail_key,
+    DiscardSteps, SaveStep, SaveSteps, StepKind, StepRecord, StepSaved, StoredKind, WaitRecord, split_step_key,
+    step_key, steps_of, tail_key, wait_key,
 };
 
 pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> TransactionResult<StepSaved> {
@@ -29,9 +31,8 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> 
         return Err(Policy::KeyReused.refuse_value(&format!("step/{}", request.name)).into());
     }
 
-    let lease_end = request.timeout.map(|timeout| txn.now + timeout);
     let record = StepRecord {
-        lease_end,
+        lease_end: request.timeout.map(|timeout| txn.now + timeout),
         wall_end: request.timeout.map(|timeout| txn.wall + timeout),
         took: match &earlier {
             Some(wait) if request.blob.is_some() => txn.wall.saturating_sub(wait.at),
@@ -40,9 +41,29 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> 
         total: request.total,
         blob: request.blob.as_ref().map(Id::to_string).unwrap_or_default(),
         identity: request.identity,
+        topic: request.topic,
+        withdrawn_after: None,
         ..earlier.unwrap_or_default()
     };
+    let (deadline, has_targets) = (record.deadline(), !record.targets.is_empty());
     put_step(txn, &key, &task.id, &record_key, record)?;
+
+    match request.kind {
+        StoredKind::Approval | StoredKind::Subtasks if request.blob.is_some() => {
+            txn.delete_if_stored::<WaitRecord>(&wait_key(&key, request.kind.word(), &request.name))?;
+        }
+        StoredKind::Approval | StoredKind::Subtasks => {
+            let wait = follow_targets(txn, &key, &task, request.kind, &request.name)?;
+            // Otherwise, its subtasks have yet to be created.
+            if has_targets || request.total == 0 {
+                txn.work.cue(Cue::TargetEnded, &wait);
+            }
+        }
+        StoredKind::Receive if request.blob.is_some() && request.total > 0 => {
+            mark_read(txn, &task.id, request.total, true)?;
+        }
+        _ => {}
+    }
 
     let mut updated = task.clone();
     updated.has_history = Some(true);
@@ -51,14 +72,12 @@ pub(in crate::machine) fn save(txn: &mut Transaction<'_>, request: SaveStep) -> 
         updated.crashes = 0;
         updated.status = TaskStatus::InProgress;
     }
-    if request.blob.is_some() && request.kind == StoredKind::Receive {
-        updated.messages_read = request.messages_read;
-    }
     if updated != task {
         txn.put(&key, &updated)?;
     }
     Ok(StepSaved {
-        until: lease_end.unwrap_or(NEVER),
+        until: deadline.lease,
+        wall_until: deadline.wall,
     })
 }
 
@@ -159,11 +178,11 @@ pub(super) fn put_step(
     mut record: StepRecord,
 ) -> TransactionResult<()> {
     // Blobs are deleted after the new ones are stored, so one that keeps its name must be left alone.
-    if txn
-        .get::<StepRecord>(key)?
-        .is_some_and(|earlier| earlier.blob != record.blob)
+    if let Some(earlier) = txn.get::<StepRecord>(key)?
+        && !earlier.blob.is_empty()
+        && earlier.blob != record.blob
     {
-        delete_step(txn, task, key)?;
+        txn.delete_blob("task", task, &earlier.blob);
     }
 
     task_key.clone_into(&mut record.task);
@@ -172,12 +191,29 @@ pub(super) fn put_step(
     txn.put(key, &record)
 }
 
-/// Deletes a step along with its value.
+/// Deletes a step along with its outcome.
 pub(in crate::machine) fn delete_step(txn: &mut Transaction<'_>, task: &Id, key: &str) -> TransactionResult<()> {
-    if let Some(record) = txn.get::<StepRecord>(key)?
-        && !record.blob.is_empty()
-    {
-        txn.delete_blob("task", task, &record.blob);
+    if let Some(record) = txn.get::<StepRecord>(key)? {
+        discard_outcome(txn, task, key, &record)?;
     }
     txn.delete::<StepRecord>(key)
+}
+
+/// Deletes a step's value, and stops following its targets. Any message that it has taken is unread again.
+pub(super) fn discard_outcome(
+    txn: &mut Transaction<'_>,
+    task: &Id,
+    key: &str,
+    record: &StepRecord,
+) -> TransactionResult<()> {
+    let [_, kind, name] = split_step_key(key);
+    if !record.blob.is_empty() {
+        txn.delete_blob("task", task, &record.blob);
+        if kind == StoredKind::Receive.word() && record.total > 0 {
+            mark_read(txn, task, record.total, false)?;
+        }
+    } else if kind == StoredKind::Approval.word() || kind == StoredKind::Subtasks.word() {
+        txn.delete_if_stored::<WaitRecord>(&wait_key(&record.task, kind, name))?;
+    }
+    Ok(())
 }

@@ -1,149 +1,182 @@
-//! Puts a task aside, and returns it to the queue when its wait is over.
+//! Notices when a wait's approval or subtasks have ended, and puts a task aside until one of its waits has.
 //!
-//! Whether a wait is over is always worked out from the approval, subtasks or messages themselves. Nothing is counted,
-//! so checking twice is harmless. Waits are also rechecked on a timer, because nothing else notices a subtask that's
-//! stuck behind an indirect dependency.
+//! That's always worked out from the approval or the subtasks themselves. Nothing is counted, so checking twice is
+//! harmless. Subtasks are also rechecked on a timer, because nothing else notices one that's stuck behind an indirect
+//! dependency.
+
+use std::collections::HashSet;
 
 use crate::approval::ApprovalStatus;
+use crate::engine::LEADER;
 use crate::limits;
 use crate::machine::task;
 use crate::machine::transaction::{Transaction, TransactionResult};
 use crate::record::{ApprovalRecord, TaskRecord};
 use crate::table::index;
 use crate::task::{TaskChanged, TaskStatus};
-use crate::time::{Deadline, LeaseMs, NEVER};
-use crate::workflow::{ParkTask, StepRecord, StoredKind, step_key};
+use crate::time::{LeaseMs, NEVER, WallMs};
+use crate::workflow::{
+    Arrival, ParkTask, StepRecord, StoredKind, Subject, Suspension, WaitRecord, split_step_key, step_key, wait_key,
+};
 
 pub(in crate::machine) fn park(txn: &mut Transaction<'_>, request: ParkTask) -> TransactionResult<TaskChanged> {
     let (key, mut task) = task::require_claim(txn, &request.key, request.token)?;
     task::end_claim(txn, &key, &mut task)?;
     task.attempt = task.attempt.saturating_sub(1);
     task.set_note(None);
-    task.percent = None;
 
-    let is_approval = StoredKind::from(&request.wait.cause) == StoredKind::Approval;
-    task.wait = Some(request.wait);
-    if is_approval {
-        detach_request(txn, &task)?;
+    let Suspension { wait, subjects, steps } = request.suspension;
+    let (mut lease_end, mut wall_end) = (txn.now + limits::DURATION, NEVER);
+    for (kind, name) in &steps {
+        match txn.get::<StepRecord>(&step_key(&task.id, kind.word(), name))? {
+            Some(step) => {
+                lease_end = lease_end.min(step.deadline().lease_time(&txn.state.clock));
+                wall_end = wall_end.min(step.deadline().wall);
+            }
+            // That leaves it to the handler to repeat the step.
+            None => lease_end = txn.now,
+        }
     }
 
-    let status = check_wait(txn, &key, task)?;
+    if lease_end > txn.now && !has_arrival(txn, &task, &subjects)? {
+        let topics = Vec::from_iter(subjects.iter().filter_map(Subject::topic).map(str::to_owned));
+        task.wait = Some(wait);
+        task.wait_topics = (!topics.is_empty()).then_some(topics);
+        task.retry_at = Some(lease_end);
+        task.retry_wall = (wall_end < NEVER).then_some(wall_end);
+    }
+    let status = task::enqueue(txn, &key, task)?;
     Ok(TaskChanged { key, status })
 }
 
-/// Reads the step at which a task is waiting.
-fn find_step(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<Option<StepRecord>> {
-    let Some(wait) = &task.wait else { return Ok(None) };
-    txn.get(&step_key(&task.id, wait.cause.word(), &wait.step))
+fn has_arrival(txn: &mut Transaction<'_>, task: &TaskRecord, subjects: &[Subject]) -> TransactionResult<bool> {
+    let subjects: HashSet<&Subject> = subjects.iter().collect();
+    let entries = txn.scan(
+        &index::arrivals(task.id.as_str()),
+        limits::TASK_MESSAGES + limits::STEPS_AT_ONCE,
+    )?;
+    let mut arrivals = entries.iter().filter_map(Arrival::parse);
+    Ok(arrivals.any(|arrival| subjects.contains(&arrival.subject)))
 }
 
-/// Stops a request from making its worker look as if it were waiting too.
-fn detach_request(txn: &mut Transaction<'_>, task: &TaskRecord) -> TransactionResult<()> {
-    for key in find_step(txn, task)?.unwrap_or_default().targets() {
-        if let Some(mut approval) = txn.get::<ApprovalRecord>(key)? {
-            approval.session = None;
-            txn.put(key, &approval)?;
-        }
-    }
-    Ok(())
-}
-
-/// Checks whether a task's wait is over. Returns `false` if the task isn't waiting.
-pub(in crate::machine) fn recheck(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<bool> {
-    let Some(task) = txn.get::<TaskRecord>(key)?.filter(|task| task.wait.is_some()) else {
-        return Ok(false);
+/// Lets a task know of an arrival. If it's waiting, it returns to the queue, unless that's a message on another topic.
+pub(super) fn announce(txn: &mut Transaction<'_>, key: &str, topic: Option<&str>) -> TransactionResult<()> {
+    let Some(mut task) = txn.get::<TaskRecord>(key)? else {
+        return Ok(());
     };
-    check_wait(txn, key, task)?;
-    Ok(true)
-}
-
-/// Makes a waiting task look at all of its subtasks again, because one of them may run after all.
-pub(super) fn rewind(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
-    if txn
-        .get::<TaskRecord>(key)?
-        .is_some_and(|task| task.wait_offset.is_some())
-    {
-        txn.update_task(key, |task| task.wait_offset = None)?;
+    if let Some(ticket) = &task.ticket {
+        txn.wake(ticket.as_str());
     }
-    Ok(())
-}
 
-/// Returns the deadline of the wait that a task is in.
-pub(in crate::machine) fn find_deadline(
-    txn: &mut Transaction<'_>,
-    task: &TaskRecord,
-) -> TransactionResult<Option<Deadline>> {
-    Ok(find_step(txn, task)?.map(|record| record.deadline()))
-}
-
-/// Returns a task to the queue if its wait is over, and otherwise makes sure that it will be checked again.
-fn check_wait(txn: &mut Transaction<'_>, key: &str, mut task: TaskRecord) -> TransactionResult<TaskStatus> {
-    let offset = task.wait_offset;
-    let Some(check_at) = find_next_check(txn, &mut task)? else {
-        task.end_wait();
+    let is_awaited = |topic: &str| task.wait_topics.iter().flatten().any(|awaited| awaited == topic);
+    if task.wait.is_some() && topic.is_none_or(is_awaited) {
         task.retry_at = None;
-        return task::enqueue(txn, key, task);
-    };
-
-    // A check that's already scheduled will do.
-    if task.retry_at.is_some_and(|at| txn.now < at && at <= check_at) {
-        if task.wait_offset != offset {
-            txn.put(key, &task)?;
-        }
-        return Ok(TaskStatus::Scheduled);
+        task::enqueue(txn, key, task)?;
     }
-
-    task.retry_at = Some(check_at);
-    task::enqueue(txn, key, task)
+    Ok(())
 }
 
-/// Returns when to check a wait again, or `None` if it's over. Moves the task's offset past the targets that have ended.
-///
-/// A missing record ends the wait, which leaves it to the handler to repeat the step or to report the loss.
-fn find_next_check(txn: &mut Transaction<'_>, task: &mut TaskRecord) -> TransactionResult<Option<LeaseMs>> {
-    let (Some(record), Some(wait)) = (find_step(txn, task)?, &task.wait) else {
-        return Ok(None);
-    };
-    let kind = StoredKind::from(&wait.cause);
-    let until = record.deadline().lease_time(&txn.state.clock);
-    if until <= txn.now {
-        return Ok(None);
+/// Starts to follow a wait's approval or subtasks. If they're being followed already, they keep their place in the order.
+pub(super) fn follow_targets(
+    txn: &mut Transaction<'_>,
+    task_key: &str,
+    task: &TaskRecord,
+    kind: StoredKind,
+    name: &str,
+) -> TransactionResult<String> {
+    let key = wait_key(task_key, kind.word(), name);
+    if txn.get::<WaitRecord>(&key)?.is_none() {
+        let wait = WaitRecord {
+            task: task.id.clone(),
+            since: txn.wall,
+            offset: 0,
+            check_at: (kind == StoredKind::Subtasks).then(|| recheck_time(txn, txn.wall)),
+            ended: None,
+        };
+        txn.put(&key, &wait)?;
     }
-    if kind == StoredKind::Receive {
-        // Every sender checks the wait, so it needs no checks in between.
-        let has_arrived = task.messages_sent.unwrap_or(0) >= record.total;
-        return Ok((!has_arrived).then(|| until.min(txn.now + limits::DURATION)));
-    }
-    if kind == StoredKind::Sleep && until < NEVER {
-        return Ok(Some(until));
-    }
+    Ok(key)
+}
 
+/// Checks a wait again, even if it had ended, because it has more subtasks to wait for. They may be `anywhere` in its
+/// list, or else at the end.
+pub(super) fn revive_wait(txn: &mut Transaction<'_>, key: &str, anywhere: bool) -> TransactionResult<()> {
+    let Some(mut wait) = txn.get::<WaitRecord>(key)? else {
+        return Ok(());
+    };
+    if wait.ended.is_some() || (anywhere && wait.offset > 0) {
+        wait.ended = None;
+        wait.offset = if anywhere { 0 } else { wait.offset };
+        txn.put(key, &wait)?;
+    }
+    check_wait(txn, key)
+}
+
+/// Ends a wait if its targets have ended, and otherwise makes sure that it will be checked again.
+pub(in crate::machine) fn check_wait(txn: &mut Transaction<'_>, key: &str) -> TransactionResult<()> {
+    let Some(stored) = txn.get::<WaitRecord>(key)?.filter(|wait| wait.ended.is_none()) else {
+        return Ok(());
+    };
+    let [task, kind, name] = split_step_key(key);
+    let step = txn.get::<StepRecord>(&step_key(&stored.task, kind, name))?;
+    let targets = step.unwrap_or_default().targets;
+
+    let mut wait = stored.clone();
+    let is_open = if kind == StoredKind::Approval.word() {
+        let approval = txn.get::<ApprovalRecord>(targets.trim_end_matches(','))?;
+        wait.check_at = None;
+        approval.is_some_and(|approval| approval.status == ApprovalStatus::Pending)
+    } else {
+        let check_at = find_next_check(txn, &mut wait, &targets)?;
+        // A check that's already scheduled will do.
+        let scheduled = wait.check_at.filter(|at| txn.now < *at && Some(*at) <= check_at);
+        wait.check_at = scheduled.or(check_at);
+        check_at.is_some()
+    };
+
+    if !is_open {
+        wait.ended = Some((txn.next_seq(), txn.now, txn.wall));
+        txn.put(key, &wait)?;
+        return announce(txn, task, None);
+    }
+    if wait == stored {
+        return Ok(());
+    }
+    // The leader is asleep until the next deadline that it knew about.
+    if wait.check_at.is_some_and(|at| at < txn.state.next_due) {
+        txn.wake(LEADER);
+    }
+    txn.put(key, &wait)
+}
+
+/// Returns when to check a wait's subtasks again, or `None` if none can still run. Moves its offset past the others.
+fn find_next_check(
+    txn: &mut Transaction<'_>,
+    wait: &mut WaitRecord,
+    targets: &str,
+) -> TransactionResult<Option<LeaseMs>> {
     let mut reads = 0;
-    let mut offset = task.wait_offset.unwrap_or(0) as usize;
-    for key in record.targets.get(offset..).unwrap_or_default().split_terminator(',') {
+    for key in targets
+        .get(wait.offset as usize..)
+        .unwrap_or_default()
+        .split_terminator(',')
+    {
         if reads >= limits::WAIT_READS {
             return Ok(Some(txn.now + 1));
         }
         reads += 1;
 
-        let is_open = if kind == StoredKind::Approval {
-            let approval = txn.get::<ApprovalRecord>(key)?;
-            approval.is_some_and(|approval| approval.status == ApprovalStatus::Pending)
-        } else {
-            may_still_run(txn, key, &mut reads)?
-        };
-        if is_open {
-            return Ok(Some(until.min(recheck_time(txn, &record))));
+        if may_still_run(txn, key, &mut reads)? {
+            return Ok(Some(recheck_time(txn, wait.since)));
         }
-        offset += key.len() + 1;
-        task.wait_offset = u32::try_from(offset).ok();
+        wait.offset += u32::try_from(key.len() + 1).unwrap_or(0);
     }
     Ok(None)
 }
 
 /// Pauses for as long as the wait has lasted, which doubles the pause each time.
-fn recheck_time(txn: &Transaction<'_>, record: &StepRecord) -> LeaseMs {
-    let waited = txn.wall.saturating_sub(record.at);
+fn recheck_time(txn: &Transaction<'_>, since: WallMs) -> LeaseMs {
+    let waited = txn.wall.saturating_sub(since);
     let pause = waited.clamp(limits::RECHECK_FIRST, limits::RECHECK_MOST);
     let time = txn.now + pause;
     time - time % limits::RECHECK_BATCH

@@ -32,7 +32,8 @@ impl TaskRecord {
 }
 
 impl<'a> TaskFacts<'a> {
-    /// Returns the wait at which the task's handler has stopped, if any. Its status is then `Scheduled`.
+    /// Returns the wait at which the task's handler has stopped, if any. Its status is then `Scheduled`. If several are
+    /// open, this is the one that most needs a person.
     #[must_use]
     pub fn wait(self) -> Option<Wait> {
         self.task.wait.clone()
@@ -45,7 +46,7 @@ impl<'a> TaskFacts<'a> {
         match (&self.task.wait, self.hold()) {
             (Some(wait), _) => Some(wait.to_string()),
             (None, Some(hold)) => Some(hold.note().to_owned()),
-            (None, None) => self.task.note.clone(),
+            (None, None) => self.task.note.clone().or_else(|| self.task.progress.clone()),
         }
     }
 

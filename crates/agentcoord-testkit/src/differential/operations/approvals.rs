@@ -54,6 +54,7 @@ impl Generator {
                     note: has_note.then(|| "because".to_owned()),
                     signature: is_signed.then(|| "signed".to_owned()),
                     audit: "{\"decision_type\":\"approval_vote\"}".to_owned(),
+                    reply: None,
                 };
                 self.encode(actor, body)
             }

@@ -184,6 +184,7 @@ impl From<Task> for TaskView {
             deadline_at,
             next_attempt_at,
             stranded,
+            state: _,
         } = task;
         // A waiting task's time is usually just an internal check, and never a retry.
         let retry_at = if wait.is_some() {

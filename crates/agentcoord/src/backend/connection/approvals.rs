@@ -4,7 +4,8 @@ use std::fmt;
 use std::time::SystemTime;
 
 use agentcoord_core::approval::{
-    Approval, ApprovalRef, ApprovalStatus, CastVote, ConsumeApproval, Consumed, RequestApproval, Verdict, Vote,
+    Approval, ApprovalRef, ApprovalStatus, CastVote, ConsumeApproval, Consumed, Reply, RequestApproval, Verdict, Vote,
+    digest_reply,
 };
 use agentcoord_core::audit::AppendAudit;
 use agentcoord_core::engine::Channel;
@@ -14,13 +15,14 @@ use agentcoord_core::principal::Principal;
 use agentcoord_core::time::{WallMs, millis};
 use agentcoord_core::workflow::Origin;
 use agentcoord_core::{Error, Result, boxed};
+use serde::Serialize;
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::Connection;
 use super::consumer::Consumer;
 use super::subscription::Subscription;
-use crate::approver::{Doubt, Roll, Tally, Terms};
+use crate::approver::{Doubt, Roll, Tally, Terms, add_reply};
 use crate::backend::audit_entry::Entry;
 
 /// A person's vote, before it is cast.
@@ -30,8 +32,10 @@ pub struct Ballot {
     pub verdict: Verdict,
     /// The reason, which is required for a rejection.
     pub note: Option<String>,
-    /// The armored signature over [`crate::approval::approver::statement`].
+    /// The armored signature over its [`statement`](Ballot::statement).
     pub signature: Option<String>,
+    /// The reply to a [question](crate::Task::ask), as JSON text. Without one, an approval accepts the payload.
+    pub reply: Option<String>,
 }
 
 impl Ballot {
@@ -42,7 +46,27 @@ impl Ballot {
             verdict: Verdict::Approve,
             note: None,
             signature: None,
+            reply: None,
         }
+    }
+
+    /// Creates a vote that answers a [question](crate::Task::ask), without a signature.
+    ///
+    /// # Errors
+    /// `Invalid` if the reply can't be encoded as JSON.
+    pub fn reply(reply: impl Serialize) -> Result<Self> {
+        Ok(Self {
+            reply: Some(agentcoord_core::json::encode("reply", &reply)?),
+            ..Self::approve()
+        })
+    }
+
+    /// Returns the exact text that a person signs to cast this vote. Unlike
+    /// [`statement`](crate::approval::approver::statement), it covers the reply.
+    #[must_use]
+    pub fn statement(&self, namespace: &str, approval: &Approval) -> String {
+        let statement = crate::approver::statement(namespace, approval, self.verdict);
+        add_reply(statement, self.reply.as_deref().map(digest_reply).as_deref())
     }
 
     /// Creates a vote to reject, without a signature.
@@ -51,6 +75,7 @@ impl Ballot {
             verdict: Verdict::Reject,
             note: Some(reason.into()),
             signature: None,
+            reply: None,
         }
     }
 
@@ -199,6 +224,7 @@ impl Connection {
     #[boxed]
     async fn cast_vote(&self, actor: &Actor, name: &str, approval: &Approval, ballot: &Ballot) -> Result<ApprovalRef> {
         let voter = Principal::Person(name).to_string();
+        check_reply(approval, ballot)?;
         self.check_ballot(&voter, approval, ballot)?;
 
         let (default_reason, needed) = match ballot.verdict {
@@ -222,6 +248,9 @@ impl Connection {
             "signed": ballot.signature.is_some(),
             "signature": ballot.signature,
         });
+        if let Some(reply) = &ballot.reply {
+            details["reply_digest"] = digest_reply(reply).into();
+        }
         if needs_more {
             details["needs_more_votes"] = true.into();
         }
@@ -244,6 +273,7 @@ impl Connection {
             note: ballot.note.clone(),
             signature: ballot.signature.clone(),
             audit: entry.encode()?,
+            reply: ballot.reply.clone().map(|json| Reply::new(approval.id.clone(), json)),
         };
         self.run(actor, body).await
     }
@@ -269,6 +299,7 @@ impl Connection {
             note: None,
             at: 0,
             signature: ballot.signature.clone(),
+            reply_digest: ballot.reply.as_deref().map(digest_reply),
         };
         if let Err(doubt) = tally.add(&vote) {
             return Err(Error::Refused {
@@ -466,6 +497,27 @@ impl Connection {
             subscription.get_or_insert_with(subscribe).wait(deadline).await?;
         }
     }
+}
+
+/// Fails if a vote has a reply that nobody has asked for, or lacks one that's needed.
+fn check_reply(approval: &Approval, ballot: &Ballot) -> Result<()> {
+    let is_question = approval.question.is_some();
+    if ballot.reply.is_some() && !is_question {
+        let allowed = format!(
+            "no reply, because approval {} only asks for a yes or a no",
+            approval.key
+        );
+        return Err(Error::invalid("reply", "a value", allowed));
+    }
+
+    let needs_reply = is_question && ballot.verdict == Verdict::Approve && approval.has_payload.is_none();
+    if needs_reply && ballot.reply.is_none() && approval.status == ApprovalStatus::Pending {
+        return Err(Error::missing(
+            "reply",
+            "the answer to the question, which has no draft to accept",
+        ));
+    }
+    Ok(())
 }
 
 fn audit_context(approval: &Approval) -> String {

@@ -85,6 +85,15 @@ pub enum Incident {
     },
     /// These tasks have the same tag, and are parked for a person. The first has waited longest.
     ParkedTasks(Vec<ParkedTask>),
+    /// These chats have finished within the last day, with messages that no task will read. Each comes with its short ID
+    /// and how many that is, and the first is the oldest.
+    #[non_exhaustive]
+    UnreadMessages {
+        /// The tasks.
+        tasks: Vec<(String, u32)>,
+        /// When the first one finished.
+        since: WallMs,
+    },
     /// Nothing can be written, because the disk that has this state directory is full.
     DiskFull(PathBuf),
     /// Nothing can be written, because a process doesn't let go of the SQLite database. The text says which one.
@@ -133,11 +142,12 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
     if workforce.has_had_service {
         queues = read_queues(connection, &store, &workers).await?;
     }
-    let (tags, mut overdue, parked) = tokio::try_join!(
+    let (tags, mut overdue, parked, chats) = tokio::try_join!(
         biased;
         read_tags(&store, stored_runs, &workers, &queues, now, threshold),
         find_overdue(&store, workforce, &workers, queues.clone(), now, threshold),
         store.parked_tasks(),
+        store.unread_chats(now.saturating_sub(DAY_MS)),
     )?;
 
     overdue.retain(|tasks| !unserved.iter().any(|lost| has_lost_worker(tasks, lost)));
@@ -145,6 +155,13 @@ pub async fn read_health(connection: &Connection, stuck_after: Duration) -> Resu
 
     let incidents = &mut health.incidents;
     incidents.extend(group_parked(parked));
+    if let Some(since) = chats.first().and_then(|chat| chat.completed_at) {
+        let tasks = chats
+            .into_iter()
+            .map(|chat| (chat.key, chat.record.unread.unwrap_or(0)));
+        let tasks = tasks.collect();
+        incidents.push(Incident::UnreadMessages { tasks, since });
+    }
     incidents.extend(find_crash_loops(&tags, now, threshold));
     incidents.extend(unserved.into_iter().map(Incident::NoWorker));
     incidents.extend(overdue.into_iter().map(Incident::OverdueTasks));

@@ -67,6 +67,7 @@ impl History {
             .collect();
         log.unsaved.retain(|name, _| failed.contains(name));
         log.dropped_enqueues.retain(|name| saved.contains(name));
+        log.misfit = None;
         log.tries.clear();
         log.charges.clear();
         log.forgotten.clear();

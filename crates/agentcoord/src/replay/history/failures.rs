@@ -70,9 +70,9 @@ impl History {
         elsewhere.flat_map(|(_, tried)| tried.calls.clone()).collect()
     }
 
-    pub(in crate::replay) fn has_failure_to_replay(&self, step: &str) -> bool {
-        self.failures()
-            .any(|(_, tried)| tried.step == step && tried.calls.len() < tried.count)
+    pub(in crate::replay) fn has_nothing_to_replay(&self, step: &str) -> bool {
+        let is_due = |tried: &FailedTry| tried.step == step && tried.calls.len() < tried.count;
+        !self.earlier.contains_key(step) && !self.failures().any(|(_, tried)| is_due(tried))
     }
 
     /// Logs a call that's about to act, behind the failures that the handler had seen when it made the call.

@@ -10,7 +10,7 @@ impl History {
     pub(super) fn list_gates(&self, steps: &[SavedStep]) -> Vec<String> {
         let mut gates = Vec::new();
         for (place, step) in steps.iter().enumerate() {
-            if step.kind != StepKind::Approval {
+            if step.kind != StepKind::Approval || step.withdrawn_after.is_some() {
                 continue;
             }
 

@@ -8,7 +8,7 @@ mod identities;
 mod implied_order;
 mod sections;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use agentcoord_core::approval::ApprovalStatus;
@@ -53,8 +53,10 @@ pub(crate) struct History {
     denied: HashSet<String>,
     /// The waits that have ended with a message, or for lack of one.
     answered: HashSet<String>,
-    /// The numbers of the messages that those have taken. `--from-step` can leave gaps.
-    read_messages: HashSet<u32>,
+    /// The waits that have begun, until the handler gets their outcomes or they're withdrawn.
+    pub(super) open_waits: BTreeMap<String, StoredKind>,
+    /// The earlier runs' waits that a new outcome mustn't overtake, until this run has reached them.
+    pub(crate) expected_waits: Vec<String>,
     /// How often this run has changed the log, and how many of those changes have been stored.
     changes: u64,
     stored_changes: u64,
@@ -78,9 +80,10 @@ pub struct EarlierCalls {
 }
 
 impl History {
-    pub(crate) fn new(steps: Vec<SavedStep>, record: CallLogRecord, entries: Option<&str>) -> Result<Self> {
-        let log: CallLog =
+    pub(crate) fn new(mut steps: Vec<SavedStep>, record: CallLogRecord, entries: Option<&str>) -> Result<Self> {
+        let mut log: CallLog =
             serde_json::from_str(entries.unwrap_or("{}")).map_err(|error| Error::corrupt("the call log", error))?;
+        let has_discarded = discard_misfit(&mut steps, &record, &mut log);
 
         let mut saved: Vec<String> = steps.iter().map(|step| step.name.clone()).collect();
         for (place, name) in &log.places {
@@ -99,13 +102,20 @@ impl History {
             saved,
             denied: names(|step| step.kind == StepKind::Approval && !is_granted(step)),
             answered: names(|step| matches!(step.kind, StepKind::Receive { .. })),
-            read_messages: SavedStep::list_read_messages(&steps),
+            changes: has_discarded.into(),
             ..Self::default()
         };
         history.gates = history.list_gates(&steps);
         for step in &steps {
             if matches!(step.kind, StepKind::Step { .. } | StepKind::Subtasks { .. }) {
                 history.first_work.get_or_insert_with(|| step.name.clone());
+            }
+            if step.is_open() {
+                history.open_waits.insert(step.name.clone(), step.kind.stored());
+            }
+            let was_beside_others = history.log.ordered_by_log.contains(&step.name) && step.value.is_some();
+            if step.is_open() || (was_beside_others && step.kind.stored() != StoredKind::Step) {
+                history.expected_waits.push(step.name.clone());
             }
             if let Some(digest) = step.identity.as_deref().and_then(call_digest) {
                 history.by_digest.entry(digest).or_default().push(step.name.clone());
@@ -121,7 +131,7 @@ impl History {
     /// Lists the approvals whose [verdicts](History::record_verdict) have to be read. The handler may replay a
     /// failure before it gets to them, or never get to them.
     pub(crate) fn list_unread_verdicts(&self) -> Vec<Arc<SavedStep>> {
-        let is_unread = |step: &&Arc<SavedStep>| step.kind == StepKind::Approval && step.value.is_none();
+        let is_unread = |step: &&Arc<SavedStep>| step.kind == StepKind::Approval && step.is_open();
         self.earlier.values().filter(is_unread).cloned().collect()
     }
 
@@ -260,12 +270,27 @@ impl History {
         if matches!(kind, StoredKind::Step | StoredKind::Subtasks) {
             self.first_work.get_or_insert_with(|| name.to_owned());
         }
+        if kind != StoredKind::Step {
+            self.open_waits.insert(name.to_owned(), kind);
+        }
         if !self.is_saved(name) {
             self.saved.push(name.to_owned());
             self.newly_saved.insert(name.to_owned());
             self.order.remove_scope(name);
             self.update_refund();
         }
+    }
+
+    pub(crate) fn has_open_waits(&self) -> bool {
+        !self.open_waits.is_empty()
+    }
+
+    pub(super) fn record_withdrawn(&mut self, name: &str, kind: StoredKind) {
+        if !self.is_saved(name) {
+            self.record_saved(name, kind);
+        }
+        self.open_waits.remove(name);
+        self.denied.remove(name);
     }
 
     /// Returns whether there's an earlier call that a step could have undone.
@@ -294,23 +319,15 @@ impl History {
         }
     }
 
-    pub(crate) fn first_unread_message(&self) -> u32 {
-        let mut number = 1;
-        while self.read_messages.contains(&number) {
-            number += 1;
-        }
-        number
-    }
-
-    /// Returns how many messages have been read once another is `taken`, unless there's a gap among them.
-    pub(crate) fn count_read_messages(&self, taken: Option<u32>) -> Option<u32> {
-        let last = self.read_messages.iter().copied().chain(taken).max().unwrap_or(0);
-        (last as usize == self.read_messages.len() + usize::from(taken.is_some())).then_some(last)
-    }
-
-    pub(super) fn record_answer(&mut self, name: &str, message_number: Option<u32>) {
+    pub(super) fn record_answer(&mut self, name: &str) {
         self.answered.insert(name.to_owned());
-        self.read_messages.extend(message_number);
+    }
+
+    /// Records that a wait's message has ended the handler. A retry may read it as another type.
+    pub(super) fn record_misfit(&mut self, name: &str) {
+        let log = self.edit_log();
+        log.readings.remove(name);
+        log.misfit = Some(name.to_owned());
     }
 
     /// Records whether a message has fitted its type, and returns that. Once the handler has gone on to save another
@@ -320,6 +337,7 @@ impl History {
         if let Some(earlier) = earlier.filter(|_| self.saved.last().is_some_and(|last| last != name)) {
             return earlier;
         }
+        self.log.misfit.take_if(|wait| wait == name);
         self.log.readings.insert(name.to_owned(), has_fitted);
         self.changes += u64::from(earlier != Some(has_fitted));
         has_fitted
@@ -415,6 +433,18 @@ impl History {
     pub(crate) fn counted_attempts(&self, attempt: u32) -> u32 {
         self.record.counted_attempts(attempt)
     }
+}
+
+/// Reopens the wait whose message has stopped the task, if a person has chosen to discard that. Returns whether they have.
+fn discard_misfit(steps: &mut [SavedStep], record: &CallLogRecord, log: &mut CallLog) -> bool {
+    let Some(name) = log.misfit.take_if(|wait| record.accepted_call() == Some(wait)) else {
+        return false;
+    };
+    for step in steps.iter_mut().filter(|step| step.name == name) {
+        step.value = None;
+        step.retried_at = Some(step.saved_at);
+    }
+    true
 }
 
 fn is_granted(approval: &SavedStep) -> bool {

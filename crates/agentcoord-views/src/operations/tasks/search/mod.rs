@@ -230,6 +230,7 @@ impl Search<'_> {
                     deadline_at: None,
                     next_attempt_at: None,
                     stranded: false,
+                    state: None,
                 };
                 if self.criteria.matches(&task) {
                     found.tasks.push(task);
