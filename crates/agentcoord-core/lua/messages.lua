@@ -6,12 +6,6 @@ workflow.COPIED_FIELDS = {
     'input_size', 'has_description', 'lease', 'backoff', 'touches', 'key', 'cleanup', 'cleanup_attempts',
 }
 
--- Copies a blob when the transaction commits.
-function workflow.copy_blob(original, name)
-    workflow.copied_blobs = workflow.copied_blobs or {}
-    table.insert(workflow.copied_blobs, {name, call_redis('GET', storage_name('blob', original))})
-end
-
 function workflow.letter_name(id, number)
     return id .. '/' .. format_int(number)
 end
@@ -69,7 +63,8 @@ function workflow.find_successor(key, chat)
         workflow.copy_blob(source .. '/input', target .. '/input')
     end
     if chat.has_description then
-        workflow.copy_blob(chat.text and 'task/' .. chat.id .. '/' .. chat.text or source .. '/description', target .. '/description')
+        local description = chat.text and 'task/' .. chat.id .. '/' .. chat.text or source .. '/description'
+        workflow.copy_blob(description, target .. '/description')
     end
 
     local digest = ''

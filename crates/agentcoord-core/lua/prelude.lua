@@ -503,6 +503,12 @@ local function delete_blob(noun, id, field)
     deleted_blobs[#deleted_blobs + 1] = noun .. '/' .. id .. '/' .. field
 end
 
+-- Copies a blob when the transaction commits.
+function workflow.copy_blob(original, name)
+    workflow.copied_blobs = workflow.copied_blobs or {}
+    table.insert(workflow.copied_blobs, {name, call_redis('GET', storage_name('blob', original))})
+end
+
 -- Sets a field of a task if that exists. A caller that holds a copy of that task must not put it afterwards.
 local function update_task(key, field, value)
     local record = edit('task', key)

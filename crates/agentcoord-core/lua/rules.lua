@@ -198,7 +198,10 @@ local DUE_HANDLERS = {
     lock_ticket = lock.time_out_waiter,
     handover = lock.resume_handover,
     task = task.handle_due,
-    wait = workflow.check_wait,
+    -- This file is loaded before the one that defines it.
+    wait = function(key)
+        workflow.check_wait(key)
+    end,
     task_ticket = task.time_out_waiter,
     dependency = task.update_dependents,
     approval = approval.expire,

@@ -58,12 +58,20 @@ function workflow.recheck_time(since)
     return time - time % limits.RECHECK_BATCH
 end
 
+function workflow.put_open_wait(key, wait)
+    -- The leader is asleep until the earliest deadline that it knew about.
+    if wait.check_at and wait.check_at < state.next_due then
+        wake('leader')
+    end
+    put('wait', key, wait)
+end
+
 -- Starts to follow a wait's approval or subtasks, unless they're being followed already. Returns the wait's key.
 function workflow.follow_targets(task_key, record, kind, name)
     local key = workflow.step_key(task_key, kind, name)
     if not get('wait', key) then
         local check_at = kind == 'subtasks' and workflow.recheck_time(wall) or nil
-        put('wait', key, {task = record.id, since = wall, offset = 0, check_at = check_at})
+        workflow.put_open_wait(key, {task = record.id, since = wall, offset = 0, check_at = check_at})
     end
     return key
 end
@@ -102,9 +110,14 @@ function workflow.check_wait(key)
     local targets = workflow.targets(workflow.step_key(stored.task, kind, name))
 
     local wait, is_open = copy('wait', stored), nil
+    local lease_end, wall_end = now, wall
     if kind == 'approval' then
         local request = get('approval', string.sub(targets, 1, -2))
         is_open, wait.check_at = request and request.status == 'pending', nil
+        -- If nothing was running, a later timer may be due by now too.
+        if request and request.status == 'expired' then
+            lease_end, wall_end = math.min(now, request.deadline), math.min(wall, request.expires_at)
+        end
     else
         local check_at = workflow.find_next_check(wait, targets)
         is_open = check_at ~= nil
@@ -115,15 +128,11 @@ function workflow.check_wait(key)
     end
 
     if not is_open then
-        wait.ended = {next_seq(), now, wall}
+        wait.ended = {next_seq(), lease_end, wall_end}
         put('wait', key, wait)
         workflow.announce(task_key)
     elseif wait.offset ~= stored.offset or wait.check_at ~= stored.check_at then
-        -- The leader is asleep until the earliest deadline that it knew about.
-        if wait.check_at and wait.check_at < state.next_due then
-            wake('leader')
-        end
-        put('wait', key, wait)
+        workflow.put_open_wait(key, wait)
     end
 end
 

@@ -29,6 +29,7 @@ use crate::{check, limits};
 /// - `kept_tasks_do_not_hold_up_the_rest`.
 /// - `kept_tasks_do_not_push_out_younger_ones`.
 /// - `pruning_by_count_takes_completed_tasks_first`.
+/// - `pruning_by_count_keeps_a_chats_unread_messages`.
 /// - `pruning_skips_the_failures_that_it_has_spared`, until they're old or there are too many.
 /// - `a_chain_of_cancelled_tasks_is_deleted_in_one_prune`.
 /// - `a_long_task_cannot_be_retried_while_its_steps_are_deleted`.

@@ -201,6 +201,9 @@ return run_transaction(function(request)
     local max_failures = request.keep - math.floor(request.keep / 10)
     local function visit_task(key, pass)
         local record = get('task', key)
+        if record and record.unread and record.completed_at > finished_by then
+            return 'kept', 0
+        end
         local has_failed = record and (record.status == 'failed' or record.status == 'dead')
         if has_failed and record.completed_at > finished_by and state.counts.failed + state.counts.dead <= max_failures then
             return 'spared', 0

@@ -79,7 +79,7 @@ pub(super) fn upgrade(earlier: Earlier) -> Result<Converted> {
     number_dependencies(dependencies, &tasks, &mut records)?;
     let mut workflows = Workflows::default();
     upgrade_key_table(&side, &tasks, &mut workflows, &mut records)?;
-    workflows.upgrade(&mut tasks, &blobs, state.clock.now, &mut records)?;
+    workflows.upgrade(&mut tasks, &blobs, &state.clock, &mut records)?;
     delete_stray_blobs(&tasks, &mut blobs);
     for (key, task) in tasks {
         add(&mut records, key, &task)?;
@@ -110,9 +110,11 @@ fn upgrade_other(table: Table, key: &str, bytes: Vec<u8>, side: &Side) -> Result
     match table {
         Table::Approval => {
             let mut approval: ApprovalRecord = decode(&bytes, &name())?;
-            if let Some((task, _)) = approval.key.as_deref().and_then(texts::parse_origin) {
+            if let Some((task, step)) = approval.key.as_deref().and_then(texts::parse_origin) {
                 approval.parent = Some(task.to_owned());
+                approval.parent_step = (step != approval.action_type).then(|| step.to_owned());
                 approval.key = None;
+                approval.session = None;
             }
             // Its release promised that a request would outlast any downtime.
             approval.outlasts_downtime = (approval.seq < side.calendar_start).then_some(true);

@@ -75,6 +75,10 @@ pub(super) fn upgrade_task(old: OldTask, side: &Side) -> Result<TaskRecord> {
         task.tags.retain(|tag| *tag != group_tag(&member.group));
     }
 
+    // Each claim began without a note, and reporting progress was what started the task.
+    if task.status == TaskStatus::InProgress && task.reason.is_none() {
+        task.progress = task.note.take();
+    }
     // Nobody else could write the note of a task that was blocked without a dependency.
     if task.status == TaskStatus::Blocked && task.waits_for.is_none() {
         match task.note.take().as_deref() {

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::*;
 use crate::ids::Id;
 use crate::op::encode_compact;
-use crate::record::StepRecord;
+use crate::record::{LetterRecord, StepRecord, WaitRecord};
 use crate::task::{TaskInput, TaskStatus};
 use crate::time::NEVER;
 
@@ -138,6 +138,41 @@ fn a_tail_is_only_kept_if_it_hides_steps() {
         find_tail(false).expect("valid").kept.expect("valid"),
         ["first", "second"]
     );
+}
+
+#[test]
+fn a_waiting_task_keeps_its_unread_messages_and_its_open_waits() {
+    let mut task = old_task(TaskStatus::Scheduled);
+    task.note = Some("waiting for 1 subtask (step: parts)".to_owned());
+    task.retry_at = Some(30_000);
+
+    let letter = |number| {
+        let members = json!({"blob": "b", "by": "human:ada", "at": 7, "arrived": 1});
+        (format!("letter/{ID}/{number}"), members.to_string(), "")
+    };
+    let side = [
+        letter(1),
+        letter(2),
+        (format!("saved/{ID}/sleep/first"), String::new(), "2/7/0/1/read"),
+        (format!("saved/{ID}/sleep/second"), String::new(), "3/7/0/2/late"),
+        (
+            format!("saved/{ID}/subtasks/parts"),
+            "13decfa3,".to_owned(),
+            "4/7/90000/1/",
+        ),
+    ];
+    let mut earlier = store(&task, &side);
+    for (blob, value) in [("read", "[1]"), ("late", "[]")] {
+        earlier.blobs.insert(format!("task/{ID}/{blob}"), value.into());
+    }
+    let converted = upgrade(earlier).expect("valid");
+
+    let is_read = |number| find::<LetterRecord>(&converted, &format!("{ID}/{number}")).map(|letter| letter.is_read);
+    assert_eq!([1, 2].map(is_read), [Some(Some(true)), Some(None)]);
+    let wait = find::<WaitRecord>(&converted, &format!("{KEY}/subtasks/parts"));
+    assert_eq!(wait.expect("it's open").check_at, Some(0));
+    let task = find::<TaskRecord>(&converted, KEY).expect("valid");
+    assert_eq!(task.retry_at, Some(90_000));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use crate::error::Result;
 use crate::limits;
 use crate::record::{LetterRecord, StepRecord, TaskRecord, WaitRecord};
 use crate::task::WaitCause;
-use crate::time::LeaseMs;
+use crate::time::LeaseClock;
 use crate::workflow::{split_step_key, step_key, wait_key};
 
 /// The steps and the messages of all tasks, by their keys.
@@ -24,11 +24,11 @@ impl Workflows {
         mut self,
         tasks: &mut BTreeMap<String, TaskRecord>,
         blobs: &BTreeMap<String, Vec<u8>>,
-        now: LeaseMs,
+        clock: &LeaseClock,
         records: &mut Records,
     ) -> Result<()> {
         for task in tasks.values_mut() {
-            self.upgrade_waiting_task(task, now);
+            self.upgrade_waiting_task(task, clock);
         }
 
         for (key, mut step) in self.steps {
@@ -65,7 +65,7 @@ impl Workflows {
     }
 
     /// Makes a waiting task due when its wait times out, rather than at its next check.
-    fn upgrade_waiting_task(&self, task: &mut TaskRecord, now: LeaseMs) {
+    fn upgrade_waiting_task(&self, task: &mut TaskRecord, clock: &LeaseClock) {
         let Some(wait) = &task.wait else { return };
         let Some(step) = self.steps.get(&step_key(&task.id, wait.cause.word(), &wait.step)) else {
             return;
@@ -74,7 +74,7 @@ impl Workflows {
         task.retry_wall = step.wall_end;
         match wait.cause {
             WaitCause::Approval(_) | WaitCause::Subtasks(_) => {
-                task.retry_at = step.lease_end.or(Some(now + limits::DURATION));
+                task.retry_at = Some(step.deadline().lease_time(clock).min(clock.now + limits::DURATION));
             }
             WaitCause::Message => task.wait_topics = Some(vec![String::new()]),
             WaitCause::Sleep => {}

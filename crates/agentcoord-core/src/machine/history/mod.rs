@@ -58,10 +58,16 @@ pub(super) fn prune(txn: &mut Transaction<'_>, request: PruneHistory) -> Transac
     let mut tasks = Pass::load(txn, Table::Task, &cutoff)?;
     let mut has_freed = false;
     let mut visit_task = |txn: &mut Transaction<'_>, key: &str, reads: &mut usize| {
+        let task = txn.get::<TaskRecord>(key)?;
+        if task
+            .as_ref()
+            .is_some_and(|task| tasks::has_recent_unread(task, &cutoff))
+        {
+            return Ok(Visit::Kept);
+        }
         if tasks::is_spared(txn, key, &cutoff)? {
             return Ok(Visit::Spared);
         }
-        let task = txn.get::<TaskRecord>(key)?;
         let visit = tasks::visit(txn, key, reads, &mut has_freed)?;
         if let (Visit::Deleted, Some(task)) = (&visit, task) {
             tasks::remember_import(txn, key, task)?;

@@ -11,6 +11,12 @@ use crate::table::{Entry, Range, index};
 use crate::task::TaskStatus;
 use crate::workflow::steps_of;
 
+/// Returns whether a chat has left unread messages, and isn't old yet. Otherwise, a busy queue could delete them before
+/// anyone had seen their incident.
+pub(super) fn has_recent_unread(task: &TaskRecord, cutoff: &Cutoff) -> bool {
+    task.unread.is_some() && task.completed_at > Some(cutoff.finished_by)
+}
+
 /// Returns whether a task has failed, and other tasks should go first. Its saved steps may have been paid for.
 pub(super) fn is_spared(txn: &mut Transaction<'_>, key: &str, cutoff: &Cutoff) -> TransactionResult<bool> {
     Ok(txn.get::<TaskRecord>(key)?.is_some_and(|task| {

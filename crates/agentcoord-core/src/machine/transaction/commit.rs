@@ -4,7 +4,7 @@ use super::{Transaction, TransactionResult, load_record};
 use crate::error::Result;
 use crate::ids::Csn;
 use crate::limits;
-use crate::op::{encode, with_claimed_tasks};
+use crate::op::{Blob, encode, with_claimed_tasks};
 use crate::record::{Event, Image, TaskRecord};
 use crate::table::Table;
 
@@ -123,7 +123,7 @@ impl Transaction<'_> {
         for (original, name) in std::mem::take(&mut self.copied_blobs) {
             if let Some(bytes) = self.rows.blob(&original)? {
                 stored.push(name.clone());
-                self.rows.put_blob(&crate::op::Blob { name, bytes })?;
+                self.rows.put_blob(&Blob { name, bytes })?;
             }
         }
 

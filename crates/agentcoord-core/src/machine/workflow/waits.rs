@@ -93,9 +93,17 @@ pub(super) fn follow_targets(
             check_at: (kind == StoredKind::Subtasks).then(|| recheck_time(txn, txn.wall)),
             ended: None,
         };
-        txn.put(&key, &wait)?;
+        put_open_wait(txn, &key, &wait)?;
     }
     Ok(key)
+}
+
+fn put_open_wait(txn: &mut Transaction<'_>, key: &str, wait: &WaitRecord) -> TransactionResult<()> {
+    // The leader is asleep until the next deadline that it knew about.
+    if wait.check_at.is_some_and(|at| at < txn.state.next_due) {
+        txn.wake(LEADER);
+    }
+    txn.put(key, wait)
 }
 
 /// Checks a wait again, even if it had ended, because it has more subtasks to wait for. They may be `anywhere` in its
@@ -122,9 +130,17 @@ pub(in crate::machine) fn check_wait(txn: &mut Transaction<'_>, key: &str) -> Tr
     let targets = step.unwrap_or_default().targets;
 
     let mut wait = stored.clone();
+    let (mut lease_end, mut wall_end) = (txn.now, txn.wall);
     let is_open = if kind == StoredKind::Approval.word() {
         let approval = txn.get::<ApprovalRecord>(targets.trim_end_matches(','))?;
         wait.check_at = None;
+        // If nothing was running, a later timer may be due by now too.
+        if let Some(expired) = approval
+            .as_ref()
+            .filter(|approval| approval.status == ApprovalStatus::Expired)
+        {
+            (lease_end, wall_end) = (lease_end.min(expired.deadline), wall_end.min(expired.expires_at));
+        }
         approval.is_some_and(|approval| approval.status == ApprovalStatus::Pending)
     } else {
         let check_at = find_next_check(txn, &mut wait, &targets)?;
@@ -135,18 +151,14 @@ pub(in crate::machine) fn check_wait(txn: &mut Transaction<'_>, key: &str) -> Tr
     };
 
     if !is_open {
-        wait.ended = Some((txn.next_seq(), txn.now, txn.wall));
+        wait.ended = Some((txn.next_seq(), lease_end, wall_end));
         txn.put(key, &wait)?;
         return announce(txn, task, None);
     }
     if wait == stored {
         return Ok(());
     }
-    // The leader is asleep until the next deadline that it knew about.
-    if wait.check_at.is_some_and(|at| at < txn.state.next_due) {
-        txn.wake(LEADER);
-    }
-    txn.put(key, &wait)
+    put_open_wait(txn, key, &wait)
 }
 
 /// Returns when to check a wait's subtasks again, or `None` if none can still run. Moves its offset past the others.
@@ -156,11 +168,8 @@ fn find_next_check(
     targets: &str,
 ) -> TransactionResult<Option<LeaseMs>> {
     let mut reads = 0;
-    for key in targets
-        .get(wait.offset as usize..)
-        .unwrap_or_default()
-        .split_terminator(',')
-    {
+    let remaining = targets.get(wait.offset as usize..).unwrap_or_default();
+    for key in remaining.split_terminator(',') {
         if reads >= limits::WAIT_READS {
             return Ok(Some(txn.now + 1));
         }
