@@ -20,10 +20,12 @@ from ._locks.decorator import lock_around_async
 from ._native import Call, Step
 from ._native import Task as NativeTask
 from ._workflow.alarms import time_out
+from ._workflow.branches import REACTION_ITERATIONS, Branches
 from ._workflow.run import Postponed, Run
 from ._workflow.steps import Handling, find_handling, keep_handling
 from ._workflow.threads import keep_thread, thread_steps
 from ._workflow.unawaited import Request, WatchedCalls, get_calls, require_unhanded
+from .errors import Suspended
 
 if TYPE_CHECKING:
     from ._async.events import EventStream
@@ -39,13 +41,14 @@ lock_around = lock_around_async
 _lanes = itertools.count(1)
 _tasks: WeakKeyDictionary[asyncio.Task[Any], int] = WeakKeyDictionary()
 
-# Enough for a task's end to reach whatever is waiting for it, through a `wait_for` and a `gather` or two.
-_REACTION_ITERATIONS = 8
 # Enough for a new task to begin the approval that it has been given, or for a cancelled one to end it.
 _HANDOVER_ITERATIONS = 3
-# How many seconds a handler has to end in once another branch has got `Suspended`, in a worker and in a test's replay.
-_UNWINDING_TIME = 10
+# How many seconds a handler has to end in once its run is over, in a worker and in a test's replay.
+_UNWINDING_TIME = 5
 _TEST_UNWINDING_TIME = 0.5
+# The methods that ask people, and all those that wait.
+_REQUESTS = ("approval", "ask")
+_WAITS = (*_REQUESTS, "receive", "receive_as", "sleep", "subtasks")
 # For each handler, a future that's done once it has reacted to its latest outcome.
 _reactions: WeakKeyDictionary[object, asyncio.Future[None]] = WeakKeyDictionary()
 # For each handler, a lock for each event loop that uses it.
@@ -84,6 +87,35 @@ async def run_in_turn(step: Step, call: Call[T]) -> T:
             next_pulse.cancel()
 
 
+async def run_wait(state: Run, step: Step, call: Call[T]) -> T:
+    """Awaits a wait, and keeps its outcome back until the handler has reacted to the one before."""
+    branches = state.branches
+    try:
+        is_watched = branches is not None and branches.loop is asyncio.get_running_loop()
+        with branches.waiting(step) if branches is not None and is_watched else nullcontext():
+            outcome = await run_in_turn(step, call)
+    except BaseException as error:
+        has_ended_run = isinstance(error, Suspended) or state.has_returned or state.task.is_halted
+        if has_ended_run and (branch := asyncio.current_task()):
+            branch.add_done_callback(_ignore_exception)
+        raise
+    await hand_over(state, step)
+    return outcome
+
+
+def _ignore_exception(branch: asyncio.Task[Any]) -> None:
+    """Each of a run's waits gets the exception that ends it, and asyncio would log those that nobody retrieves."""
+    if not branch.cancelled():
+        branch.exception()
+
+
+async def let_handler_react(state: Run) -> None:
+    """Holds a new step back if a wait has just ended, since the handler may be about to cancel the step."""
+    reaction = _reactions.get(state) if state.has_waits else None
+    if reaction is not None and not reaction.done() and reaction.get_loop() is asyncio.get_running_loop():
+        await asyncio.wait([reaction])
+
+
 async def resolve(result: object) -> object:
     """Returns what a step's function has produced, which has to be awaited if the function is asynchronous."""
     return await keep_thread(result) if inspect.isawaitable(result) else result
@@ -102,24 +134,33 @@ async def call_within(name: str, seconds: float, function: Callable[[], Awaitabl
 
 
 @contextmanager
-def ending_if_stuck(state: Run) -> Generator[None, None, None]:
-    """Cancels a handler that's still waiting for a branch that `Suspended` has ended, as it would in AutoGen."""
+def watch_handler(state: Run) -> Generator[None, None, None]:
+    """Reports on a handler's branches, and cancels it if it outlasts its run, as when AutoGen swallows `Suspended`."""
     loop, handler = asyncio.get_running_loop(), asyncio.current_task()
     timers: list[asyncio.TimerHandle] = []
     is_stuck = False
 
-    def cancel() -> None:
+    def cancel_later(has_steps: bool) -> None:
+        delay = _TEST_UNWINDING_TIME if state.only_replays or has_steps else _UNWINDING_TIME
+        timers[:] = [loop.call_later(delay, cancel, has_steps)]
+
+    def cancel(had_steps: bool) -> None:
         nonlocal is_stuck
-        is_stuck = handler is not None and handler.cancel()
+        # Its time to unwind only begins once its steps have been saved.
+        has_steps = state.task.has_running_steps
+        if not has_steps and not had_steps and handler is not None:
+            is_stuck = handler.cancel()
+        cancel_later(has_steps)
 
     def start_timer() -> None:
-        if state.on_stray_suspension is not None and not timers:
-            timers.append(loop.call_later(_TEST_UNWINDING_TIME if state.only_replays else _UNWINDING_TIME, cancel))
+        if state.on_end is not None and not timers:
+            cancel_later(state.task.has_running_steps)
 
     def notice() -> None:
         loop.call_soon_threadsafe(start_timer)
 
-    state.on_stray_suspension, state.coroutine = notice, handler and handler.get_coro()
+    state.on_end, state.coroutine = notice, handler and handler.get_coro()
+    state.branches = Branches(state)
     try:
         yield
     except asyncio.CancelledError:
@@ -127,7 +168,8 @@ def ending_if_stuck(state: Run) -> Generator[None, None, None]:
             raise
         raise Postponed() from None
     finally:
-        state.on_stray_suspension = state.coroutine = handler = None
+        state.branches.close()
+        state.on_end = state.coroutine = state.branches = handler = None
         for timer in timers:
             timer.cancel()
 
@@ -154,7 +196,7 @@ async def hand_over(handler: object, step: Step) -> None:
         async with in_order(handler):
             pass
     finally:
-        _finish_after(_REACTION_ITERATIONS, reaction)
+        _finish_after(REACTION_ITERATIONS, reaction)
 
 
 def _finish_after(iterations: int, future: asyncio.Future[None]) -> None:
@@ -229,7 +271,7 @@ class _WatchedCall(_CoroutineWrapper[T]):
         if inspect.getcoroutinestate(self._work) != inspect.CORO_CREATED:
             return
         # After an error, a handler may well give up on the work that it had prepared.
-        if self._kind == "approval" or self._errors == self._calls.errors:
+        if self._kind in _REQUESTS or self._errors == self._calls.errors:
             self._calls.unawaited[self._name] = self._kind
 
 
@@ -242,7 +284,10 @@ def must_be_awaited(method: F) -> F:
     name_index = 1 if kind in ("step_as", "receive_as") else 0
 
     async def call(
-        work: Callable[[], Awaitable[object]], calls: WatchedCalls, request: Request | None, handling: Handling | None
+        work: Callable[[], Awaitable[object]],
+        calls: WatchedCalls,
+        request: Request | None,
+        handling: Handling | None,
     ) -> object:
         # The task's exception will refer to this frame, so keeping the task itself would make a cycle.
         runner, threads = id(asyncio.current_task()), thread_steps.get()
@@ -255,15 +300,15 @@ def must_be_awaited(method: F) -> F:
             calls.record_error()
             raise
         finally:
-            if request is not None:
-                calls.record_decision(request)
+            if kind in _WAITS:
+                calls.record_ending(request, runner)
             if threads is not None:
                 threads.end_step(runner)
 
     def begin(self: Any, /, *args: object, **kwargs: object) -> Coroutine[Any, Any, Any]:
         name = str(args[name_index] if len(args) > name_index else kwargs.get("name"))
         calls = get_calls(self._task)
-        request = calls.add_request(name, _find_current_task()) if kind == "approval" else None
+        request = calls.add_request(name, _find_current_task()) if kind in _REQUESTS else None
 
         work = call(functools.partial(method, self, *args, **kwargs), calls, request, find_handling(self._run))
         # Python's own warning shows this.

@@ -61,6 +61,11 @@ class Options(Defaults, total=False):
     replace: bool
 
 
+class BuilderOptions(Options, total=False):
+    topic: str | None
+    message_key: str | None
+
+
 class Definition(Generic[P, R, A]):
     """A kind of task, whose payload is a `P` and whose result is an `R`. `define` makes one from a function."""
 
@@ -125,14 +130,15 @@ class Definition(Generic[P, R, A]):
         """Like `enqueue`, for asyncio. Either one works with either kind of handler."""
         return await self.using().aenqueue(*args, **kwargs)
 
-    def using(self, **options: Unpack[Options]) -> TaskBuilder[A, R]:
+    def using(self, **options: Unpack[BuilderOptions]) -> TaskBuilder[A, R]:
         """Sets a task's options, as in `bill.using(key="order/7", delay=60).enqueue(7)`.
 
         They're the fields of `NewTask`, apart from `lease` and `cleanup`, and override the defaults. With a `key`, only
-        the name and the arguments have to match for the task to count as a repeat.
+        the name and the arguments have to match for the task to count as a repeat. `topic` and `message_key` are for
+        `TaskBuilder.send`.
         """
-        if unknown := options.keys() - Options.__annotations__.keys():
-            allowed = ", ".join(Options.__annotations__)
+        if unknown := options.keys() - BuilderOptions.__annotations__.keys():
+            allowed = ", ".join(BuilderOptions.__annotations__)
             raise TypeError(f"{self.name} has no option called {min(unknown)}; its options are {allowed}")
 
         fields: dict[str, Any] = {"title": self.name, **self._defaults, **options}

@@ -15,6 +15,7 @@ from ._bridge.calls import run as run
 from ._locks.decorator import lock_around as lock_around
 from ._native import Call, Step, Task
 from ._workflow.alarms import call_within as call_within
+from ._workflow.run import Run
 
 T = TypeVar("T")
 
@@ -29,12 +30,23 @@ def run_in_turn(step: Step, call: Call[T]) -> T:
     return run(call)
 
 
+def run_wait(state: Run, step: Step, call: Call[T]) -> T:
+    """Lets a handler's task be suspended at once if no other thread could open a wait."""
+    if state.thread == threading.get_ident() and not state.threads:
+        state.task.report_branches(True)
+    return run(call)
+
+
+def let_handler_react(state: Run) -> None:
+    """Does nothing, because a thread's step can't be cancelled."""
+
+
 def resolve(result: object) -> object:
     """Returns what a step's function has produced."""
     return result
 
 
-def ending_if_stuck(state: object) -> AbstractContextManager[object]:
+def watch_handler(state: Run) -> AbstractContextManager[object]:
     """Does nothing, because a thread that's waiting can't be cancelled."""
     return nullcontext()
 

@@ -8,6 +8,7 @@ import math
 import sys
 from collections.abc import Iterator, Callable, Iterable
 from contextlib import suppress
+from dataclasses import replace
 from datetime import datetime
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar, cast
@@ -50,6 +51,7 @@ from ._worker.web_frameworks import list_setups
 from ._worker.endings import after_block, after_fail, after_snooze
 from ._worker.exits import fail_exiting_handlers
 from ._workflow.run import Run, current_run
+from ._workflow.steps import find_enclosing_step
 from ._workflow.telemetry import is_collecting_spans, report_sending, report_worker
 from ._workflow.unawaited import require_awaited
 from .errors import AgentCoordError, Denied, Fatal, InvalidInput, NoMessage, Snooze, TaskFailed, TaskLost
@@ -472,16 +474,19 @@ class CoordinationClient:
         tag, group = parse.optional(parse.text, "tag", tag), parse.optional(parse.text, "group", group)
         return run(self._session.resume_tasks(tag, group))
 
-    def send_to_task(self, task_id: str, message: object, *, key: str | None = None) -> bool:
+    def send_to_task(self, task_id: str, message: object, *, key: str | None = None, topic: str | None = None) -> bool:
         """Sends a message for the task to `receive`. It can be anything that a payload can.
+
+        Only a `receive` with the same `topic` takes it, and each topic has its own order.
 
         If the task has already been sent a message with this `key`, this sends nothing and returns `False`. Raises
         `Refused` if the task has finished, or has been sent 1,000 messages.
         """
         text = _json.encode_input("message", message) or "null"
-        key = parse.optional(parse.text, "key", key)
+        key, topic = parse.optional(parse.text, "key", key), parse.optional(parse.text, "topic", topic)
         with report_sending("send message") as trace_context:
-            return run(self._session.send_to_task(parse.text("task_id", task_id), text, key, trace_context))
+            letter = (text, key, topic, trace_context)
+            return run(self._session.send_to_task(parse.text("task_id", task_id), letter))
 
     def retry_task(
         self, task_id: str, *, from_start: bool = False, from_step: str | None = None, resume: bool = False
@@ -512,10 +517,10 @@ class CoordinationClient:
         return run(_native.retry_tasks(self._session, tag, group, parse.optional(parse.text, "error", error)))
 
     def watch_task(self, task_id: str) -> Iterator[TaskInfo]:
-        """Yields a task's current state, and then each progress note and change until it finishes."""
+        """Yields a task as it is now, and then after each progress note, new state or other change until it finishes."""
         watch = run(_native.Tasks(self._session).watch(parse.text("task_id", task_id)))
         while task := run(watch.next()):
-            yield task
+            yield replace(task, state=_json.decode(task.state))
 
     def stream(self, task_id: str, *, after: str | None = None) -> TaskStream:
         """Reads what a task's steps `emit`, until the task finishes. To resume, pass a chunk's cursor as `after`.
@@ -934,8 +939,23 @@ class Task(WorkflowMethods):
         run(self._task.end(Ending.release()))
 
     def progress(self, note: str, percent: float | None = None) -> None:
-        """Reports progress on the task, with a note and an optional percentage. A replay doesn't repeat reports."""
-        call = self._task.progress(parse.text("note", note), parse.optional(parse.percent, "percent", percent))
+        """Reports progress on the task, with a note and an optional percentage.
+
+        It lasts through waits and retries, and a replay doesn't repeat old reports.
+        """
+        note, rounded = parse.text("note", note), parse.optional(parse.percent, "percent", percent)
+        self._report(self._task.progress(note, rounded, find_enclosing_step(self._task) is not None))
+
+    def set_state(self, state: object) -> None:
+        """Replaces the task's state, which `tasks.get` and `watch_task` return, for a page or another program to show.
+
+        It can be anything that a payload can, up to 64 KiB of JSON. It lasts through waits, retries and deploys, and a
+        replay doesn't move it backwards.
+        """
+        text = _json.encode_input("state", state, has_shape=False) or "null"
+        self._report(self._task.set_state(text, find_enclosing_step(self._task) is not None))
+
+    def _report(self, call: _native.Call[None]) -> None:
         with adopted(self._task):
             with in_order(self._run):
                 run(call)

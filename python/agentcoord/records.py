@@ -116,12 +116,14 @@ class Worked:
 
 @dataclass(frozen=True)
 class Wait:
-    """What a task is waiting for."""
+    """What a task is waiting for. If it has several waits open, this is the one that most needs a person."""
 
     step: str
     """The name that the handler gave the wait."""
     kind: Literal["approval", "subtasks", "sleep", "receive"]
     approval_id: str | None
+    others: int = field(default=0, kw_only=True)
+    """How many other waits are open. `tasks.steps` lists them."""
 
 
 @dataclass(frozen=True)
@@ -138,6 +140,10 @@ class SavedStep:
     """What the step's function returned or `receive` got, as decoded JSON. Other waits have no result."""
     approval_id: str | None
     subtask_ids: list[str]
+    topic: str | None = field(default=None, kw_only=True)
+    """The topic that `receive` has named."""
+    is_withdrawn: bool = field(default=False, kw_only=True)
+    """Whether this is a wait that the handler has cancelled, or has completed without."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "result", split_label(self.result)[1])
@@ -181,6 +187,10 @@ class TaskInfo:
     """Its group. A task that's waiting for its turn, or is paused, is `blocked`, and its `note` says which."""
     cleanup_of: str | None = field(default=None, kw_only=True)
     """The task that this one cleans up after."""
+    progress: str | None = field(default=None, kw_only=True)
+    """The latest progress note, even while the task is waiting."""
+    state: Any = field(default=None, kw_only=True)
+    """What the handler has last passed to `set_state`, as decoded JSON. `tasks.list` leaves it out."""
 
 
 @dataclass(frozen=True)
@@ -234,7 +244,8 @@ class TaskDetail(TaskInfo):
         """Returns a copy with values in place of the native module's JSON."""
         unread = [decode(message) for message in self.unread_messages]
         payload, arguments = decode(self.payload), decode(self.arguments) or {}
-        task = replace(self, payload=payload, arguments=arguments, result=decode(self.result), unread_messages=unread)
+        result, state = decode(self.result), decode(self.state)
+        task = replace(self, payload=payload, arguments=arguments, result=result, state=state, unread_messages=unread)
         if self._result_error is not None:
             del vars(task)["result"]
         return task
@@ -351,7 +362,11 @@ class ApprovalInfo:
     quorum: int
     votes: list[Vote]
     task_id: str | None = field(default=None, kw_only=True)
-    """The task that asked, if the request came from `Task.approval`."""
+    """The task that asked, if the request came from `Task.approval` or `Task.ask`."""
+    is_question: bool = field(default=False, kw_only=True)
+    """Whether it came from `Task.ask`, and so takes a reply."""
+    problem: str | None = field(default=None, kw_only=True)
+    """What was wrong with the earlier reply, if it repeats a question."""
 
 
 @dataclass(frozen=True)
@@ -360,6 +375,10 @@ class ApprovalDetail(ApprovalInfo):
 
     payload: Any
     diff: str | None
+    schema: Any = field(default=None, kw_only=True)
+    """The JSON Schema of the reply that it asks for, if that's known."""
+    reply: Any = field(default=None, kw_only=True)
+    """The reply that came with its approval, as decoded JSON."""
 
 
 @dataclass(frozen=True)

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use agentcoord::backend::{BackendChoice, Durability, EngineKind};
 use agentcoord::core::board::{Mail, ThreadPriority};
 use agentcoord::core::{json, limits};
-use agentcoord::internal::Letter;
 use agentcoord::session::SessionBuilder;
 use agentcoord::task::NewTask;
+use agentcoord::workflow::Letter;
 use agentcoord::{CoordinationClient, Error};
 use agentcoord_system::files::real;
 use pyo3::IntoPyObjectExt;
@@ -332,13 +332,17 @@ impl Session {
         Ok(writer.call(move |client| async move { Ok(!client.send_letter(&id, to_letter(letter)).await?.duplicate) }))
     }
 
-    /// Sends a message to the unfinished task with the key of `new`, or else starts that. Returns the recipient's ID.
+    /// Sends a message to the unfinished task with the key of `new`, or else starts that. Returns the same as
+    /// `create_tasks`.
     fn send_or_start(&self, py: Python<'_>, mut new: TaskOptions, letter: LetterFields) -> PyResult<Call> {
         let writer = self.writer(py)?;
         self.resolve(&mut new.touches);
-        Ok(writer.call(move |client| async move {
+        Ok(Call::new(async move {
             let new = to_new_tasks(vec![new])?.remove(0);
-            Ok(client.send_letter_to_key(new, to_letter(letter)).await?.key)
+            let send = writer.send(0.0, move |client, _| async move {
+                Ok(client.send_letter_to_key(new, to_letter(letter)).await?)
+            });
+            Ok::<CreatedTasks, _>((vec![send.await?.key], HashMap::new()))
         }))
     }
 
@@ -515,9 +519,9 @@ impl Session {
 }
 
 /// A message's JSON, key, topic and trace context.
-type LetterFields = (String, Option<String>, Option<String>, Option<String>);
+pub(crate) type LetterFields = (String, Option<String>, Option<String>, Option<String>);
 
-fn to_letter((json, key, topic, trace_context): LetterFields) -> Letter {
+pub(crate) fn to_letter((json, key, topic, trace_context): LetterFields) -> Letter {
     Letter {
         json,
         key,

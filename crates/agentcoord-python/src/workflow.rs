@@ -1,5 +1,6 @@
 //! A task's steps and waits. Python opens a call, runs its parts, and closes it.
 
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 use agentcoord::core::approval::{Question, RequestApproval};
@@ -21,7 +22,7 @@ use crate::new_task::{TaskOptions, to_new_tasks};
 use crate::outcome;
 use crate::record::{Object, fields, list_of, record};
 use crate::runtime::{Owned, lock};
-use crate::session::{Session, describe_created, has_compared_types};
+use crate::session::{CreatedTasks, LetterFields, Session, describe_created, has_compared_types, to_letter};
 use crate::task::Task;
 use crate::views::approvals::vote_record;
 
@@ -291,6 +292,25 @@ impl Step {
             let is_typed = has_compared_types(&new);
             let created = task.save_enqueue(&call, new).await?;
             describe_created(task.client(), vec![created], vec![is_typed]).await
+        };
+        Ok(Call::new(work).shielded())
+    }
+
+    /// Like `Session.send_or_start`, and saves the recipient as this step's result.
+    fn send_or_start(
+        &self,
+        py: Python<'_>,
+        session: &Session,
+        mut new: TaskOptions,
+        letter: LetterFields,
+    ) -> PyResult<Call> {
+        let (task, call) = self.parts(py)?;
+        session.resolve(&mut new.touches);
+
+        let work = async move {
+            let new = to_new_tasks(vec![new])?.remove(0);
+            let id = task.save_sending(&call, new, to_letter(letter)).await?;
+            Ok::<CreatedTasks, _>((vec![id], HashMap::new()))
         };
         Ok(Call::new(work).shielded())
     }

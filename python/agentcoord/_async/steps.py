@@ -3,10 +3,21 @@
 from __future__ import annotations
 
 import sys
+import threading
 from typing import TYPE_CHECKING, Any
 
 from .. import _native
-from .._awaiting import call_within, ending_if_stuck, hand_over, pause, require_decided, resolve, run, run_in_turn
+from .._awaiting import (
+    call_within,
+    hand_over,
+    let_handler_react,
+    pause,
+    require_decided,
+    resolve,
+    run,
+    run_in_turn,
+    watch_handler,
+)
 from .._worker.asyncio_pool import Handler
 from .._workflow.failures.severity import find_retry_delay, unwrap
 from .._workflow.identities.description import Description
@@ -27,10 +38,10 @@ def as_run(handler: Handler[Task]) -> Handler[Task]:
 
     async def handle(task: Task) -> object:
         state, result = task._run, None
-        state.entry = sys._getframe().f_code
+        state.entry, state.thread = sys._getframe().f_code, threading.get_ident()
         current_run.set(state)
         try:
-            with ending_if_stuck(state):
+            with watch_handler(state):
                 result = await handler(task)
             state.has_returned = not state.task.is_suspended
         except BaseException as error:
@@ -54,6 +65,7 @@ async def run_step(state: Run, call: StepCall, description: Description) -> Any:
         if (saved := await replay(state, step)) is not None:
             return codec.decode(saved)
 
+        await let_handler_react(state)
         await require_decided(state.task)
         with report_step(state.task, call.name):
             codec.check_call()

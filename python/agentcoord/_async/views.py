@@ -11,7 +11,7 @@ from .. import _native
 from .._awaiting import run
 from .._bridge import parse
 from .._bridge.parse import Duration, Words
-from .._json import decode
+from .._json import decode, encode_input
 from ..records import (
     AgentInfo,
     ApprovalDetail,
@@ -158,7 +158,8 @@ class ApprovalWorkflow:
     async def get(self, approval_id: str) -> ApprovalDetail:
         """Returns an approval with its payload and diff, or raises `NotFound`."""
         approval = await run(self._approvals.get(parse.text("approval_id", approval_id)))
-        return replace(approval, payload=decode(approval.payload))
+        payload, schema, reply = map(decode, (approval.payload, approval.schema, approval.reply))
+        return replace(approval, payload=payload, schema=schema, reply=reply)
 
     async def vote(
         self,
@@ -168,12 +169,15 @@ class ApprovalWorkflow:
         by: str,
         note: str | None = None,
         signature: str | None = None,
+        reply: object = None,
     ) -> ApprovalStatus:
         """Records a person's vote, writes it to the audit log, and returns the approval's new status.
 
         `by` is the person's name, which your application has to authenticate. A rejection needs a `note`. If approvers
         are configured, `signature` must be that person's SSH signature of `statement`. Raises `Refused` if the vote
         doesn't count, for example because the person has already voted or the request has been decided.
+
+        `reply` answers a question from `Task.ask`. Without one, approving a question accepts its payload.
         """
         call = self._approvals.vote(
             parse.text("approval_id", approval_id),
@@ -181,12 +185,17 @@ class ApprovalWorkflow:
             by=parse.text("by", by),
             note=parse.optional(parse.text, "note", note),
             signature=parse.optional(parse.text, "signature", signature),
+            reply=encode_input("reply", reply, has_shape=False),
         )
         return await run(call)
 
-    async def statement(self, approval_id: str, verdict: Literal["approve", "reject"]) -> str:
-        """Returns the text that a person signs to vote, with `ssh-keygen -Y sign -n agentcoord-approval`."""
-        call = self._approvals.statement(parse.text("approval_id", approval_id), parse.text("verdict", verdict))
+    async def statement(self, approval_id: str, verdict: Literal["approve", "reject"], *, reply: object = None) -> str:
+        """Returns the text that a person signs to vote, with `ssh-keygen -Y sign -n agentcoord-approval`.
+
+        It covers the `reply`, so pass the same one to `vote`.
+        """
+        text = encode_input("reply", reply, has_shape=False)
+        call = self._approvals.statement(parse.text("approval_id", approval_id), parse.text("verdict", verdict), text)
         return await run(call)
 
     async def cancel(self, approval_id: str) -> None:

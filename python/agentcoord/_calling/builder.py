@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from typing import Any, Generic, ParamSpec, TypeVar, cast
+from typing import Any, Generic, NamedTuple, ParamSpec, TypeVar, cast
 
-from .. import _native
+from .. import _json, _native
 from .._bridge import parse
 from .._bridge.current_task import find_running_task
 from .._bridge.parse import Timeout
@@ -14,7 +14,7 @@ from .._new_task import NewTask, encode, require_same_classes
 from .._workflow.telemetry import report_sending
 from ..errors import Fatal
 from ..records import TaskOutcome
-from .once import SavedEnqueue, plan_saving
+from .once import Created, Save, SavedEnqueue, plan_saving
 from .parameters import Parameters
 from .sessions import Request, find_lent_session, send, send_async, test_sessions
 
@@ -57,16 +57,38 @@ class TaskHandle(str, Generic[R]):
         return str, (self.id,)
 
 
+class _Sending(NamedTuple):
+    new: dict[str, object]
+    letter: tuple[str, str | None, str | None, str | None]
+
+    def request(self, session: _native.Session) -> _native.Call[Created]:
+        return session.send_or_start(self.new, self.letter)
+
+    def save(self, step: _native.Step, session: _native.Session) -> _native.Call[Created]:
+        return step.send_or_start(session, self.new, self.letter)
+
+
+def _enqueue(new: dict[str, object]) -> Save:
+    return lambda step, session: step.enqueue(session, new)
+
+
 class TaskBuilder(Generic[A, R]):
     """A definition with the options that you've given to `using`. Its methods only take the handler's arguments."""
 
     def __init__(self, parameters: Parameters, fields: dict[str, Any], read_result: Callable[[TaskOutcome], R]) -> None:
         self._parameters = parameters
+        self._topic = parse.optional(parse.text, "topic", fields.pop("topic", None))
+        self._message_key = parse.optional(parse.text, "message_key", fields.pop("message_key", None))
         self._fields = fields
         self._read_result = read_result
 
     def new(self, /, *args: A.args, **kwargs: A.kwargs) -> NewTask:
         """Builds a `NewTask`, for `subtasks`, `create_tasks` or `schedule`."""
+        if self._topic is not None or self._message_key is not None:
+            raise TypeError("the options `topic` and `message_key` are only for `send` and `asend`")
+        return self._build(args, kwargs)
+
+    def _build(self, args: tuple[object, ...], kwargs: dict[str, object]) -> NewTask:
         return NewTask(**self._fields, **self._parameters.bind(args, kwargs))
 
     def enqueue(self, /, *args: A.args, **kwargs: A.kwargs) -> TaskHandle[R]:
@@ -75,7 +97,7 @@ class TaskBuilder(Generic[A, R]):
             new = self.new(*args, **kwargs)
             tasks = [encode(new, trace_context)]
             saving = self._plan_saving(new)
-            created = saving.send(tasks[0]) if saving else None
+            created = saving.send(_enqueue(tasks[0])) if saving else None
             ids, stored = created or send(find_lent_session(), lambda session: session.create_tasks(tasks))
         require_same_classes(tasks, ids, stored)
         return self._make_task_handle(ids[0])
@@ -86,10 +108,45 @@ class TaskBuilder(Generic[A, R]):
             new = self.new(*args, **kwargs)
             tasks = [encode(new, trace_context)]
             saving = self._plan_saving(new)
-            created = await saving.send_async(tasks[0]) if saving else None
+            created = await saving.send_async(_enqueue(tasks[0])) if saving else None
             ids, stored = created or await send_async(find_lent_session(), lambda session: session.create_tasks(tasks))
         require_same_classes(tasks, ids, stored)
         return self._make_task_handle(ids[0])
+
+    def send(self, message: object, /, *args: A.args, **kwargs: A.kwargs) -> TaskHandle[R]:
+        """Sends a message to the unfinished task with this `key`, or else to a new one with these arguments.
+
+        ```python
+        chat.using(key=f"chat/{customer}").send("Where's my order?", customer)
+        ```
+
+        That's a single operation, so no message is lost. If the task completes after reading at least one, any unread
+        messages start a successor with the same arguments. If it has read none, fails or is cancelled, an incident
+        lists them. A message with a `message_key` is only sent once, and a handler's replays don't send again.
+        """
+        with report_sending("send message") as trace_context:
+            sending, saving = self._plan_sending(message, self._build(args, kwargs), trace_context)
+            ids, _ = (saving.send(sending.save) if saving else None) or send(find_lent_session(), sending.request)
+        return self._make_task_handle(ids[0])
+
+    async def asend(self, message: object, /, *args: A.args, **kwargs: A.kwargs) -> TaskHandle[R]:
+        """Like `send`, for asyncio."""
+        with report_sending("send message") as trace_context:
+            sending, saving = self._plan_sending(message, self._build(args, kwargs), trace_context)
+            saved = await saving.send_async(sending.save) if saving else None
+            ids, _ = saved or await send_async(find_lent_session(), sending.request)
+        return self._make_task_handle(ids[0])
+
+    def _plan_sending(
+        self, message: object, new: NewTask, trace_context: str | None
+    ) -> tuple[_Sending, SavedEnqueue | None]:
+        name = self._fields["_definition"]
+        if new.key is None:
+            raise TypeError(f'a message needs the key of its task, as in {name}.using(key="chat/42").send(message)')
+
+        letter = (_json.encode_input("message", message) or "null", self._message_key, self._topic, trace_context)
+        arguments = {"message": message, "using(key=...)": new.key, "using(topic=...)": self._topic}
+        return _Sending(encode(new, trace_context), letter), plan_saving(f"{name}.send", self._message_key, arguments)
 
     def _plan_saving(self, new: NewTask) -> SavedEnqueue | None:
         # It asks for the work to be done again, as a poller does each time that it wakes from a snooze.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
@@ -17,6 +17,8 @@ from ..records import TaskOutcome
 
 # See `Session.create_tasks`.
 Created = tuple[list[str], dict[str, list[str | None]]]
+# Makes the request, and saves its task as the step's result.
+Save = Callable[[_native.Step, _native.Session], "_native.Call[Created]"]
 
 
 class SavedEnqueue(NamedTuple):
@@ -24,27 +26,27 @@ class SavedEnqueue(NamedTuple):
     session: _native.Session
     description: Description
 
-    def send(self, new: dict[str, object]) -> Created | None:
+    def send(self, save: Save) -> Created | None:
         """Returns `None` if the handler's own task has finished, so that nothing will repeat the call."""
         try:
             with self._open() as step:
                 saved = self._read(step, *run(step.replay()))
                 with _saving_failure(step):
-                    return saved or run(step.enqueue(self.session, new))
+                    return saved or run(save(step, self.session))
         except LeaseLost:
             with suppress(NotFound):
                 if not run(self._read_outcome())[0].is_finished:
                     raise
         return None
 
-    async def send_async(self, new: dict[str, object]) -> Created | None:
+    async def send_async(self, save: Save) -> Created | None:
         from .._awaiting import run  # Importing asyncio up front would slow down blocking programs.
 
         try:
             with self._open() as step:
                 saved = self._read(step, *await run(step.replay()))
                 with _saving_failure(step):
-                    return saved or await run(step.enqueue(self.session, new))
+                    return saved or await run(save(step, self.session))
         except LeaseLost:
             with suppress(NotFound):
                 if not (await run(self._read_outcome()))[0].is_finished:

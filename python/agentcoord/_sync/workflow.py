@@ -7,12 +7,13 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast
 
 from .. import _json, _native
-from .._waiting import resolve, run_in_turn
+from .._waiting import resolve, run_wait
 from .._bridge import parse
 from .._bridge.parse import Duration, Timeout
 from .._new_task import NewTask, encode
 from .._workflow.failures.causes import mark
 from .._workflow.identities.description import describe_section, describe_step
+from .._workflow.replies import ReplyType
 from .._workflow.run import Run
 from .._workflow.steps import (
     StepCall,
@@ -152,26 +153,55 @@ class WorkflowMethods:
 
         `name` is also the kind of action, and the options are the same as for `request_approval`. Make `payload` and
         `diff` in a step, because the task fails if they differ on a later run. You can add a field to the payload's
-        model while tasks are waiting, if it has a constant default and nothing sets it. Concurrent approvals are
-        requested one at a time.
+        model while tasks are waiting, if it has a constant default and nothing sets it. The task also fails if a
+        number in `description` differs, unless that's a date or a time.
 
         Raises `Denied` unless the action is approved. If you don't catch that, the task fails without a retry.
         """
         with open_wait(self._run, "approval", name) as step:
-            text = _json.encode_input("payload", payload, has_shape=False)
-            call = step.approval(
-                parse.text("description", description),
-                payload=text,
-                defaults=_json.list_defaults(payload, text),
-                diff=parse.optional(parse.text, "diff", diff),
-                quorum=parse.integer("quorum", quorum),
-                expires_in=parse.optional(parse.seconds, "expires_in", expires_in),
-            )
-            outcome, summary = run_in_turn(step, call)
+            call = _request(step, description, payload, diff, quorum, expires_in, None)
+            outcome, summary, _ = run_wait(self._run, step, call)
+        return _require_approved(outcome, summary)
 
-        if outcome.status != "approved":
-            raise Denied(summary, status=outcome.status, by=outcome.by, note=outcome.note, outcome=outcome)
-        return outcome
+    def ask(
+        self,
+        name: str,
+        description: str,
+        *,
+        payload: object = None,
+        reply: Any = None,
+        quorum: int = 1,
+        expires_in: Duration | None = None,
+    ) -> Any:
+        """Asks a person to correct `payload`, or to fill in a reply, and returns that. It waits as `approval` does.
+
+        ```python
+        def handle(task: Task) -> str:
+            draft = task.step("draft", ask_model, task.title)
+            return task.ask("review", "Check this reply", payload=draft, reply=str)
+        ```
+
+        `reply` is the type to return, and defaults to the payload's. If the person approves without a reply, the
+        payload is the reply. If a reply doesn't fit, the person is asked again, and sees why.
+
+        A question takes one vote, so a larger `quorum` fails the task. Raises `Denied` unless it's approved.
+        """
+        reply_type = ReplyType(reply, payload)
+        previous = problem = None
+        while True:
+            with open_call(self._run, "approval", name) as step:
+                with waiting(self._run, step, "approval", name):
+                    question = (reply_type.build_schema(), previous, problem)
+                    call = _request(step, description, payload, None, quorum, expires_in, question)
+                    outcome, summary, text = run_wait(self._run, step, call)
+
+                previous = _require_approved(outcome, summary).id
+                try:
+                    answer, problem = reply_type.read(text), None
+                except InvalidInput as error:
+                    answer, problem = None, str(error)
+                if (problem := step.judge_reply(previous, problem)) is None:
+                    return answer
 
     def subtasks(
         self, name: str, new_tasks: Iterable[NewTask | str], timeout: Timeout = None
@@ -197,9 +227,9 @@ class WorkflowMethods:
             trace_context = get_trace_context()
             encoded = [encode(task, trace_context, is_subtask=True) for task in tasks]
             call = step.subtasks(self._session, encoded, parse.timeout("timeout", timeout))
-            return run_in_turn(step, call)
+            return run_wait(self._run, step, call)
 
-    def receive(self, name: str, timeout: Timeout = None) -> Any:
+    def receive(self, name: str, timeout: Timeout = None, *, topic: str | None = None) -> Any:
         """Takes the task's oldest unread message, and saves it under `name`. Use `send_to_task` to send one.
 
         ```python
@@ -208,35 +238,39 @@ class WorkflowMethods:
             return task.step("answer", ask_model, question)
         ```
 
-        If there's none, this waits as `sleep` does. Raises `NoMessage` after `timeout`. If you don't
-        catch that, the task fails without a retry.
+        It only takes a message that was sent with the same `topic`, or with none if you name none. If there's no such
+        message, this waits as `sleep` does. Raises `NoMessage` after `timeout`. If you don't catch that, the task fails
+        without a retry.
         """
-        with open_call(self._run, "receive", name) as step:
-            return _json.decode(self._receive(step, name, timeout))
+        with open_call(self._run, "receive", _name_receive(name, topic)) as step:
+            return _json.decode(self._receive(step, name, topic, timeout))
 
-    def receive_as(self, cls: TypeForm[T], name: str, timeout: Timeout = None) -> T:
+    def receive_as(self, cls: TypeForm[T], name: str, timeout: Timeout = None, *, topic: str | None = None) -> T:
         """Like `receive`, but reads the message as `cls`.
 
         If the message doesn't fit, it's consumed anyway, and this raises `InvalidInput`. If the handler then carries
         on, later runs get that error too, even if `cls` has changed. If a message that an earlier run has acted on no
         longer fits, the task fails.
+
+        If you don't catch the error, the task stops at once, and `retry_task(resume=True)` discards the message.
         """
         from .._typed.decoding import check_type
 
         check_type(cls)
-        with open_call(self._run, "receive", name) as step:
-            text = self._receive(step, name, timeout)
+        with open_call(self._run, "receive", _name_receive(name, topic)) as step:
+            text = self._receive(step, name, topic, timeout)
             try:
                 message = _json.decode_as(cls, "message", text)
             except InvalidInput as error:
+                mark(error, step.id)
                 step.record_reading(str(error))
                 raise
             step.record_reading(None)
             return cast(T, message)
 
-    def _receive(self, step: _native.Step, name: str, timeout: Timeout) -> str:
+    def _receive(self, step: _native.Step, name: str, topic: str | None, timeout: Timeout) -> str:
         with waiting(self._run, step, "receive", name):
-            received = run_in_turn(step, step.receive(parse.timeout("timeout", timeout)))
+            received = run_wait(self._run, step, step.receive(topic, parse.timeout("timeout", timeout)))
 
         if received is None:
             error = NoMessage(f"no message arrived in time for `{name}`")
@@ -253,7 +287,41 @@ class WorkflowMethods:
         In a worker, a wait raises `Suspended` to end the handler, which frees its slot without using an attempt. The
         handler runs again when the wait is over. With a task from `claim_task`, a wait simply blocks.
 
-        Raises `Fatal` if you call it from a step's function, at the same time as another wait, or under a lock.
+        Any number of waits can be open at once, as in `asyncio.gather` or `asyncio.wait`. They end one at a time, in
+        the order in which they ended in storage, and only while no step is running. Cancelling a wait withdraws it.
+
+        Raises `Fatal` if you call it from a step's function, or under a lock.
         """
         with open_wait(self._run, "sleep", name) as step:
-            run_in_turn(step, step.sleep(parse.time_left("duration", duration)))
+            run_wait(self._run, step, step.sleep(parse.time_left("duration", duration)))
+
+
+def _name_receive(name: str, topic: str | None) -> str:
+    return _native.Step.name_receive(parse.text("name", name), parse.optional(parse.text, "topic", topic))
+
+
+def _request(
+    step: _native.Step,
+    description: str,
+    payload: object,
+    diff: str | None,
+    quorum: int,
+    expires_in: Duration | None,
+    question: tuple[str | None, str | None, str | None] | None,
+) -> _native.Call[tuple[ApprovalOutcome, str, str | None]]:
+    text = _json.encode_input("payload", payload, has_shape=False)
+    return step.approval(
+        parse.text("description", description),
+        payload=text,
+        defaults=_json.list_defaults(payload, text),
+        diff=parse.optional(parse.text, "diff", diff),
+        quorum=parse.integer("quorum", quorum),
+        expires_in=parse.optional(parse.seconds, "expires_in", expires_in),
+        question=question,
+    )
+
+
+def _require_approved(outcome: ApprovalOutcome, summary: str) -> ApprovalOutcome:
+    if outcome.status != "approved":
+        raise Denied(summary, status=outcome.status, by=outcome.by, note=outcome.note, outcome=outcome)
+    return outcome

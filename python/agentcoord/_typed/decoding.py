@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import functools
+import json
 import traceback
 from typing import TYPE_CHECKING, Any, get_origin
 
@@ -24,6 +25,16 @@ def check_type(cls: object) -> None:
     """Raises `TypeError` if nothing can be read as `cls`. Call this before doing any work to get a value."""
     if not providers.is_model(cls):
         _get_adapter(cls)
+
+
+def build_schema(cls: object) -> str | None:
+    """Returns a type's JSON Schema, if it has one. Like `check_type`, this raises `TypeError` for an unusable type."""
+    check_type(cls)
+    try:
+        return json.dumps(_get_adapter(cls)[0].json_schema(by_alias=False), allow_nan=False)
+    except Exception:
+        # It only helps people to fill in a form, and a type's own code can raise anything.
+        return None
 
 
 def read_as(cls: object, name: str, plain: object) -> Any:

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .run import Run, current_run
-from .steps import capture_scope
+from .steps import capture_scope, find_enclosing_step
 
 
 @functools.cache
@@ -30,9 +30,14 @@ def follow_threads() -> None:
             def run_once() -> None:
                 # The thread would otherwise be part of a cycle.
                 del vars(self)["run"]
-                bound()
+                try:
+                    bound()
+                finally:
+                    run.threads.discard(id(self))
 
             vars(self)["run"] = run_once
+            if find_enclosing_step(run.task) is None:
+                run.threads.add(id(self))
         start(self)
 
     @functools.wraps(submit)
@@ -45,9 +50,14 @@ def follow_threads() -> None:
         # This may start one of the pool's threads, which will later serve other tasks too.
         token = current_run.set(None)
         try:
-            return submit(self, bound, *args, **kwargs)
+            job = submit(self, bound, *args, **kwargs)
         finally:
             current_run.reset(token)
+
+        if find_enclosing_step(run.task) is None:
+            run.threads.add(job)
+            job.add_done_callback(run.threads.discard)
+        return job
 
     threading.Thread.start = start_in_task  # type: ignore[method-assign]
     ThreadPoolExecutor.submit = submit_in_task  # type: ignore[method-assign, assignment]

@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable
 from contextvars import ContextVar
 from types import CodeType
+from typing import TYPE_CHECKING
 
 from .. import _native
 from .._bridge.calls import run
@@ -15,6 +16,9 @@ from ..errors import Suspended
 from .failures.reactions import Failures, Position
 from .stack import list_frames, list_waiting_frames
 from .streams import Streams
+
+if TYPE_CHECKING:
+    from .branches import Branches
 
 
 class Postponed(Suspended):
@@ -32,8 +36,14 @@ class Run:
     """Whether a worker's handler has returned its result."""
     has_new_steps = False
     """Whether it has saved a step, which no replay has been through yet."""
-    on_stray_suspension: Callable[[], None] | None = None
-    """Called when `Suspended` is raised in another branch, from where it may never reach the handler."""
+    has_waits = False
+    """Whether it has opened a wait."""
+    thread: int | None = None
+    """The ID of the thread in which a worker has called the handler."""
+    branches: Branches | None = None
+    """The watch on an asyncio handler's tasks, while it's running."""
+    on_end: Callable[[], None] | None = None
+    """Called when a call raises the exception that ends the run, which may never reach the handler."""
     only_replays = False
     """Whether the handler is stopped once it has passed its last saved call."""
 
@@ -41,6 +51,8 @@ class Run:
         self.task = task
         self.began = time.time()
         self.streams = Streams(task)
+        self.threads: set[object] = set()
+        """The threads and pool jobs that the handler has started outside its steps, until they finish."""
 
     @functools.cached_property
     def failures(self) -> Failures:
@@ -64,13 +76,14 @@ class Run:
         """The first `@step` call with each identity, and its objects that have no ID."""
         return {}
 
-    def record_suspension(self) -> None:
-        if self.on_stray_suspension is not None and not list_frames(self.entry)[1]:
-            self.on_stray_suspension()
+    def record_error(self, error: BaseException) -> None:
+        """Takes note of an exception that a step or a wait has raised."""
+        if self.on_end is not None and (isinstance(error, Suspended) or self.task.is_halted):
+            self.on_end()
 
     def postpone(self) -> Postponed:
-        self.record_suspension()
-        return Postponed()
+        self.record_error(error := Postponed())
+        return error
 
     def find_position(self, step: _native.Step) -> Position:
         frames, is_complete = list_frames(self.entry)

@@ -6,7 +6,7 @@ import functools
 import sys
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import closing, contextmanager
-from contextvars import ContextVar
+from contextvars import Context, ContextVar
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .. import _native
@@ -127,8 +127,12 @@ def _begin_call(run: Run, kind: str, name: str, description: Description | None)
 
     for watcher in call_watchers.get():
         watcher(name)
-    require_awaited(task)
-    return _native.Step(task, kind, name, _step.get(task), _section.get(task), description)
+    try:
+        require_awaited(task)
+        return _native.Step(task, kind, name, _step.get(task), _section.get(task), description)
+    except BaseException as error:
+        run.record_error(error)
+        raise
 
 
 def _find_any_handling(run: Run, step: _native.Step) -> Handling | None:
@@ -192,9 +196,8 @@ class OpenStep:
             # A cancellation doesn't stop an enqueue, so a replay mustn't wait for one.
             if error is not None and not self._description.is_enqueue:
                 _record_if_cancelled(step, error)
-                if isinstance(error, Suspended):
-                    run.record_suspension()
-                elif is_failure(error):
+                run.record_error(error)
+                if is_failure(error):
                     run.failures.add(step.id, run.find_position(step))
             elif error is None and self._reacts_to:
                 run.failures.remove(self._reacts_to)
@@ -224,6 +227,10 @@ def find_saving_run() -> Run | None:
 
 def find_enclosing_step(task: _native.Task) -> str | None:
     return _step.get(task)
+
+
+def is_in_step(context: Context, task: _native.Task) -> bool:
+    return context.get(_step.current, (None, None))[0] is task
 
 
 @contextmanager
@@ -260,14 +267,19 @@ def open_wait(run: Run, kind: StepKind, name: str) -> Generator[_native.Step, No
 @contextmanager
 def waiting(run: Run, step: _native.Step, kind: StepKind, name: str) -> Generator[None, None, None]:
     """Surrounds a wait, and makes a bad argument fatal, since another attempt would only repeat it."""
+    run.has_waits = True
     try:
-        yield
-    except Suspended:
-        report_wait(run.task, kind, name)
-        run.record_suspension()
+        try:
+            yield
+        except (TypeError, InvalidInput) as error:
+            step.fail_task(str(error))
+    except BaseException as error:
+        if isinstance(error, Suspended):
+            report_wait(run.task, kind, name)
+        elif is_cancellation(error):
+            step.record_cancellation()
+        run.record_error(error)
         raise
-    except (TypeError, InvalidInput) as error:
-        step.fail_task(str(error))
 
 
 def is_failure(error: BaseException) -> bool:

@@ -42,11 +42,12 @@ class WatchedCalls:
         # An error ends a `gather` that the handler has awaited, but leaves its other calls running.
         self.requests.clear()
 
-    def record_decision(self, request: Request) -> None:
-        self.requests.discard(request)
-        # The handler may be acting on each decision in turn, as with `as_completed`.
-        if request.is_handed_over:
-            self.requests -= {other for other in self.requests if other.is_handed_over}
+    def record_ending(self, request: Request | None, runner: int) -> None:
+        """Records that a wait is over, in the asyncio task with this `id`. Only an approval has a `request`."""
+        if request is not None:
+            self.requests.discard(request)
+        # The creator may be acting on each outcome in turn, as with `as_completed`, or on the winner of a race.
+        self.requests -= {other for other in self.requests if other.is_handed_over and id(other.creator) != runner}
 
 
 def get_calls(task: Task) -> WatchedCalls:

@@ -100,13 +100,17 @@ class WorkflowTest:
         """Votes to approve the oldest pending request. Each call votes as a different person."""
         await self._vote("approve", note)
 
+    async def reply(self, reply: object) -> None:
+        """Answers the oldest pending request, which has to be a question from `ask`."""
+        await self._vote("approve", None, reply)
+
     async def reject(self, reason: str) -> None:
         """Rejects the oldest pending request."""
         await self._vote("reject", reason)
 
-    async def send(self, message: object) -> None:
+    async def send(self, message: object, *, topic: str | None = None) -> None:
         """Sends the task a message."""
-        await self.coord.send_to_task(self._require_task_id(), message)
+        await self.coord.send_to_task(self._require_task_id(), message, topic=topic)
         await self.run()
 
     async def skip_wait(self) -> None:
@@ -145,9 +149,10 @@ class WorkflowTest:
             )
         return self.task_id
 
-    async def _vote(self, verdict: Literal["approve", "reject"], note: str | None) -> None:
+    async def _vote(self, verdict: Literal["approve", "reject"], note: str | None, reply: object = None) -> None:
         request = await self.request()
-        await self.coord.approvals.vote(request.id, verdict, by=f"reviewer-{len(request.votes) + 1}", note=note)
+        voter = f"reviewer-{len(request.votes) + 1}"
+        await self.coord.approvals.vote(request.id, verdict, by=voter, note=note, reply=reply)
         await self.run()
 
     async def _describe(self) -> str:

@@ -101,13 +101,17 @@ class WorkflowTest:
         """Votes to approve the oldest pending request. Each call votes as a different person."""
         self._vote("approve", note)
 
+    def reply(self, reply: object) -> None:
+        """Answers the oldest pending request, which has to be a question from `ask`."""
+        self._vote("approve", None, reply)
+
     def reject(self, reason: str) -> None:
         """Rejects the oldest pending request."""
         self._vote("reject", reason)
 
-    def send(self, message: object) -> None:
+    def send(self, message: object, *, topic: str | None = None) -> None:
         """Sends the task a message."""
-        self.coord.send_to_task(self._require_task_id(), message)
+        self.coord.send_to_task(self._require_task_id(), message, topic=topic)
         self.run()
 
     def skip_wait(self) -> None:
@@ -146,9 +150,10 @@ class WorkflowTest:
             )
         return self.task_id
 
-    def _vote(self, verdict: Literal["approve", "reject"], note: str | None) -> None:
+    def _vote(self, verdict: Literal["approve", "reject"], note: str | None, reply: object = None) -> None:
         request = self.request()
-        self.coord.approvals.vote(request.id, verdict, by=f"reviewer-{len(request.votes) + 1}", note=note)
+        voter = f"reviewer-{len(request.votes) + 1}"
+        self.coord.approvals.vote(request.id, verdict, by=voter, note=note, reply=reply)
         self.run()
 
     def _describe(self) -> str:

@@ -204,7 +204,7 @@ fn task_fields(py: Python<'_>, task: Task) -> PyResult<Bound<'_, PyDict>> {
         note = stored.note,
         progress = stored.progress,
         percent = stored.percent,
-        _state = task.state,
+        state = task.state,
         error = stored.error,
     ))
 }
