@@ -1,4 +1,4 @@
-"""The programs and recipes in the guide to workflows, and the example service."""
+"""The programs and recipes in the guides to workflows and to waits, and the example service."""
 
 import asyncio
 import json
@@ -14,8 +14,8 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
-from agentcoord import CoordinationClient, NoMessage, Task, define, step
-from agentcoord.testing import WorkflowTest
+from agentcoord import CoordinationClient, NoMessage, Task, aio, define, step
+from agentcoord.testing import AsyncWorkflowTest, WorkflowTest
 from clients import PATIENCE
 from journeys import work_until_done
 from operations import eventually
@@ -25,11 +25,12 @@ if sys.version_info < (3, 11):
     from exceptiongroup import BaseExceptionGroup
 
 ROOT = Path(__file__).parents[2]
-BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/workflows.md").read_text(), re.DOTALL)
+GUIDES = "".join((ROOT / f"docs/guides/{name}.md").read_text() for name in ["workflows", "waits"])
+BLOCKS = re.findall(r"```python\n(.*?)```", GUIDES, re.DOTALL)
 
 
 def load(function, **variables):
-    """Returns one of the guide's functions."""
+    """Returns one of the guides' functions."""
     [block] = [block for block in BLOCKS if f"def {function}(" in block]
     variables |= {"CoordinationClient": CoordinationClient, "Task": Task, "define": define, "step": step}
     exec(block, variables)
@@ -138,6 +139,84 @@ def test_notes_are_returned_after_three_quiet_days(home):
         test.send("Call back")
         test.skip_time(timedelta(days=3))
         assert test.result() == ["Call back"]
+
+
+def test_a_reviewer_corrects_a_refund(home):
+    pytest.importorskip("pydantic")
+    refund_order = load("refund_order", look_up_total=lambda _: 40, pay=lambda refund: f"Refunded {refund.amount}")
+    load("test_the_reviewer_can_lower_a_refund", WorkflowTest=WorkflowTest, refund_order=refund_order)()
+
+
+def test_both_reviewers_of_a_launch_are_asked_at_once(home):
+    launch = load("launch", aio=aio, asyncio=asyncio)
+
+    async def main():
+        async with AsyncWorkflowTest([launch]) as test:
+            await test.start(launch.new("tea"))
+            assert len(await test.coord.approvals.list(status="pending")) == 2
+
+            await test.send("/tea")
+            await test.approve()
+            await test.approve()
+            assert await test.result() == "Launched /tea"
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize(("status", "result"), [("approved", "Published"), ("cancelled", "Recalled: a typo")])
+def test_a_post_can_be_recalled_until_it_is_approved(home, status, result):
+    publish_post = load("publish_post", aio=aio, asyncio=asyncio)
+
+    async def main():
+        async with AsyncWorkflowTest([publish_post]) as test:
+            await test.start(publish_post.new("Hello"))
+            request = await test.request()
+            await (test.approve() if status == "approved" else test.send("a typo"))
+
+            assert await test.result() == result
+            assert (await test.coord.approvals.get(request.id)).status == status
+
+    asyncio.run(main())
+
+
+def test_an_address_may_arrive_before_its_payment(home):
+    ship_order = load("ship_order")
+    with WorkflowTest([ship_order]) as test:
+        test.start(ship_order.new())
+        test.send("Oslo", topic="addresses")
+        test.send(40, topic="payments")
+        assert test.result() == "Paid 40, and shipped to Oslo"
+
+
+def test_a_message_during_the_summary_starts_the_next_chat(home):
+    summaries = []
+
+    @step
+    def save_summary(customer, history):
+        if not summaries:
+            on_message(customer, "One more thing")
+        summaries.append(list(history))
+
+    variables = {"NoMessage": NoMessage, "timedelta": timedelta, "save_summary": save_summary}
+    converse = load("converse", answer=lambda *_: "Yes", **variables)
+    on_message = converse.function.__globals__["on_message"]
+    with WorkflowTest([converse]) as test:
+        on_message("ada", "Hello")
+        test.run()
+        test.skip_time(timedelta(hours=3))
+    assert summaries == [["Hello", "Yes"], ["One more thing", "Yes"]]
+
+
+def test_a_page_gets_the_state_of_a_task(home):
+    look_into = load("look_into", search=lambda _: ["a.org"], ask_model=lambda _: "Because")
+    state, sent = {"phase": "in review", "sources": ["a.org"]}, []
+    with WorkflowTest([look_into]) as test:
+        test.start(look_into.new("Why?"))
+        assert test.task().state == state
+
+        test.approve()
+        load("show_state", send_to_browser=lambda *event: sent.append(event))(test.coord, test.task_id)
+    assert sent == [("completed", state)]
 
 
 def test_a_semaphore_can_still_serve_as_a_quota(coord):
