@@ -1,29 +1,38 @@
-"""Waits and crashes don't change what a handler does, and a deploy only changes what it's meant to.
+"""Waits and crashes don't change what a handler does, and a deploy only changes what it's meant to. Concurrent
+waits end in order, and their races have the same winners in every replay.
 
 `AGENTCOORD_TEST_SEED` replays one handler, or is the first of `AGENTCOORD_TEST_SEEDS`.
 """
 
 import os
-import signal
-import subprocess
-import sys
+import time
 from collections import Counter
+from contextlib import closing
 
 from agentcoord import NewTask
 from oracle.generator import generate
 from oracle.model import Model
+from oracle.supervisor import Supervisor
+from oracle.waits.driver import Driver
+from oracle.waits.journal import read_journal
+from oracle.waits.model import Violation
+from oracle.waits.rules import check_task
 from oracle.worker import read_events
 from seeds import first_seed
 
 FIRST = first_seed(0)
-COUNT = int(os.environ.get("AGENTCOORD_TEST_SEEDS", 1 if "AGENTCOORD_TEST_SEED" in os.environ else 40))
 # The asyncio handlers take longer, because their replays may stall.
 WORKERS = ["blocking", "asyncio-1", "asyncio-2"]
+# Each of these has tasks of its own, so nobody runs those while it's dead.
+WAIT_WORKERS = ["waits-1", "waits-2"]
+TASKS_PER_WORKER = 4
+# How many turns their drivers take before a dead worker is replaced.
+TURNS_WITHOUT_WORKER = 8
 
 
-def start_worker(name):
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
-    return subprocess.Popen([sys.executable, "-m", "oracle.worker", name], env=environment)
+def list_seeds(usual_count):
+    count = int(os.environ.get("AGENTCOORD_TEST_SEEDS", 1 if "AGENTCOORD_TEST_SEED" in os.environ else usual_count))
+    return range(FIRST, FIRST + count)
 
 
 def send_twice(coord, task_id, text):
@@ -33,7 +42,7 @@ def send_twice(coord, task_id, text):
 
 def run_for_real(coord, task_ids):
     """Votes, replies and replaces dead workers until every task has finished. Returns the number of kills."""
-    workers = {name: start_worker(name) for name in WORKERS}
+    supervisors = [Supervisor("oracle.worker", name) for name in WORKERS]
     kills = 0
     try:
         for task_id in task_ids:
@@ -43,15 +52,13 @@ def run_for_real(coord, task_ids):
                 for task in coord.tasks.list(status="scheduled"):
                     if task.waiting_for and task.waiting_for.step.startswith("reply"):
                         send_twice(coord, task.id, task.waiting_for.step)
-                for name, worker in workers.items():
-                    if worker.poll() is not None:
-                        assert worker.returncode == -signal.SIGKILL
-                        workers[name] = start_worker(name)
+                for supervisor in supervisors:
+                    if not supervisor.has_worker():
+                        supervisor.start_worker()
                         kills += 1
     finally:
-        for worker in workers.values():
-            worker.kill()
-            worker.wait()
+        for supervisor in supervisors:
+            supervisor.close()
     return kills
 
 
@@ -70,7 +77,7 @@ def has_right_warnings(warnings, program):
 
 
 def test_generated_handlers_behave_as_if_they_ran_straight_through(coord):
-    programs = {seed: generate(seed) for seed in range(FIRST, FIRST + COUNT)}
+    programs = {seed: generate(seed) for seed in list_seeds(40)}
     models = {seed: Model(program) for seed, program in programs.items()}
     task_ids = coord.create_tasks(
         NewTask(
@@ -106,4 +113,48 @@ def test_generated_handlers_behave_as_if_they_ran_straight_through(coord):
 
     print(f"{len(wrong)} wrong, {kills} kills, {Counter(model.status for model in models.values())}")
     assert not wrong
-    assert kills or COUNT < 10
+    assert kills or len(programs) < 10
+
+
+def drive_waits(coord, seeds):
+    """Ends the waits of a few tasks at a time, and yields each one's driver once it has finished."""
+    supervisors = {name: Supervisor("oracle.waits.worker", name) for name in WAIT_WORKERS}
+    drivers = {name: [] for name in WAIT_WORKERS}
+    seeds, turns_without_worker = list(seeds), Counter()
+    try:
+        while seeds or any(drivers.values()):
+            for name, active in drivers.items():
+                if seeds and len(active) < TASKS_PER_WORKER:
+                    active.append(Driver(coord, seeds.pop(0), name))
+
+                has_worker = supervisors[name].has_worker()
+                for driver in [driver for driver in active if driver.take_turn(has_worker)]:
+                    active.remove(driver)
+                    yield driver
+
+                turns_without_worker[name] = 0 if has_worker else turns_without_worker[name] + 1
+                if turns_without_worker[name] == TURNS_WITHOUT_WORKER:
+                    supervisors[name].start_worker()
+            time.sleep(0.02)
+    finally:
+        for supervisor in supervisors.values():
+            supervisor.close()
+
+
+def test_generated_handlers_get_concurrent_waits_in_order(coord):
+    seeds, wrong, totals = list_seeds(20), [], Counter()
+    with closing(drive_waits(coord, seeds)) as drivers:
+        for driver in drivers:
+            journal = read_journal(driver.id)
+            totals.update(entry.kind for entry in journal)
+            try:
+                check_task(driver, journal)
+            except Violation as violation:
+                wrong.append(driver.seed)
+                print(f"seed {driver.seed}: {violation}", driver.program, *journal, "", sep="\n")
+
+    print(f"{len(wrong)} wrong, {totals}")
+    assert not wrong
+    assert not coord.approvals.list(status="pending")
+    assert not coord.tasks.list(status="pending")
+    assert all(totals[kind] for kind in ("killed", "failed", "dropped")) or len(seeds) < 20

@@ -77,11 +77,17 @@ class Handler:
 
     async def deploy(self, name):
         """Changes the code while the task waits."""
-        if not self.world.count(name):
+        if is_new := not self.world.count(name):
             self.world.record(name)
             self.world.record("deploy")
             self.world.restart()
-        await self.sleep(name)
+        for _ in range(self.world.count(name)):
+            await self.sleep(name)
+
+        # On a busy machine, a sleep can be over before the task has been suspended.
+        while is_new:
+            self.world.record(name)
+            await self.sleep(name)
 
     async def only_in(self, releases, statement):
         if self.release in releases:

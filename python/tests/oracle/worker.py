@@ -1,10 +1,8 @@
 """A real worker for generated handlers, which kills itself where they say so."""
 
 import asyncio
-import logging
 import os
 import signal
-import sys
 import time
 from pathlib import Path
 
@@ -106,10 +104,9 @@ async def work_async(name):
             await coord.work(handle_async, "asyncio", limit=LIMIT)
 
 
-if __name__ == "__main__":
-    logging.disable()
-    if sys.argv[1].startswith("asyncio"):
-        asyncio.run(work_async(sys.argv[1]))
+def work(name):
+    if name.startswith("asyncio"):
+        asyncio.run(work_async(name))
     with CoordinationClient.session("blocking") as coord:
         while True:
             coord.work(handle_blocking, ["blocking", "part"], limit=LIMIT)
