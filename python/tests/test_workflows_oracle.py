@@ -21,6 +21,7 @@ from oracle.worker import read_events
 from seeds import first_seed
 
 FIRST = first_seed(0)
+COUNT = int(os.environ.get("AGENTCOORD_TEST_SEEDS", 1 if "AGENTCOORD_TEST_SEED" in os.environ else 0))
 # The asyncio handlers take longer, because their replays may stall.
 WORKERS = ["blocking", "asyncio-1", "asyncio-2"]
 # Each of these has tasks of its own, so nobody runs those while it's dead.
@@ -31,8 +32,7 @@ TURNS_WITHOUT_WORKER = 8
 
 
 def list_seeds(usual_count):
-    count = int(os.environ.get("AGENTCOORD_TEST_SEEDS", 1 if "AGENTCOORD_TEST_SEED" in os.environ else usual_count))
-    return range(FIRST, FIRST + count)
+    return range(FIRST, FIRST + (COUNT or usual_count))
 
 
 def send_twice(coord, task_id, text):
