@@ -62,7 +62,7 @@ async fn start_waits(agent: &TestClient, duration: u64) -> Vec<String> {
     let mut keys = Vec::new();
     for (kind, awaited) in [
         (StepKind::Sleep, WaitCause::Sleep),
-        (StepKind::Receive { number: 1 }, WaitCause::Message),
+        (StepKind::Receive { number: 0 }, WaitCause::Message),
         (StepKind::Subtasks { count: 1 }, WaitCause::Subtasks(1)),
     ] {
         let run = agent.start_workflow().await;

@@ -2,7 +2,9 @@
 
 use agentcoord_core::approval::{ApprovalStatus, RequestApproval};
 use agentcoord_core::ids::Id;
-use agentcoord_core::op::Verb;
+use agentcoord_core::op::{Verb, decode};
+use agentcoord_core::record::WaitRecord;
+use agentcoord_core::table::Table;
 use agentcoord_core::task::{
     ClaimRef, CreateTasks, FailTask, NewTask, RedriveTask, TaskChanged, TaskStatus, WaitCause,
 };
@@ -102,6 +104,14 @@ impl Run<'_> {
         self.client.run(request).await.expect("claimed");
     }
 
+    /// Saves a wait's outcome, and returns the name of its blob.
+    pub(crate) async fn finish_wait(&self, kind: StepKind, name: &str) -> String {
+        let request = self.save_request(kind, name).with_value("[1]".to_owned());
+        let blob = request.blobs().remove(0).name;
+        self.client.run(request).await.expect("claimed");
+        blob
+    }
+
     /// Requests an approval, and returns its key.
     pub(crate) async fn ask(&self, name: &str) -> String {
         self.client.run(self.ask_request(name)).await.expect("claimed").key
@@ -109,7 +119,8 @@ impl Run<'_> {
 
     /// Saves a step with these subtasks, and returns their keys.
     pub(crate) async fn spawn(&self, name: &str, tasks: Vec<NewTask>) -> Vec<String> {
-        self.start_wait(StepKind::Subtasks { count: 0 }, name, None).await;
+        let count = u32::try_from(tasks.len()).expect("few enough");
+        self.start_wait(StepKind::Subtasks { count }, name, None).await;
 
         let mut keys = Vec::new();
         for batch in tasks.chunks(limits::CREATE_CHUNK) {
@@ -200,6 +211,20 @@ impl Scene {
             .await
             .expect("it exists")
             .status
+    }
+
+    /// Returns when a task's wait for subtasks is due to be rechecked.
+    pub(crate) async fn next_check(&self, key: &str, name: &str) -> Option<u64> {
+        let keys = [format!("{key}/subtasks/{name}")];
+        let stored = self.store().engine().fetch(Table::Wait, &keys).await.expect("readable");
+        decode::<WaitRecord>(stored[0].as_ref()?, name)
+            .expect("a wait")
+            .check_at
+    }
+
+    pub(crate) async fn list_unread(&self, run: &Run<'_>) -> Vec<String> {
+        let unread = self.store().unread_messages(&run.id).await.expect("readable");
+        unread.into_iter().map(|message| message.json).collect()
     }
 
     pub(crate) async fn has_blob(&self, name: &str) -> bool {

@@ -258,7 +258,7 @@ pub async fn rechecks_are_batched(scene: Scene) {
     for _ in 0..3 {
         scene.advance(limits::RECHECK_BATCH / 4).await;
         let run = ada.start_workflow().await;
-        run.wait_for_approval("publish").await;
-        assert_eq!(scene.task(run.key()).await.retry_at, Some(limits::RECHECK_FIRST));
+        run.wait_for_subtasks("parts", numbered_tasks(1)).await;
+        assert_eq!(scene.next_check(run.key(), "parts").await, Some(limits::RECHECK_FIRST));
     }
 }

@@ -65,7 +65,7 @@ pub async fn continuing_a_parked_task_only_reopens_the_refused_wait(scene: Scene
     let key = ada.create(order()).await;
     let run = ada.start_run(&key).await;
     run.ask("pay").await;
-    run.start_wait(StepKind::Receive { number: 1 }, "address", None).await;
+    run.start_wait(StepKind::Receive { number: 0 }, "address", None).await;
     run.save("last", "1").await;
     run.refuse("pay").await;
 

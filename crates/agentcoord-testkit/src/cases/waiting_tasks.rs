@@ -110,16 +110,19 @@ pub async fn a_wait_that_is_already_over_requeues_the_task(scene: Scene) {
 pub async fn rechecks_back_off_and_leave_the_task_waiting(scene: Scene) {
     let ada = scene.agent("ada").await;
     let mut tasks = Vec::new();
-    let mut approvals = Vec::new();
+    let mut parts = Vec::new();
     for _ in 0..=limits::WORK_PER_STEP {
         let run = ada.start_workflow().await;
-        approvals.push(run.wait_for_approval("publish").await);
+        parts.extend(run.wait_for_subtasks("parts", numbered_tasks(1)).await);
         tasks.push(run.claim.key);
     }
 
     for seconds in [30, 30, 60, 120, 240, 480, 960, 1_920, 3_600, 3_600] {
         let (_, clock) = scene.store().now().await.expect("readable");
-        assert_eq!(scene.task(&tasks[0]).await.retry_at, Some(clock.now + seconds * 1_000));
+        assert_eq!(
+            scene.next_check(&tasks[0], "parts").await,
+            Some(clock.now + seconds * 1_000)
+        );
 
         scene.advance(seconds * 1_000).await;
         scene.settle().await;
@@ -129,7 +132,7 @@ pub async fn rechecks_back_off_and_leave_the_task_waiting(scene: Scene) {
         );
     }
 
-    scene.human("eve").await.approve(&approvals[0]).await.expect("pending");
+    scene.human("eve").await.cancel(&parts[0], None).await.expect("pending");
     assert_eq!(scene.status(&tasks[0]).await, TaskStatus::Pending);
 }
 

@@ -19,6 +19,7 @@ use agentcoord_core::task::{TaskFilter, TaskStatus};
 
 use super::flow::GROUPS;
 use super::operations::TAGS;
+use super::wait_invariants::{check_unread_messages, check_waits};
 use crate::describe::describe;
 
 /// How many entries, records or blobs are requested at once.
@@ -29,7 +30,7 @@ pub(super) struct Comparison {
     pub(super) engine: Arc<dyn Engine>,
     /// The keys of every record that has ever existed, used to find records that should have been removed.
     keys: BTreeSet<(Table, String)>,
-    /// The names of all blobs in any call, including refused ones.
+    /// The names of all blobs in any call or event, including refused ones.
     blobs: BTreeSet<String>,
     csn: Csn,
 }
@@ -68,6 +69,7 @@ impl Comparison {
             for event in &expected {
                 observe(event);
                 self.csn = self.csn.max(event.csn);
+                self.blobs.extend(event.texts.iter().cloned());
                 self.keys
                     .extend(event.images.iter().map(|image| (image.table, image.key.clone())));
             }
@@ -125,6 +127,8 @@ impl Comparison {
 
         check_no_missed_dispatch(&expected.records)?;
         check_flags(&expected.records)?;
+        check_waits(&expected.records)?;
+        check_unread_messages(&expected.records)?;
         self.check_derived(&derived, &entries).await?;
         self.compare_blobs().await
     }
@@ -286,7 +290,7 @@ fn referenced_record(entry: &Entry) -> Option<(Table, String)> {
         ["path", _, "h" | "hs", ..] | ["held", ..] => Table::Lock,
         ["waits", ..] | ["path", _, "w" | "ws", ..] => Table::LockTicket,
         [
-            "ready" | "status" | "tag" | "touch" | "line" | "open" | "cleanup" | "paused" | "parked",
+            "ready" | "status" | "tag" | "touch" | "line" | "open" | "cleanup" | "paused" | "parked" | "unread",
             ..,
         ] => Table::Task,
         ["step", ..] => Table::Step,

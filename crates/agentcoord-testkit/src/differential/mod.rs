@@ -5,6 +5,7 @@
 //! it compares every record, index entry and blob, and checks that derived data matches the records. This is what makes
 //! it safe to have two implementations of the rules.
 
+mod chats;
 mod compare;
 mod flow;
 mod history;
@@ -13,6 +14,7 @@ mod known_workflows;
 mod operations;
 mod pacing;
 mod tasks;
+mod wait_invariants;
 mod workflows;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -87,6 +89,14 @@ pub struct Report {
     pub verbs: BTreeMap<&'static str, usize>,
     /// How many tasks' waits each verb has ended.
     pub ended_waits: BTreeMap<String, usize>,
+    /// How many times a task was put aside with several open waits.
+    pub joint_waits: usize,
+    /// How many times a chat has passed its unread messages on.
+    pub passed_chats: usize,
+    /// How many chats couldn't, and were listed instead.
+    pub listed_chats: usize,
+    /// How many questions got a reply.
+    pub replies: usize,
     /// How many saved steps were pruned.
     pub pruned_steps: usize,
     /// How many cleanup tasks were created.
@@ -212,6 +222,10 @@ where
         done: verbs.values().sum(),
         verbs,
         ended_waits: generator.known.workflows.ended_waits,
+        joint_waits: generator.known.workflows.joint_waits,
+        passed_chats: generator.known.workflows.passed_chats,
+        listed_chats: generator.known.workflows.listed_chats.len(),
+        replies: generator.known.workflows.replies,
         pruned_steps: generator.known.workflows.pruned_steps,
         cleanups: generator.known.cleanups.created,
         waits_for_cleanups: generator.known.cleanups.waited,

@@ -328,6 +328,9 @@ impl Generator {
         if self.random.one_in(15) {
             return self.pacing_request();
         }
+        if self.random.one_in(9) {
+            return self.chat_request();
+        }
 
         match self.random.below(100) {
             0..6 => self.register(),

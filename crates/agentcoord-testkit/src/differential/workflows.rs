@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use agentcoord_core::approval::{RequestApproval, Verdict};
+use agentcoord_core::approval::{Question, Reply, RequestApproval, Verdict};
 use agentcoord_core::ids::{Id, Token};
 use agentcoord_core::op::Actor;
 use agentcoord_core::record::TaskRecord;
@@ -15,7 +15,8 @@ use agentcoord_core::task::{
 };
 use agentcoord_core::workflow::{
     AskApproval, CallLogRecord, DiscardSteps, ParkTask, RedoStep, RestartTask, SaveCallLog, SaveStep, SaveSteps,
-    SendToTask, SpawnSubtasks, StepIdentity, StepKind, StoredKind, Wait,
+    SendToTask, SetState, SpawnSubtasks, StepIdentity, StepKind, StoredKind, Suspension, Wait, WithdrawWaits,
+    Withdrawal,
 };
 
 use super::flow::CLEANUP_TAG;
@@ -141,12 +142,21 @@ impl Generator {
             14 => self.prune(),
             26.. => self.send(actor)?,
             15..19 => self.redo(actor)?,
-            _ => {
-                let verdict = self.pick(&[Verdict::Approve, Verdict::Reject]);
-                let body = vote(self.known.workflows.pending_requests.first()?, verdict);
-                self.encode(actor, body)
-            }
+            _ => self.answer(actor)?,
         })
+    }
+
+    fn answer(&mut self, actor: Actor) -> Option<Request> {
+        let verdict = self.pick(&[Verdict::Approve, Verdict::Approve, Verdict::Reject]);
+        let (key, id) = self.known.workflows.pending_requests.first_key_value()?;
+        let (mut body, mut id) = (vote(key, verdict), id.clone());
+        if self.random.one_in(10) {
+            id = self.random.id();
+        }
+        if verdict == Verdict::Approve {
+            body.reply = self.maybe(2, Reply::new(id, "7".to_owned()));
+        }
+        Some(self.encode(actor, body))
     }
 
     fn continue_handler(&mut self, key: String, task: TaskRecord) -> Request {
@@ -166,7 +176,13 @@ impl Generator {
         let has_cleanup = self.known.cleanups.asking.contains(handler.id.as_str());
         match started {
             _ if (has_cleanup || is_subtask) && self.random.one_in(12) => self.refuse(handler),
-            Some(wait) if !self.random.one_in(10) => self.continue_wait(handler, wait),
+            _ if self.random.one_in(12) => self.withdraw_waits(handler),
+            Some(wait) if !self.random.one_in(6) => self.continue_wait(handler, wait),
+            _ if self.random.one_in(10) => {
+                let mut body = SetState::new(handler.id, handler.token, self.random.below(100).to_string());
+                body.blob = self.random.id();
+                self.encode(handler.actor, body)
+            }
             _ if self.random.one_in(if is_subtask { 3 } else { 12 }) => self.finish_handler(handler),
             _ if self.random.one_in(6) => self.log(handler),
             _ if self.random.one_in(3) => self.ask(handler),
@@ -258,6 +274,13 @@ impl Generator {
         approval.id = self.random.id();
         approval.expires_in = self.pick(&[500, 100_000, 200_000_000]);
         approval.payload = self.maybe(2, "{}".to_owned());
+        if !self.random.one_in(3) {
+            approval.schema = self.maybe(2, "{}".to_owned());
+            approval.question = Some(Question {
+                previous: self.maybe(3, "13decfa3".to_owned()),
+                problem: self.maybe(3, "it isn't a number".to_owned()),
+            });
+        }
 
         let approval = approval.seal();
         let step = (approval.expires_in == 100_000).then(|| format!("{}#2", approval.action_type));
@@ -295,9 +318,11 @@ impl Generator {
         let mut body = match self.random.below(10) {
             8.. => {
                 let timeout = self.maybe(2, timeout);
-                let number = self.pick(&[1, 1, 2]);
+                let is_finished = self.random.one_in(3);
+                let number = if is_finished { self.pick(&[0, 1, 1, 2]) } else { 0 };
                 let mut body = save(StepKind::Receive { number }).with_timeout(timeout);
-                if self.random.one_in(4) {
+                body.topic = self.pick_topic();
+                if is_finished {
                     body.blob = Some(self.random.id());
                     body.value = Some("[1]".to_owned());
                 }
@@ -306,7 +331,7 @@ impl Generator {
             0 => save(StepKind::Sleep).with_timeout(Some(timeout)),
             1..5 => {
                 let timeout = self.maybe(4, timeout);
-                let count = self.pick(&[1, 3]);
+                let count = self.pick(&[0, 1, 1, 3, 3]);
                 save(StepKind::Subtasks { count }).with_timeout(timeout)
             }
             _ => {
@@ -337,18 +362,19 @@ impl Generator {
     }
 
     fn send(&mut self, actor: Actor) -> Option<Request> {
-        let sleeper = self.pick_workflow(|task| task.facts().wait().is_some_and(|wait| wait.cause == WaitCause::Sleep));
-        let (_, task) = sleeper.or_else(|| self.pick_workflow(|_| true))?;
+        let receiver = self.pick_workflow(|task| task.wait_topics.is_some());
+        let (_, task) = receiver.or_else(|| self.pick_workflow(|_| true))?;
         let key = self.pick(&STEP_NAMES).to_owned();
         let mut body = SendToTask::new(task.id, self.random.below(100).to_string(), self.maybe(2, key));
         body.blob = self.random.id();
+        body.topic = self.pick_topic();
         // Choosing by the random ID leaves the rest of the sequence as it is.
         let is_traced = body.blob.as_str().as_bytes()[31].is_multiple_of(2);
         body.trace_context = is_traced.then(|| r#"{"traceparent":"ü"}"#.to_owned());
         Some(self.encode(actor, body))
     }
 
-    /// Adds subtasks to a wait, or parks the task in it.
+    /// Adds subtasks to a wait, or parks the task in it and in any others that are open.
     fn continue_wait(&mut self, handler: Handler, wait: StartedWait) -> Request {
         let cause = match wait.kind {
             StoredKind::Subtasks if wait.targets.is_empty() || self.random.one_in(4) => {
@@ -360,15 +386,29 @@ impl Generator {
             StoredKind::Sleep | StoredKind::Step => WaitCause::Sleep,
         };
 
-        let step = if self.random.one_in(15) {
-            "unsaved".to_owned()
-        } else {
-            wait.name
-        };
-        self.encode(
-            handler.actor,
-            ParkTask::new(handler.key, handler.token, &Wait::new(&step, cause)),
-        )
+        let mut open = self.known.workflows.list_open_waits(&handler.id);
+        open.retain(|other| (other.kind, &other.name) != (wait.kind, &wait.name) && !self.random.one_in(4));
+        let name = if self.random.one_in(15) { "unsaved" } else { &wait.name };
+        let mut suspension = Suspension::from(&Wait::new(name, cause));
+        suspension.wait.others = u32::try_from(open.len()).unwrap_or(0);
+        suspension.subjects = open.iter().chain([&wait]).filter_map(StartedWait::subject).collect();
+        suspension
+            .steps
+            .extend(open.pop().map(|other| (other.kind, other.name)));
+        self.encode(handler.actor, ParkTask::new(handler.key, handler.token, suspension))
+    }
+
+    /// Withdraws some of the open waits, and one that may have finished or never begun.
+    fn withdraw_waits(&mut self, handler: Handler) -> Request {
+        let Handler { id, token, actor, .. } = handler;
+        let open = self.known.workflows.list_open_waits(&id).into_iter().take(3);
+        let mut named = Vec::from_iter(open.map(|wait| (wait.kind, wait.name)));
+        named.retain(|_| !self.random.one_in(3));
+        named.push((self.pick(&StoredKind::ALL[1..]), self.pick(&STEP_NAMES).to_owned()));
+
+        let after = self.pick(&[None, Some(0), Some(1_500)]);
+        let waits = Vec::from_iter(named.into_iter().map(|(kind, name)| Withdrawal { kind, name, after }));
+        self.encode(actor, WithdrawWaits { id, token, waits })
     }
 
     fn spawn(&mut self, handler: Handler, wait: StartedWait) -> Request {

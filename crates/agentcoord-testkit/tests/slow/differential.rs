@@ -59,6 +59,9 @@ fn workflows_get_far_enough_to_meet_votes_cancellations_retries_and_pruning() {
         let has_ended_a_wait = reports.iter().any(|report| report.ended_waits.contains_key(verb));
         assert!(has_ended_a_wait, "{verb}: {reports:?}");
     }
+    for verb in ["workflow/withdraw", "workflow/state"] {
+        assert!(count(verb) >= 10, "{verb}: {reports:?}");
+    }
     assert!(count("task/redrive") >= 25, "{reports:?}");
     // Few workflows last long enough to be pruned, so this varies a lot between seeds.
     assert!((2..=8).any(|seed| run(seed).pruned_steps >= 5));
