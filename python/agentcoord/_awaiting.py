@@ -25,7 +25,7 @@ from ._workflow.run import Postponed, Run
 from ._workflow.steps import Handling, find_handling, keep_handling
 from ._workflow.threads import keep_thread, thread_steps
 from ._workflow.unawaited import Request, WatchedCalls, get_calls, require_unhanded
-from .errors import Suspended
+from .errors import Denied, Suspended
 
 if TYPE_CHECKING:
     from ._async.events import EventStream
@@ -91,6 +91,10 @@ async def run_wait(state: Run, step: Step, call: Call[T]) -> T:
     """Awaits a wait, and keeps its outcome back until the handler has reacted to the one before."""
     branches = state.branches
     try:
+        # A wait could otherwise win a race before the event loop had started its rivals.
+        for _ in range(_HANDOVER_ITERATIONS):
+            await asyncio.sleep(0)
+
         is_watched = branches is not None and branches.loop is asyncio.get_running_loop()
         with branches.waiting(step) if branches is not None and is_watched else nullcontext():
             outcome = await run_in_turn(step, call)
@@ -110,10 +114,21 @@ def _ignore_exception(branch: asyncio.Task[Any]) -> None:
 
 
 async def let_handler_react(state: Run) -> None:
-    """Holds a new step back if a wait has just ended, since the handler may be about to cancel the step."""
+    """Holds a new step back if a wait has just ended, since the handler may be about to cancel the step.
+
+    Fails the task if the caller is going on without having seen that one of its approvals was denied.
+    """
     reaction = _reactions.get(state) if state.has_waits else None
     if reaction is not None and not reaction.done() and reaction.get_loop() is asyncio.get_running_loop():
         await asyncio.wait([reaction])
+
+    for request, branch in state.branches.denials if state.branches else ():
+        # asyncio clears this once the exception has been retrieved.
+        if request.creator is asyncio.current_task() and getattr(branch, "_log_traceback", False):
+            state.task.halt_fatally(
+                f"the handler has gone on without looking at the approval `{request.name}`, which was denied; await its "
+                "asyncio task, or call `result()` on that, before the next step"
+            )
 
 
 async def resolve(result: object) -> object:
@@ -288,6 +303,7 @@ def must_be_awaited(method: F) -> F:
         calls: WatchedCalls,
         request: Request | None,
         handling: Handling | None,
+        branches: Branches | None,
     ) -> object:
         # The task's exception will refer to this frame, so keeping the task itself would make a cycle.
         runner, threads = id(asyncio.current_task()), thread_steps.get()
@@ -296,7 +312,15 @@ def must_be_awaited(method: F) -> F:
         try:
             with nullcontext() if handling is None else keep_handling(handling):
                 return await work()
-        except BaseException:
+        except BaseException as error:
+            if (
+                isinstance(error, Denied)
+                and branches
+                and request
+                and request.is_handed_over
+                and request in calls.requests
+            ):
+                branches.denials.append((request, cast("asyncio.Task[Any]", asyncio.current_task())))
             calls.record_error()
             raise
         finally:
@@ -310,7 +334,8 @@ def must_be_awaited(method: F) -> F:
         calls = get_calls(self._task)
         request = calls.add_request(name, _find_current_task()) if kind in _REQUESTS else None
 
-        work = call(functools.partial(method, self, *args, **kwargs), calls, request, find_handling(self._run))
+        bound = functools.partial(method, self, *args, **kwargs)
+        work = call(bound, calls, request, find_handling(self._run), self._run.branches)
         # Python's own warning shows this.
         cast(Any, work).__qualname__ = method.__qualname__
         return _WatchedCall(work, calls, kind, name)

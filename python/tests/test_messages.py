@@ -75,7 +75,7 @@ def test_a_wait_blocks_outside_a_worker(coord):
 
 
 @async_test
-async def test_a_receive_cannot_follow_one_that_was_cancelled(workspace):
+async def test_a_cancelled_receive_leaves_its_message_for_the_next(workspace):
     async with aio.CoordinationClient.session("amber") as coord:
         task_id = await coord.create_task("chat")
         task = await coord.claim_task()
@@ -85,8 +85,8 @@ async def test_a_receive_cannot_follow_one_that_was_cancelled(workspace):
         waiting.cancel()
         await asyncio.wait([waiting])
 
-        with pytest.raises(Fatal, match="`first`"):
-            await task.receive("second", timeout=0)
+        await coord.send_to_task(task_id, "hello")
+        assert await task.receive("second") == "hello"
 
 
 @dataclass

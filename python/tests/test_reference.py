@@ -19,7 +19,7 @@ INTRODUCTION = """\
 Everything here can be imported from `agentcoord`, apart from `agentcoord.testing.WorkflowTest`. For asyncio, use
 `agentcoord.testing.AsyncWorkflowTest` and the classes in `agentcoord.aio`, and await every
 method except `locks`, `semaphore`, `limiter`, `watch_task`, `stream`, `payload_as` and a stream's `close`.
-Definitions and handles are the same in both, and have `aenqueue` and `aresult` for asyncio.
+Definitions and handles are the same in both, and have `aenqueue`, `asend` and `aresult` for asyncio.
 `FileLock` is another name for
 `Lock`. The [guide](../guides/python.md) has examples.
 

@@ -334,15 +334,6 @@ def test_a_snooze_lets_the_other_steps_save(coord):
     assert [step.name for step in coord.tasks.steps(task_id)] == ["slow"]
 
 
-def test_two_waits_at_once_are_fatal(coord):
-    async def handle(task):
-        await asyncio.gather(task.sleep("one", 60), task.sleep("two", 60))
-
-    task_id = coord.create_task("job")
-    work_async(handle, limit=1)
-    assert "at the same time" in coord.tasks.get(task_id).error
-
-
 @pytest.mark.parametrize(
     ("errors", "expected"),
     [

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import sys
+import threading
 from collections.abc import Generator, Iterable
 from contextlib import contextmanager
 from contextvars import Context
@@ -16,6 +17,7 @@ from typing import Any
 from .. import _native
 from .run import Run, current_run
 from .steps import is_in_step
+from .unawaited import Request
 
 # The native module counts on this many seconds between reports.
 _INTERVAL = 0.05
@@ -23,7 +25,10 @@ _INTERVAL = 0.05
 REACTION_ITERATIONS = 8
 
 # What each of a handler's asyncio tasks is blocked on.
-_Snapshot = dict["asyncio.Task[Any]", object]
+_Snapshot = dict["asyncio.Task[Any]", Any]
+
+# Keeps the latest scan of each thread's event loop.
+_local = threading.local()
 
 
 class Branches:
@@ -32,6 +37,8 @@ class Branches:
     def __init__(self, run: Run) -> None:
         self.loop = asyncio.get_running_loop()
         self._run: Run | None = run
+        self.denials: list[tuple[Request, asyncio.Task[Any]]] = []
+        """The approvals that were handed to another asyncio task, and have raised `Denied` in it."""
         self._waiting: set[object] = set()
         self._next_look: asyncio.Handle | None = None
 
@@ -49,13 +56,19 @@ class Branches:
 
     def close(self) -> None:
         self._run = None
+        self.denials.clear()
         self._look_soon()
 
     def _look_soon(self) -> None:
         if self._next_look is not None:
             self._next_look.cancel()
-        is_needed = self._waiting and self._run is not None and not self.loop.is_closed()
-        self._next_look = self.loop.call_soon(self._look, None, 0) if is_needed else None
+        if not self._waiting or self._run is None or self.loop.is_closed():
+            self._next_look = None
+        elif self._run.task.is_replaying:
+            # The wait is probably over already.
+            self._next_look = self.loop.call_later(_INTERVAL, self._look, None, 0)
+        else:
+            self._next_look = self.loop.call_soon(self._look, None, 0)
 
     def _look(self, earlier: _Snapshot | None, iterations: int) -> None:
         if self._run is None:
@@ -75,9 +88,9 @@ class Branches:
 
     def _take_snapshot(self, run: Run) -> _Snapshot | None:
         """Returns `None` if a branch is busy with anything but a wait or other branches."""
-        if run.threads:
+        if run.threads or run.task.has_running_steps:
             return None
-        branches = {task: getattr(task, "_fut_waiter", None) for task in asyncio.all_tasks() if _is_branch(task, run)}
+        branches = {task: getattr(task, "_fut_waiter", None) for task in _list_branches(self.loop, run)}
 
         for task, future in branches.items():
             if task in self._waiting:
@@ -89,14 +102,27 @@ class Branches:
         return branches
 
 
-def _is_branch(task: asyncio.Task[Any], run: Run) -> bool:
-    """What a step has left behind, such as a connection pool's task, can't open a wait."""
+def _list_branches(loop: asyncio.AbstractEventLoop, run: Run) -> list[asyncio.Task[Any]]:
+    """Lists a run's asyncio tasks. The looks that are already due share one scan, since a loop may have thousands."""
+    scans: dict[object, dict[Run, list[asyncio.Task[Any]]]] = vars(_local).setdefault("scans", {})
+    if loop not in scans:
+        scans.clear()
+        scans[loop] = {}
+        loop.call_soon(scans.clear)
+        for task in asyncio.all_tasks(loop):
+            context = _get_context(task)
+            # What a step has left behind, such as a connection pool's task, can't open a wait.
+            if (owner := context.get(current_run)) is not None and not is_in_step(context, owner.task):
+                scans[loop].setdefault(owner, []).append(task)
+    return scans[loop].get(run, [])
+
+
+def _get_context(task: asyncio.Task[Any]) -> Context:
     if sys.version_info >= (3, 12):
-        context = task.get_context()
+        return task.get_context()
     else:
         contexts = (item for item in gc.get_referents(task) if type(item) is Context)
-        context = getattr(task, "_context", None) or next(contexts, Context())
-    return context.get(current_run) is run and not is_in_step(context, run.task)
+        return getattr(task, "_context", None) or next(contexts, Context())
 
 
 def _list_awaited(task: asyncio.Task[Any], future: asyncio.Future[Any]) -> Iterable[asyncio.Future[Any]]:
