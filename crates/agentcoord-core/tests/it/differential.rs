@@ -35,8 +35,6 @@ fn derived_rows_match_the_records() {
             "{report:?}"
         );
         assert!(report.parked > 0 && report.refused_retries > 0, "{report:?}");
-        assert!(report.joint_waits > 0 && report.replies > 0, "{report:?}");
-        assert!(report.passed_chats > 0 && report.listed_chats > 0, "{report:?}");
 
         for (verb, done) in report.verbs {
             *successes.entry(verb).or_default() += done;

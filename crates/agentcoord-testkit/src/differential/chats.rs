@@ -8,19 +8,29 @@ use agentcoord_core::workflow::{SaveStep, SendToTask, StepKind};
 
 use super::operations::{Generator, Request};
 
-const KEYS: [&str; 2] = ["chat/1", "chat/ü"];
 const TOPICS: [&str; 2] = ["pages", "a/ü"];
 
 impl Generator {
     pub(super) fn chat_request(&mut self) -> Request {
-        let is_open = |task: &TaskRecord| !task.status.is_final() || task.status == TaskStatus::Failed;
-        let tasks = self.known.cleanups.tasks.iter();
-        let chats = Vec::from_iter(tasks.filter(|(_, task)| task.is_chat.is_some() && is_open(task)));
-        let chosen = self.random.pick(&chats).map(|&(key, task)| (key.clone(), task.clone()));
+        let chats = self
+            .known
+            .cleanups
+            .tasks
+            .iter()
+            .filter(|(_, task)| task.is_chat.is_some());
+        let Some((key, task)) = chats.max_by_key(|(_, task)| task.created_seq()) else {
+            return self.send_to_key(None);
+        };
+        let (key, task) = (key.clone(), task.clone());
 
-        match chosen {
-            Some((key, task)) if !self.random.one_in(3) => self.continue_chat(key, task),
-            _ => self.send_to_key(),
+        // A key can be stuck behind a cleanup or a group for a long time, so a new one often takes its place.
+        let can_run = task.token.is_some() || task.status == TaskStatus::Pending;
+        if !can_run && self.random.one_in(2) {
+            self.send_to_key(None)
+        } else if (can_run && task.messages_sent < Some(2)) || self.random.one_in(5) {
+            self.send_to_key(task.key)
+        } else {
+            self.continue_chat(key, task)
         }
     }
 
@@ -35,7 +45,9 @@ impl Generator {
                 let body = FailTask::new(key, token, "no luck".to_owned(), false, "{}".to_owned());
                 self.encode(actor, FailTask { chance: 0, ..body })
             }
-            (Some(token), 2..7) => self.encode(actor, CompleteTask::new(key, task.id, token, None)),
+            (Some(token), choice) if choice == 2 || task.has_history.is_some() => {
+                self.encode(actor, CompleteTask::new(key, task.id, token, None))
+            }
             (Some(token), _) => {
                 let number = self.pick(&[1, 1, 2]);
                 let mut body = SaveStep::new(task.id, token, StepKind::Receive { number }, format!("turn {number}"));
@@ -55,8 +67,9 @@ impl Generator {
         }
     }
 
-    fn send_to_key(&mut self) -> Request {
-        let mut task = self.new_task().key(self.pick(&KEYS));
+    fn send_to_key(&mut self, name: Option<String>) -> Request {
+        let name = name.unwrap_or_else(|| format!("chat/ü{}", self.random.below(100)));
+        let mut task = self.new_task().key(name);
         task.requires = Vec::new();
         let mut task = self.add_groups(vec![task], 8, false).tasks.remove(0);
         task.options_mut().definition = self.maybe(12, "chat".to_owned());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use agentcoord_core::ids::Epoch;
 use agentcoord_core::memory::MemoryEngine;
 use agentcoord_testkit::clock::ManualClock;
-use agentcoord_testkit::differential;
+use agentcoord_testkit::differential::{self, Report};
 use agentcoord_testkit::harness::block_on;
 
 fn memory_engine(clock: &Arc<ManualClock>) -> Arc<MemoryEngine> {
@@ -34,35 +34,50 @@ fn same_seed_gives_the_same_run() {
     assert_eq!(run(), run());
 }
 
-#[test]
-fn workflows_get_far_enough_to_meet_votes_cancellations_retries_and_pruning() {
-    let run = |seed| {
-        let clock = Arc::new(ManualClock::default());
-        let length = differential::QUICK_SEQUENCE_LENGTH;
-        block_on(differential::run(
-            memory_engine(&clock),
-            clock,
-            async || {},
-            seed,
-            length,
-        ))
-        .expect("identical backends")
-    };
-    // Any change to the generator changes every run, so one seed would only pass by luck.
-    let reports = [1, 2, 3, 4].map(run);
-    let count = |verb: &str| reports.iter().map(|report| report.verbs[verb]).sum::<usize>();
+/// Lists what these runs haven't done often enough.
+fn list_gaps(reports: &[Report]) -> Vec<String> {
+    let sum = |count: &dyn Fn(&Report) -> Option<usize>| reports.iter().filter_map(count).sum::<usize>();
+    let mut gaps = Vec::new();
 
-    for verb in ["save", "ask", "spawn", "park", "log", "send", "restart", "redo"] {
-        assert!(count(&format!("workflow/{verb}")) >= 25, "{verb}: {reports:?}");
+    let verbs = [
+        "save", "ask", "spawn", "park", "withdraw", "state", "log", "send", "restart", "redo",
+    ];
+    let verbs = verbs.map(|verb| format!("workflow/{verb}"));
+    for verb in verbs.into_iter().chain(["task/redrive".to_owned()]) {
+        if sum(&|report| report.verbs.get(verb.as_str()).copied()) < 25 {
+            gaps.push(verb);
+        }
     }
     for verb in ["approval/vote", "task/complete", "task/cancel", "workflow/restart"] {
-        let has_ended_a_wait = reports.iter().any(|report| report.ended_waits.contains_key(verb));
-        assert!(has_ended_a_wait, "{verb}: {reports:?}");
+        if sum(&|report| report.ended_waits.get(verb).copied()) == 0 {
+            gaps.push(format!("a wait that {verb} ends"));
+        }
     }
-    for verb in ["workflow/withdraw", "workflow/state"] {
-        assert!(count(verb) >= 10, "{verb}: {reports:?}");
+
+    let counts = [
+        ("several open waits", sum(&|report| Some(report.joint_waits))),
+        ("chats with a successor", sum(&|report| Some(report.passed_chats))),
+        ("chats without one", sum(&|report| Some(report.listed_chats))),
+        ("replies", sum(&|report| Some(report.replies))),
+        ("pruned steps", sum(&|report| Some(report.pruned_steps))),
+    ];
+    let rare = counts.into_iter().filter(|(_, count)| *count < 5);
+    gaps.extend(rare.map(|(name, _)| name.to_owned()));
+    gaps
+}
+
+#[test]
+fn workflows_get_far_enough_to_meet_votes_cancellations_retries_and_pruning() {
+    let mut reports = Vec::new();
+    // Any change to the generator changes every run, so a fixed number of seeds would only pass by luck.
+    for seed in 1..=12 {
+        let clock = Arc::new(ManualClock::default());
+        let length = differential::QUICK_SEQUENCE_LENGTH;
+        let run = differential::run(memory_engine(&clock), clock, async || {}, seed, length);
+        reports.push(block_on(run).expect("identical backends"));
+        if list_gaps(&reports).is_empty() {
+            return;
+        }
     }
-    assert!(count("task/redrive") >= 25, "{reports:?}");
-    // Few workflows last long enough to be pruned, so this varies a lot between seeds.
-    assert!((2..=8).any(|seed| run(seed).pruned_steps >= 5));
+    panic!("too few of {:?} in {reports:?}", list_gaps(&reports));
 }
