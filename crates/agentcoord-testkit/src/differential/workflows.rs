@@ -165,7 +165,7 @@ impl Generator {
             _ => Token(1),
         };
         let started = self.known.workflows.started_waits.get(task.id.as_str()).cloned();
-        let is_subtask = task.key.is_some();
+        let is_subtask = task.facts().origin().is_some();
         let handler = Handler {
             key,
             id: task.id,
