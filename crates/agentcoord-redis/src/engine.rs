@@ -335,9 +335,27 @@ impl RedisEngine {
         }
     }
 
-    /// Reads string keys. Uses GET, because MGET treats a key of the wrong type as missing.
+    /// Reads string keys. Any that exist only take one command between them, unless there are just a few.
     #[boxed]
     async fn read_strings(&self, names: &[String], known: Option<Csn>) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
+        /// For this many keys, a command each is cheaper than the risk of a second round trip.
+        const FEW: usize = 8;
+
+        if names.len() <= FEW {
+            return self.get_each(names, known).await;
+        }
+        let mut pipe = redis::pipe();
+        pipe.cmd("MGET").arg(names);
+        let values: WithLog<Vec<Option<Vec<u8>>>> = self.read_one(pipe, known).await?;
+
+        // MGET treats a key of the wrong type as missing.
+        let missing = names.iter().zip(&values.answer).filter(|(_, value)| value.is_none());
+        let missing = Vec::from_iter(missing.map(|(name, _)| name.clone()));
+        self.get_each(&missing, None).await?;
+        Ok(values)
+    }
+
+    async fn get_each(&self, names: &[String], known: Option<Csn>) -> Result<WithLog<Vec<Option<Vec<u8>>>>> {
         if names.is_empty() {
             return Ok(WithLog {
                 after: known.unwrap_or_default(),

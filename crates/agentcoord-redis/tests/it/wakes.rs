@@ -78,6 +78,7 @@ async fn vote_notifies_the_waiter_until_it_unsubscribes() {
             note: None,
             signature: None,
             audit: "{}".to_owned(),
+            reply: None,
         };
         client.send(&Actor::Human("eve".into()), vote).await.unwrap();
         if stays_subscribed {

@@ -58,6 +58,7 @@ impl Replay {
 
         let tries = self.names.tries.entry(name.to_owned()).or_default();
         *tries += 1;
+        self.waits.turnover += 1;
         let id = format!("{}/{name}/{tries}", self.context.task);
         let call = OpenCall {
             id: id.clone(),
@@ -245,6 +246,7 @@ impl Replay {
     pub(crate) fn close(&mut self, name: &str) -> Option<String> {
         let call = self.open.calls.remove(name)?;
         let now = self.advance_clock();
+        self.waits.turnover += 1;
         self.names.ended.insert(name.to_owned());
 
         if !call.method.is_wait() && !call.has_result {

@@ -161,8 +161,17 @@ impl Replay {
 
     /// Returns whether a report of progress or state only repeats one from an earlier run.
     pub(crate) fn repeats_reports(&self, is_in_step: bool) -> bool {
-        // One branch may be acting while another is still catching up.
-        !is_in_step && (self.is_replaying() || self.history.order.next(None).is_some())
+        !is_in_step && (self.is_catching_up() || self.is_returning_to_waits())
+    }
+
+    /// Returns whether such a report may be new after all, because that run may have crashed just before it.
+    pub(crate) fn may_report_news(&self) -> bool {
+        !self.is_catching_up() && self.has_reopened_waits()
+    }
+
+    fn is_catching_up(&self) -> bool {
+        // One branch may be acting while another is still behind.
+        self.is_replaying() || self.history.order.next(None).is_some()
     }
 
     /// Fails if the run is over. While it's draining, the calls that are already under way may continue.

@@ -11,7 +11,7 @@ use agentcoord_core::time::{Deadline, LeaseClock, NEVER};
 use agentcoord_core::workflow::{Arrival, StoredKind, Subject, Suspension, Withdrawal};
 
 use super::open_calls::{Method, OpenCall};
-use super::{Replay, Stage};
+use super::{Replay, Stage, WorkflowError};
 use crate::failure::Failure;
 
 /// What has happened to this run's waits.
@@ -23,23 +23,29 @@ pub(crate) struct Waits {
     last_result_at: u64,
     /// When it last had another reason to drop a wait: the outcome of a wait, or a step's failure.
     last_excuse_at: u64,
+    /// When it last got a step's failure.
+    last_failure_at: u64,
+    /// Whether it has got any outcome that wasn't replayed.
+    has_new_outcome: bool,
     /// Grows whenever a wait enters another [`Phase`].
     changes: u64,
     /// Whether a task is watching for the waits to end.
     pub(crate) is_watched: bool,
     /// When that last found nothing to deliver. The steps that were opened by then may start.
     checked_at: u64,
+    /// How many times a call has been opened or closed.
+    pub(crate) turnover: u64,
     /// What Python has last said about the handler's other branches.
     pub(crate) branches: BranchReport,
 }
 
 #[derive(Default)]
 pub(crate) struct BranchReport {
-    /// The run's clock at that time.
-    pub(crate) clock: u64,
+    /// The [`Waits::turnover`] at that time.
+    pub(crate) turnover: u64,
     /// Whether they were all waiting too.
     pub(crate) are_idle: bool,
-    /// How many reports in a row have had this clock.
+    /// How many reports in a row have had that.
     pub(crate) count: u32,
 }
 
@@ -51,6 +57,11 @@ struct Dropped {
     has_lost_to_step: bool,
     /// Whether the run had yet to read what earlier ones had saved.
     is_early: bool,
+    at: u64,
+    /// Whether a step beside it had failed, so that the error may be on its way out of the handler.
+    follows_failure: bool,
+    /// Whether a call that was open at that time has had an outcome since.
+    has_survivors: bool,
 }
 
 /// How far an open wait has got.
@@ -76,6 +87,8 @@ pub(crate) struct PendingWait {
     /// A sleep has none.
     pub(crate) subject: Option<Subject>,
     pub(crate) deadline: Deadline,
+    /// Whether it has only just begun, with some time to run, and without any call beside it.
+    pub(crate) is_fresh: bool,
 }
 
 /// What has ended a wait.
@@ -164,6 +177,19 @@ impl Replay {
         }
     }
 
+    /// Records that a request is about to save a wait, unless it has been abandoned. The run may end before the reply.
+    pub(crate) fn begin_request(&mut self, name: &str) -> Result<(), WorkflowError> {
+        let call = self.open.get(name);
+        if matches!(call.phase, Phase::Abandoned) {
+            return Err(WorkflowError::RunEnded);
+        }
+        self.history.saving.insert(name.to_owned());
+        self.history
+            .open_waits
+            .insert(name.to_owned(), call.method.stored_kind());
+        Ok(())
+    }
+
     pub(crate) fn version(&self) -> (u64, u64) {
         (self.clock, self.waits.changes)
     }
@@ -190,6 +216,9 @@ impl Replay {
 
             has_waits |= matches!(call.phase, Phase::Pending(_) | Phase::Chosen(..) | Phase::Ending(_));
             survey.has_reports |= call.has_reports;
+            if let Phase::Pending(wait) = &mut call.phase {
+                wait.is_fresh &= !call.is_concurrent;
+            }
             match (&call.phase, is_neglected(name, call)) {
                 (Phase::Chosen(wait, _), true) => call.phase = Phase::Pending(wait.clone()),
                 (Phase::Ending(subject), true) => survey.reserved.extend(subject.clone()),
@@ -234,6 +263,22 @@ impl Replay {
         !self.history.expected_waits.is_empty()
     }
 
+    /// Returns whether the handler has learned nothing new since an earlier run stopped at its waits.
+    pub(super) fn is_returning_to_waits(&self) -> bool {
+        let is_ahead = |name: &String| self.history.earlier.contains_key(name) && !self.names.ended.contains(name);
+        !self.waits.has_new_outcome && self.history.open_waits.keys().any(is_ahead)
+    }
+
+    /// Returns whether it has also opened all of them, so that nothing shows how much further that run has got.
+    pub(crate) fn has_reopened_waits(&self) -> bool {
+        self.is_returning_to_waits()
+            && self
+                .history
+                .open_waits
+                .keys()
+                .all(|name| self.names.tries.contains_key(name))
+    }
+
     /// Returns whether a wait's saved outcome is on its way to the handler, which may then drop a new step.
     pub(crate) fn is_replaying_wait(&self, is_neglected: impl Fn(&str, &OpenCall) -> bool) -> bool {
         let is_replaying = |(name, call): (&String, &OpenCall)| {
@@ -271,14 +316,24 @@ impl Replay {
 
     /// Records that the handler has got the outcome of a call.
     pub(super) fn record_outcome(&mut self, name: &str, call: &OpenCall) {
+        self.waits.has_new_outcome |= call.has_started;
+        for dropped in self.waits.dropped.values_mut() {
+            dropped.has_survivors |= call.opened_at < dropped.at;
+        }
+
         if call.method.is_wait() {
             self.history.open_waits.remove(name);
             self.waits.last_excuse_at = self.clock;
         } else if !call.has_result {
-            self.waits.last_excuse_at = self.clock;
+            (self.waits.last_excuse_at, self.waits.last_failure_at) = (self.clock, self.clock);
         } else if call.method == Method::Step && !self.matching.is_enqueue(name) {
             self.waits.last_result_at = self.clock;
         }
+    }
+
+    /// Lets the handler drop a wait that has just been opened in the place of another, whatever a step does meanwhile.
+    pub(crate) fn record_reopening(&mut self) {
+        self.waits.last_excuse_at = self.clock;
     }
 
     /// Records that the handler has dropped a wait, `after_ms` since it was opened.
@@ -297,6 +352,9 @@ impl Replay {
                 has_result: call.has_result || matches!(call.phase, Phase::Replaying),
                 has_lost_to_step: waits.last_excuse_at < call.opened_at && call.opened_at < waits.last_result_at,
                 is_early: self.stage == Stage::Loading,
+                at: self.clock + 1,
+                follows_failure: call.opened_at < waits.last_failure_at,
+                has_survivors: false,
             };
             waits.dropped.insert(name.to_owned(), dropped);
         }
@@ -349,6 +407,24 @@ impl Replay {
             after: Some(wait.after_ms),
         };
         self.waits.dropped.iter().map(describe).collect()
+    }
+
+    /// Lists those that a call withdraws before it acts. A call in another branch doesn't show that the handler has
+    /// carried on after an error, and a retry would need the waits that the error has dropped.
+    pub(crate) fn list_due_withdrawals(&mut self) -> Vec<Withdrawal> {
+        let mut withdrawals = self.list_withdrawals();
+        let calls = self.open.calls.values().filter(|call| call.method != Method::Section);
+        let oldest = calls
+            .filter(|call| !matches!(call.phase, Phase::Abandoned))
+            .map(|call| call.opened_at)
+            .min();
+
+        withdrawals.retain(|wait| {
+            let dropped = &self.waits.dropped[&wait.name];
+            let has_survivors = dropped.has_survivors || oldest.is_some_and(|at| at < dropped.at);
+            !dropped.follows_failure || !has_survivors || dropped.has_result
+        });
+        withdrawals
     }
 
     /// Lists the saved waits that have no outcome, including those that this run hasn't reached.

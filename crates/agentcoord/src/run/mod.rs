@@ -16,7 +16,9 @@ mod worker_mode;
 
 use std::sync::{Arc, OnceLock};
 
+use agentcoord_core::task::ProgressTask;
 use agentcoord_core::workflow::KnownSteps;
+use agentcoord_core::workflow::SetState;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, OnceCell};
@@ -58,6 +60,8 @@ pub(crate) struct Run {
     handler: Option<Arc<PollWatch>>,
     /// Each request that saves a wait shares this, so that it can't overtake the wait's withdrawal.
     pub(crate) wait_requests: Arc<tokio::sync::RwLock<()>>,
+    /// The latest reports of progress and state, if they've been held back in case that later ones follow.
+    pub(crate) held_reports: Mutex<(Option<ProgressTask>, Option<SetState>)>,
     /// The pending waits.
     chosen: HeldCalls,
     /// Tells the [`WaitWatcher`] of a change that concerns no other call.

@@ -23,6 +23,8 @@ struct State {
     waker: Option<Waker>,
     is_woken: bool,
     is_polling: bool,
+    /// Whether a poll has ended since someone last asked.
+    has_yielded: bool,
     /// When someone first saw that it had been woken. A waker may be called where the runtime's clock isn't available.
     noticed_at: Option<Instant>,
 }
@@ -45,16 +47,27 @@ impl PollWatch {
         !state.is_woken && !state.is_polling
     }
 
+    /// Returns whether the work has been kept from yielding since the last call, because a thread is blocked.
+    pub(super) fn has_been_blocked(&self) -> bool {
+        let has_yielded = std::mem::take(&mut self.0.lock().has_yielded);
+        !has_yielded && !self.is_asleep()
+    }
+
     pub(crate) fn run<F: Future + Unpin>(self: Arc<Self>, mut work: F) -> impl Future<Output = F::Output> {
         let waker = Waker::from(Arc::clone(&self));
         poll_fn(move |context| {
-            *self.0.lock() = State {
+            let mut state = self.0.lock();
+            *state = State {
                 waker: Some(context.waker().clone()),
                 is_polling: true,
+                has_yielded: state.has_yielded,
                 ..State::default()
             };
+            drop(state);
+
             let poll = Pin::new(&mut work).poll(&mut Context::from_waker(&waker));
-            self.0.lock().is_polling = false;
+            let mut state = self.0.lock();
+            (state.is_polling, state.has_yielded) = (false, true);
             poll
         })
     }

@@ -19,7 +19,7 @@ use super::Run;
 use super::held_calls::TICK;
 use crate::backend::connection::{RECHECK_INTERVAL, TicketWatcher};
 use crate::failure::Failure;
-use crate::replay::{Replay, Survey};
+use crate::replay::{Ending, Replay, Survey};
 use crate::session::CoordinationClient;
 
 /// How long a branch that's busy with something else gets to open its wait.
@@ -103,7 +103,7 @@ impl WaitWatcher {
             if next_tick <= Instant::now() {
                 next_tick = Instant::now() + TICK;
                 // Time doesn't count while the handler is blocking its thread.
-                standstill.ticks += u32::from(run.handler.as_ref().is_none_or(|handler| handler.is_asleep()));
+                standstill.ticks += u32::from(run.handler.as_ref().is_none_or(|handler| !handler.has_been_blocked()));
             }
         }
     }
@@ -135,7 +135,10 @@ impl WaitWatcher {
 
         let is_current = |look: &&Look| look.version == survey.version && Instant::now() < look.valid_until;
         let Some(current) = look.as_ref().filter(is_current) else {
-            *look = self.deliver_next(run, survey).await;
+            // How long the backend has taken mustn't decide whether a lone, short wait suspends its task.
+            let is_fresh = self.find_obstacle.is_some() && survey.pending.iter().any(|(_, wait)| wait.is_fresh);
+            let spares_timer = is_fresh && (ticks == 0 || is_idle(run, &run.replay(), survey, ticks, BRANCH_TICKS));
+            *look = self.deliver_next(run, survey, spares_timer).await;
             return None;
         };
         let Some(find_obstacle) = &self.find_obstacle else {
@@ -161,7 +164,7 @@ impl WaitWatcher {
     }
 
     /// Chooses the wait that has ended first. If there's none, this returns what it has seen.
-    async fn deliver_next(&self, run: &Run, survey: &Survey) -> Option<Look> {
+    async fn deliver_next(&self, run: &Run, survey: &Survey, spares_timer: bool) -> Option<Look> {
         let read = tokio::select! {
             biased;
             read = self.read_backend(survey) => read,
@@ -179,7 +182,11 @@ impl WaitWatcher {
         }
         let (name, ending) = match read {
             Ok((arrival, clock, pause)) => {
-                let Some((name, ending)) = survey.choose(arrival, &clock) else {
+                let pause = if spares_timer { pause.max(TICK) } else { pause };
+                let chosen = survey.choose(arrival, &clock);
+                let Some((name, ending)) =
+                    chosen.filter(|(_, ending)| !spares_timer || !matches!(ending, Ending::Deadline))
+                else {
                     replay.release_steps();
                     run.released.notify_waiters();
                     return Some(Look {
@@ -250,7 +257,7 @@ fn release_steps(run: &Run) {
 /// Returns whether every branch of the handler is waiting, or has had `max_ticks` to get there.
 fn is_idle(run: &Run, replay: &Replay, survey: &Survey, ticks: u32, max_ticks: u32) -> bool {
     let report = &replay.waits.branches;
-    let is_current = report.clock == replay.clock;
+    let is_current = report.turnover == replay.waits.turnover;
     if survey.has_reports {
         return is_current && (report.are_idle || report.count >= max_ticks);
     }

@@ -35,12 +35,16 @@ impl Run {
     /// Records whether all the branches of a Python handler are waiting. An asyncio handler reports this once a tick.
     pub(crate) fn report_branches(&self, are_idle: bool) {
         let mut replay = self.replay();
-        let clock = replay.clock;
+        let turnover = replay.waits.turnover;
         let report = &mut replay.waits.branches;
-        let is_news = are_idle && !(report.are_idle && report.clock == clock);
+        let is_news = are_idle && !(report.are_idle && report.turnover == turnover);
 
-        report.count = if report.clock == clock { report.count + 1 } else { 0 };
-        (report.clock, report.are_idle) = (clock, are_idle);
+        report.count = if report.turnover == turnover {
+            report.count + 1
+        } else {
+            0
+        };
+        (report.turnover, report.are_idle) = (turnover, are_idle);
         if is_news {
             self.watcher_news.notify_one();
         }

@@ -90,6 +90,15 @@ impl Task {
         request: RequestApproval,
         defaults: &[String],
     ) -> Result<ApprovalOutcome, WorkflowError> {
+        // For the handler, all the rounds of a question are one wait.
+        if request
+            .question
+            .as_ref()
+            .is_some_and(|question| question.previous.is_some())
+        {
+            self.run().replay().record_reopening();
+        }
+
         let saved = self.prepare_wait(call).await?;
         let outcome = match saved.as_deref() {
             Some(saved) if self.run().replay().is_wait_over(call.name()) => {
@@ -191,6 +200,7 @@ impl Task {
             cause: WaitCause::Approval(approval.to_owned()),
             subject: Some(Subject::new(StoredKind::Approval, call.name())),
             deadline: NEVER.into(),
+            is_fresh: false,
         };
         self.wait_for_ending(call, wait).await.map(drop)
     }

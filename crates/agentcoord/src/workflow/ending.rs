@@ -209,6 +209,7 @@ impl Task {
     async fn store_final_log(&self) {
         let store = async {
             self.close_stream().await?;
+            self.send_held_reports().await?;
             Ok(self.store_log().await?)
         };
         match self.within_session(store).await {

@@ -90,7 +90,9 @@ impl Task {
             request.topic.clone_from(&topic);
             request
         };
-        let deadline = match self.prepare_wait(call).await?.filter(|saved| !is_reopened(saved)) {
+        let saved = self.prepare_wait(call).await?.filter(|saved| !is_reopened(saved));
+        let is_fresh = saved.is_none() && !timeout.is_zero();
+        let deadline = match saved {
             Some(saved) if saved.value.is_some() => return Ok(None),
             Some(saved) => saved.deadline,
             None => {
@@ -103,6 +105,7 @@ impl Task {
             cause: WaitCause::Message,
             subject: Some(subject),
             deadline,
+            is_fresh,
         };
         let (number, message) = match self.wait_for_ending(call, wait).await? {
             Ending::Deadline => (0, None),

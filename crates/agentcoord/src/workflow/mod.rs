@@ -280,8 +280,9 @@ impl Task {
     /// Lets a new call act, once the waits that the handler has dropped are withdrawn.
     async fn start_call(&self, call: &Call) -> Result<(), WorkflowError> {
         self.let_call_act(call).await?;
-        let withdrawn = self.withdraw_dropped_waits().await;
-        withdrawn.map_err(|error| call.escalate(error.into()))
+        let escalate = |error: agentcoord_core::Error| call.escalate(error.into());
+        self.send_held_reports().await.map_err(escalate)?;
+        self.withdraw_dropped_waits().await.map_err(escalate)
     }
 
     /// Lets a call act, once the failures and the order that have led the handler to it are safely stored.

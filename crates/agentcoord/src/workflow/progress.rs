@@ -50,7 +50,10 @@ impl Task {
             note: Some(note),
             percent,
         };
-        self.report(request, is_in_step).await
+        self.report(request, is_in_step, |request| {
+            self.run().held_reports.lock().0 = request
+        })
+        .await
     }
 
     /// Carries out [`Task::set_state`].
@@ -58,10 +61,13 @@ impl Task {
     #[boxed]
     pub async fn report_state(&self, json: String, is_in_step: bool) -> Result<()> {
         let request = SetState::new(self.detail().task.id.clone(), self.token(), json);
-        self.report(request, is_in_step).await
+        self.report(request, is_in_step, |request| {
+            self.run().held_reports.lock().1 = request
+        })
+        .await
     }
 
-    async fn report(&self, request: impl Verb, is_in_step: bool) -> Result<()> {
+    async fn report<V: Verb>(&self, request: V, is_in_step: bool, hold: impl FnOnce(Option<V>)) -> Result<()> {
         // A replay has to get the same error.
         request.validate()?;
         self.record_progress();
@@ -69,10 +75,33 @@ impl Task {
         let report = async {
             self.load(self.client().clone()).await?;
             if self.run().replay().repeats_reports(is_in_step) {
+                let may_be_news = self.run().replay().may_report_news();
+                hold(may_be_news.then_some(request));
                 return require_claim(self.client(), self.short_id(), self.token()).await;
             }
+            hold(None);
             self.client().run(request).await.map(drop)
         };
         self.run().gate.report(pin!(report)).await
+    }
+
+    /// Sends the reports that have been held back, now that the run has caught up.
+    pub(super) async fn send_held_reports(&self) -> Result<()> {
+        let held = std::mem::take(&mut *self.run().held_reports.lock());
+        match held {
+            (None, None) => Ok(()),
+            (progress, state) => self.send_reports(progress, state).await,
+        }
+    }
+
+    #[boxed]
+    async fn send_reports(&self, progress: Option<ProgressTask>, state: Option<SetState>) -> Result<()> {
+        if let Some(progress) = progress {
+            self.patient_client().run(progress).await?;
+        }
+        if let Some(state) = state {
+            self.patient_client().run(state).await?;
+        }
+        Ok(())
     }
 }

@@ -45,7 +45,9 @@ impl Task {
 
     async fn sleep_once(&self, call: &Call, duration: Duration) -> Result<(), WorkflowError> {
         let request = self.save_request(call, StepKind::Sleep);
-        let deadline = match self.prepare_wait(call).await? {
+        let saved = self.prepare_wait(call).await?;
+        let is_fresh = saved.is_none() && !duration.is_zero();
+        let deadline = match saved {
             Some(saved) if saved.value.is_some() => return Ok(()),
             Some(saved) if saved.is_open() => saved.deadline,
             _ => {
@@ -58,6 +60,7 @@ impl Task {
             cause: WaitCause::Sleep,
             subject: None,
             deadline,
+            is_fresh,
         };
         self.wait_for_ending(call, wait).await?;
         self.save_outcome(call, request, "null".to_owned()).await

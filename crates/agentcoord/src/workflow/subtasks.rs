@@ -123,6 +123,7 @@ impl Task {
             cause: WaitCause::Subtasks(keys.len()),
             subject: Some(Subject::new(StoredKind::Subtasks, call.name())),
             deadline,
+            is_fresh: saved.is_none() && !timeout.is_zero(),
         };
 
         let mut outcomes = loop {

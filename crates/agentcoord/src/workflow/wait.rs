@@ -10,7 +10,7 @@ use agentcoord_system::spawn::spawn_on;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
-use crate::replay::{Ending, Event, PendingWait, Phase, Replay};
+use crate::replay::{Ending, Event, PendingWait, Replay};
 use crate::run::{Call, WaitWatcher};
 use crate::session::CoordinationClient;
 use crate::task::Task;
@@ -120,9 +120,7 @@ impl Task {
         request: V,
     ) -> Result<V::Reply, WorkflowError> {
         let sending = keep_polling(Arc::clone(&self.run().wait_requests).read_owned()).await;
-        if matches!(self.run().replay().open.get(call.name()).phase, Phase::Abandoned) {
-            return Err(WorkflowError::RunEnded);
-        }
+        self.run().replay().begin_request(call.name())?;
 
         let _call = self.client().begin_call();
         let (sender, reply) = oneshot::channel();
@@ -158,7 +156,7 @@ impl Task {
         if !self.run().replay().has_waits() {
             return Ok(());
         }
-        self.withdraw(Replay::list_withdrawals).await
+        self.withdraw(Replay::list_due_withdrawals).await
     }
 
     /// Withdraws the waits that `list` returns.

@@ -23,7 +23,7 @@ const MAX_BYTES: usize = 1_000;
 
 /// The types that only hold what their caller gave them or asked for, and never see the configuration.
 const PLAIN_DATA: &str = "Advisory Anchor ApprovalOutcome BackendChange BackendChoice Ballot Chunk ChunkKind \
-    Decision Definition Description Doubt Entry Failure FailureCause Fate LeftBehind Missing OnEarlierProcesses OutcomeKind \
+    Decision Definition Description Doubt Entry Failure FailureCause Fate LeftBehind Letter Missing OnEarlierProcesses OutcomeKind \
     ProcessLifetime Purged RedisNow Report Routes Spelling Standing StreamItem Caller EarlierCalls Listing Method Retry \
     SavedOutcome Scheduler Switched TaskOutcome TaskSelection Upgraded WorkerSummary WorkflowError Workspace";
 
@@ -125,7 +125,10 @@ async fn debug_is_short_and_hides_the_password() {
     check!(task, client.claim_task([]), client.worker([]));
     check!(
         client.send_to_task("id", "hello"),
+        client.send_or_start(NewTask::titled("Chat").key("chat"), "hello"),
         task.receive::<String>("turn"),
+        task.ask::<String>("review", "Check the draft")
+            .payload("x".repeat(100_000)),
         agentcoord::testing::TestDriver::new(client.clone())
     );
     let handler = async |_| Ok::<_, agentcoord::Failure>(());

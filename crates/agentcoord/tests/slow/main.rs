@@ -17,4 +17,5 @@ mod races;
 mod signatures;
 mod ssh_keys;
 mod tampering;
+mod wait_costs;
 mod workflow_oracle;

@@ -3,17 +3,19 @@
 
 use agentcoord::approval::approver::{Approvers, statement};
 use agentcoord::approval::{Ballot, Decision};
-use agentcoord::core::approval::{Approval, ApprovalStatus, CastVote, Verdict};
+use agentcoord::core::approval::{Approval, ApprovalStatus, CastVote, Reply, Verdict};
 use agentcoord::core::audit::AuditLog;
 use agentcoord::core::op::{Actor, decode};
 use agentcoord::core::record::{ApprovalRecord, Shape};
 use agentcoord::{CoordinationClient, Error};
+use agentcoord_testkit::wait;
 
 use crate::ssh_keys::SshKeys;
 use crate::support::test_env::TestEnv;
 
 on_both_backends!(
     signed_votes_decide_an_approval,
+    a_signature_covers_the_reply,
     invalid_votes_are_refused_when_cast_and_when_counted,
     key_cannot_vote_twice_under_different_names,
     requester_cannot_vote_under_another_name,
@@ -74,6 +76,7 @@ impl Fixture {
             note: ballot.note,
             signature: ballot.signature,
             audit: "{}".to_owned(),
+            reply: ballot.reply.map(|json| Reply::new(approval.id.clone(), json)),
         };
         self.agent
             .connection()
@@ -137,6 +140,55 @@ async fn signed_votes_decide_an_approval(env: &TestEnv) {
     assert_eq!(approval.decision().await.unwrap(), Decision::Rejected);
 
     fixture.agent.close().await.unwrap();
+}
+
+async fn a_signature_covers_the_reply(env: &TestEnv) {
+    let fixture = Fixture::new(env).await;
+    let (agent, connection) = (&fixture.agent, fixture.agent.connection());
+    let run_once = || {
+        let worker = agent.worker([]).limit(1);
+        let worker = worker.run(async |task| Ok(task.ask::<u32>("amount", "How much?").payload(40).await?));
+        wait::for_future("a run of the handler", worker)
+    };
+
+    for is_forged in [false, true] {
+        let id = agent.create_task("Refund").await.unwrap().key;
+        run_once().await.unwrap();
+        let store = agent.store().await.unwrap();
+        let request = store
+            .approvals()
+            .list(Some(ApprovalStatus::Pending))
+            .await
+            .unwrap()
+            .remove(0);
+
+        let ballot = Ballot::reply(25).unwrap();
+        let statement = ballot.statement(connection.namespace(), &request);
+        let ballot = ballot.signed(fixture.keys.sign("ada", &statement));
+        let with_reply = |ballot: Ballot, reply: Option<&str>| Ballot {
+            reply: reply.map(str::to_owned),
+            ..ballot
+        };
+        for forged in [
+            with_reply(ballot.clone(), None),
+            with_reply(ballot.clone(), Some("2500")),
+            with_reply(fixture.signed_approval("ada", &request), Some("2500")),
+        ] {
+            expect_refusal(connection.vote("ada", &request, forged).await, "forged");
+        }
+
+        if is_forged {
+            fixture
+                .cast_unchecked("ada", &request, with_reply(ballot, Some("2500")))
+                .await;
+        } else {
+            connection.vote("ada", &request, ballot).await.unwrap();
+        }
+        run_once().await.unwrap();
+        let task = agent.task(&id).await.unwrap();
+        assert_eq!(task.result.as_deref(), (!is_forged).then_some("25"), "{task:?}");
+        assert_eq!(task.task.error.is_some(), is_forged, "{task:?}");
+    }
 }
 
 /// Returns the rows of the table in `docs/reference/semantics/approvals.md`: the reason a vote doesn't count, the
@@ -223,6 +275,7 @@ async fn invalid_votes_are_refused_when_cast_and_when_counted(env: &TestEnv) {
                 note: None,
                 signature: None,
                 audit: "{}".to_owned(),
+                reply: None,
             };
             expect_refusal(connection.run(&Actor::Human(name.to_owned()), body).await, "unsigned");
             continue;

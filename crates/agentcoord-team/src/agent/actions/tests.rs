@@ -205,6 +205,7 @@ fn session_command_neither_disturbs_the_run_nor_runs_an_agents_text() {
             deadline_at: None,
             next_attempt_at: None,
             stranded: false,
+            state: None,
         };
         assert_eq!(session.write_command(&task).as_deref(), expected);
     }

@@ -47,7 +47,7 @@ pub(crate) struct History {
     pub(super) new_enqueues: HashSet<String>,
     /// The approvals that no earlier run has moved past.
     gates: Vec<String>,
-    /// The steps whose results have been sent. If one is cancelled then, it may be saved all the same.
+    /// The steps and waits that have been sent. If one is cancelled then, it may be saved all the same.
     pub(super) saving: HashSet<String>,
     /// The saved approvals that haven't been granted.
     denied: HashSet<String>,

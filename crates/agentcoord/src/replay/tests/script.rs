@@ -9,19 +9,19 @@
 //! |---|---|
 //! | `a`, `a!`, `a!panic`, `a~` | A step that would succeed, fail, panic or be cancelled. |
 //! | `+a`, `=a`, `-a` | The same in parts: open it, save its result early, and end it. `-a!` and `-a~` work too. |
-//! | `^a` | Send its result, without hearing that it's been saved. |
+//! | `^a` | Send its result, without hearing that it's been saved. `^yes:w` begins a wait that way. |
 //! | `?a`, `skip:a` | Ask whether `a` may end, which shows as `a?` if it's held back. End its stall. |
-//! | `sleep:w`, `yes:w`, `no:w`, `receive:w`, `subtasks:w` | A wait that ends at once. `+` leaves it open. |
+//! | `sleep:w`, `yes:w`, `no:w`, `receive:w`, `subtasks:w` | A wait that ends at once. `+` leaves it open, and `-` ends it. |
 //! | `fits:w`, `misfits:w` | Read the message of an open wait as a type. |
 //! | `begin:s`, `end:s`, `leave:s` | A section, whose function returns, or is left by an error. |
 //! | `error`, `error:a`, `fatal:a`, `snooze:a`, `done`, `shutdown` | The end of the handler, with the call that caused it. |
 //! | `quote:a` | An error that quotes a step's panic, as a `JoinError` does. |
 //! | `inline`, `spawned` | From now on, the handler's own Tokio task polls the calls, or other tasks do. |
 //! | `except:a` | For the rest of the run, Python is handling the exception of `a`. |
-//! | `queue:w`, `leave:w` | Open a wait without letting it begin. Drop it. |
+//! | `drop:w` | The handler drops an open wait. |
 //! | `worker` | The next runs are in a worker. |
 //! | `from:a` | A retry from that step, between two runs. |
-//! | `writes`, `counted`, `progress`, `warnings`, `ended`, `blockers:w` | Add that fact to the transcript. |
+//! | `writes`, `counted`, `progress`, `warnings`, `ended`, `withdrawn` | Add that fact to the transcript. |
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -34,7 +34,7 @@ use serde_json::Value;
 
 use crate::failure::Failure;
 use crate::replay::error::WorkflowError;
-use crate::replay::{Caller, Context, Event, Fault, History, Method, Poller, Replay, Stage, Turn};
+use crate::replay::{Caller, Context, Event, Fault, History, Method, Phase, Poller, Replay, Stage, Turn};
 
 #[derive(Default)]
 pub(super) struct Player {
@@ -110,12 +110,14 @@ impl Player {
             )),
             "progress" => self
                 .transcript
-                .push(format!("replaying={}", self.replay.is_replaying())),
+                .push(format!("replaying={}", self.replay.repeats_reports(false))),
             "warnings" => self.transcript.extend(self.record.warnings_and_advice()),
             "ended" => self.transcript.push(format!("ended={}", self.record.ended_by.concat())),
-            "blockers" => self
-                .transcript
-                .extend(self.replay.open.blockers(name).map(|other| format!("behind={other}"))),
+            "withdrawn" => {
+                let withdrawn = self.steps.iter().filter(|step| step.withdrawn_after.is_some());
+                let names = String::from_iter(withdrawn.map(|step| step.name.as_str()));
+                self.transcript.push(format!("withdrawn={names}"));
+            }
             "shutdown" => self.replay.advance(Stage::Interrupted),
             "drain" => self.replay.advance(Stage::Draining),
             "skip" if self.replay.open.calls.contains_key(name) => self.replay.end_stall(name),
@@ -127,7 +129,10 @@ impl Player {
             "error" | "fatal" | "snooze" | "quote" | "done" => self.end(verb, name),
             "begin" => self.open(Method::Section, name)?,
             "end" => self.end_section(name)?,
-            "queue" => drop(self.replay.open(Method::Sleep, name, Caller::default())?),
+            "drop" => {
+                self.replay.drop_wait(name, 1);
+                self.replay.close(name);
+            }
             "leave" => drop(self.replay.close(name)),
             _ if !name.is_empty() => self.wait(verb, name)?,
             _ => self.step(word)?,
@@ -167,8 +172,18 @@ impl Player {
         }
         self.replay.start(name)?;
         self.store_log();
+        self.store_withdrawals();
         self.transcript.push(name.to_uppercase());
         Ok(())
+    }
+
+    fn store_withdrawals(&mut self) {
+        for wait in self.replay.list_withdrawals() {
+            for step in self.steps.iter_mut().filter(|step| step.name == wait.name) {
+                (step.value, step.withdrawn_after) = (None, wait.after);
+            }
+            self.replay.record_withdrawal(&wait);
+        }
     }
 
     fn open(&mut self, method: Method, name: &str) -> Result<(), WorkflowError> {
@@ -186,6 +201,10 @@ impl Player {
             (Some(Fault::Cancelled { .. }), _) => Found::Cancellation,
             (Some(_), _) => Found::Failure,
             (None, Some(saved)) if saved.value.is_some() => Found::Result,
+            (None, Some(saved)) if saved.withdrawn_after.is_some() => {
+                self.replay.set_phase(name, Phase::Withdrawn);
+                Found::Cancellation
+            }
             (None, _) => Found::Nothing,
         };
         self.calls.insert(name.to_owned(), (id, found));
@@ -233,9 +252,9 @@ impl Player {
     }
 
     fn wait(&mut self, verb: &str, name: &str) -> Result<(), WorkflowError> {
-        let (method, event, value) = match verb.trim_start_matches('+') {
+        let (method, event, value) = match verb.trim_start_matches(['+', '-', '^']) {
             "sleep" => (Method::Sleep, None, "null"),
-            "receive" => (Method::Receive, Some(Event::Answered(Some(1))), "[1]"),
+            "receive" => (Method::Receive, Some(Event::Answered), "[1]"),
             "silence" => (Method::Receive, Some(Event::Unsuccessful(name)), "[]"),
             "yes" => (
                 Method::Approval,
@@ -249,7 +268,13 @@ impl Player {
             ),
             _ => (Method::Subtasks, Some(Event::Listed("list".to_owned())), "{}"),
         };
-        self.open(method, name)?;
+        if !verb.starts_with('-') {
+            self.open(method, name)?;
+        }
+        if verb.starts_with('^') {
+            self.send(method, name, None);
+            return self.replay.begin_request(name);
+        }
         let is_open = verb.starts_with('+');
         if self.calls[name].1 == Found::Nothing {
             self.save(method, name, (!is_open).then_some(value));
@@ -312,6 +337,7 @@ impl Player {
                 self.replay.check_completion();
                 let Some(halt) = self.replay.halt.clone() else {
                     self.replay.end_with_success();
+                    self.store_withdrawals();
                     return self.store_log();
                 };
                 halt

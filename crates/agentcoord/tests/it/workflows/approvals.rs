@@ -16,6 +16,7 @@ use crate::support::test_env::TestEnv;
 on_both_backends!(
     another_worker_continues_after_a_deploy,
     approval_never_covers_another_action,
+    only_the_dates_and_times_in_a_description_may_change,
     replay_cannot_skip_a_rejected_request,
     retry_only_repeats_the_last_request,
     retry_asks_again_after_an_expiry_or_a_cancellation,
@@ -94,6 +95,29 @@ async fn approval_never_covers_another_action(env: &TestEnv) {
         agent.retry_task(&id).await.unwrap();
         let task = run_once(&agent, &id, ask_differently).await;
         assert_ne!(awaited_request(&task), awaited_request(&waiting));
+    }
+}
+
+async fn only_the_dates_and_times_in_a_description_may_change(env: &TestEnv) {
+    async fn handle(task: Arc<Task>, amount: &str, date: &str, time: u64) -> Result<String, Failure> {
+        let description = format!("Refund ${amount}, as asked on {date} ({time})");
+        Ok(task.approval("refund", description).payload("order-7").await?.id)
+    }
+
+    let agent = env.session("worker").await.unwrap();
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    for (amount, status) in [("40", TaskStatus::Completed), ("4,000", TaskStatus::Failed)] {
+        let id = agent.create_task("job").await.unwrap().key;
+        let waiting = run_once(&agent, &id, move |task| handle(task, "40", "2027-01-15 08:00", now)).await;
+        vote(&agent, &waiting, Ballot::approve()).await;
+
+        let task = run_once(&agent, &id, move |task| {
+            handle(task, amount, "2027-01-16 09:30", now + 90)
+        })
+        .await;
+        assert_eq!(task.status, status, "{task:?}");
+        let is_explained = |error: &String| error.contains("the numbers in its description differ");
+        assert!(task.error.iter().all(is_explained), "{task:?}");
     }
 }
 

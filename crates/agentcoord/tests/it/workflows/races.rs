@@ -9,10 +9,8 @@ use agentcoord::{Failure, Task};
 use futures_util::FutureExt;
 use futures_util::future::select_all;
 
-use super::{ask_model, run_once, step_names, vote};
+use super::{HOUR, ask_model, run_once, step_names, vote_on};
 use crate::support::test_env::TestEnv;
-
-const HOUR: Duration = Duration::from_secs(3_600);
 
 #[tokio::test]
 async fn a_timer_that_is_raced_against_a_step_fails_the_task() {
@@ -41,7 +39,7 @@ async fn a_timer_that_is_raced_against_a_step_fails_the_task() {
         assert_eq!((task.status, task.attempt), (TaskStatus::Failed, 1), "{title}");
         let error = task.error.clone().unwrap();
         assert!(error.starts_with("the handler dropped `deadline`"), "{error}");
-        assert!(error.contains("timeout inside its function"), "{error}");
+        assert!(error.contains("give it a timeout"), "{error}");
     }
 }
 
@@ -65,7 +63,9 @@ async fn a_stop_message_that_was_ignored_stops_the_next_step() {
     let task = run_once(&agent, &id, handle).await;
 
     assert!(task.error.as_ref().unwrap().contains("dropped `stop-1`"), "{task:?}");
-    assert_eq!(step_names(&agent, &task).await, ["turn-1"]);
+    assert!(!step_names(&agent, &task).await.contains(&"turn-2".to_owned()));
+    let unread = agent.store().await.unwrap().unread_messages(&task.id).await.unwrap();
+    assert_eq!(unread.len(), 1);
 }
 
 #[tokio::test]
@@ -92,7 +92,7 @@ async fn a_wait_may_be_dropped_after_a_failure_or_before_it_is_polled() {
 }
 
 #[tokio::test]
-async fn an_approval_may_be_dropped_because_the_one_before_it_was_denied() {
+async fn an_approval_may_be_dropped_because_one_beside_it_was_denied() {
     async fn handle(task: Arc<Task>) -> Result<(), Failure> {
         let both = tokio::try_join!(
             task.step("draft", ask_model),
@@ -108,9 +108,10 @@ async fn an_approval_may_be_dropped_because_the_one_before_it_was_denied() {
     let env = TestEnv::sqlite();
     let agent = env.session("worker").await.unwrap();
     let id = agent.create_task("job").await.unwrap().key;
-    vote(&agent, &run_once(&agent, &id, handle).await, Ballot::reject("too long")).await;
+    run_once(&agent, &id, handle).await;
+    vote_on(&agent, "editor", Ballot::reject("too long")).await;
 
     let task = run_once(&agent, &id, handle).await;
     assert_eq!(task.status, TaskStatus::Completed, "{task:?}");
-    assert_eq!(step_names(&agent, &task).await, ["draft", "editor", "archive"]);
+    assert_eq!(step_names(&agent, &task).await.last().unwrap(), "archive");
 }

@@ -89,7 +89,7 @@ async fn errors_keep_their_meaning_inside_anyhow(env: &TestEnv) {
 async fn misuse_is_fatal_even_if_it_is_ignored(env: &TestEnv) {
     let agent = env.session("worker").await.unwrap();
 
-    for reason in ["inside step", "at the same time", "another name", "isn't a `u8`"] {
+    for reason in ["inside step", "another name", "isn't a `u8`"] {
         let id = agent.create_task(reason).await.unwrap().key;
         let task = agent.claim_task([]).await.unwrap().unwrap();
         task.step("paid", ask_model).await.unwrap();
@@ -98,7 +98,6 @@ async fn misuse_is_fatal_even_if_it_is_ignored(env: &TestEnv) {
         let task = run_once(&agent, &id, async |task| {
             match task.title() {
                 "inside step" => drop(task.step("outer", || task.sleep("pause", HOUR)).await),
-                "at the same time" => drop(tokio::join!(task.sleep("one", HOUR), task.sleep("two", HOUR))),
                 "another name" => drop(task.sleep("paid", HOUR).await),
                 _ => drop(task.step("paid", async || Ok::<u8, Failure>(1)).await),
             }

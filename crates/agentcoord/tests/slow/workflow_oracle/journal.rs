@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::io::Write;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -12,13 +13,18 @@ pub(super) enum Event {
     Called { step: String, input: u64 },
     /// The handler got a step's result, which repeats the input that produced it.
     Got { step: String, input: u64, echo: u64 },
+    /// The handler got the outcome of the wait with this label, which may have been open beside its `rivals`.
+    Ended { wait: String, rivals: Vec<String> },
     /// The worker could have been killed here.
     Opportunity,
     /// A run of the handler began.
     Began,
-    /// An error or a panic ended the handler.
+    /// An error or a panic ended the handler, or its task was retried by hand.
     GaveUp,
 }
+
+/// When some waits are known to have ended in storage, by their labels, in microseconds since the Unix epoch.
+pub(super) type Endings = HashMap<String, RangeInclusive<u128>>;
 
 #[derive(Clone)]
 pub(super) struct Journal(PathBuf);
@@ -83,8 +89,25 @@ impl Journal {
                 Event::GaveUp => has_given_up = true,
                 // Failures may have been forgotten, so the steps that weren't saved may get other inputs.
                 Event::Began if std::mem::take(&mut has_given_up) => inputs.clear(),
-                Event::Began | Event::Opportunity => {}
+                Event::Began | Event::Ended { .. } | Event::Opportunity => {}
             }
+        }
+        None
+    }
+
+    /// Returns the first wait that the handler got before one that had ended earlier.
+    pub(super) fn find_overtaking(&self, endings: &Endings) -> Option<String> {
+        let mut delivered = HashSet::new();
+        for event in self.read() {
+            let Event::Ended { wait, rivals } = event else { continue };
+            let is_overtaken = |rival: &&String| {
+                let times = endings.get(*rival).zip(endings.get(&wait));
+                !delivered.contains(*rival) && times.is_some_and(|(rival, own)| rival.end() < own.start())
+            };
+            if let Some(rival) = rivals.iter().find(is_overtaken) {
+                return Some(format!("`{wait}` overtook `{rival}`: {endings:?}"));
+            }
+            delivered.insert(wait);
         }
         None
     }

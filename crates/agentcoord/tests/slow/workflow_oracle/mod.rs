@@ -2,32 +2,30 @@
 //!
 //! Each generated handler passes a digest of everything that it has seen, in order, to every step, approval and subtask.
 //! If a replay takes another course, a saved result no longer matches its input. All the handlers are correct, so none
-//! may get a warning.
+//! may get a warning. Their waits have to be delivered in the order in which they ended, and only the losers of races may
+//! be withdrawn.
 
 #![allow(clippy::print_stdout)]
 
 mod interpreter;
 mod journal;
+mod operator;
 mod program;
 
-use std::collections::{BTreeMap, HashSet};
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use agentcoord::approval::Ballot;
 use agentcoord::backend::BackendChoice;
-use agentcoord::task::{TaskInfo, TaskStatus};
-use agentcoord::workflow::WaitCause;
-use agentcoord::{CoordinationClient, NewTask, Task};
+use agentcoord::{CoordinationClient, Task};
 use agentcoord_testkit::fault_proxy::FaultProxy;
 use agentcoord_testkit::redis_server::RedisServer;
 use agentcoord_testkit::{TEST_TIMEOUT, size, wait};
 
 use self::journal::Journal;
-use crate::support::find_task;
+use self::operator::Operator;
 use crate::support::test_env::TestEnv;
 
 const DIRECTORY_VAR: &str = "AGENTCOORD_TEST_STATE";
@@ -38,8 +36,8 @@ const REDIS_VAR: &str = "AGENTCOORD_TEST_REDIS";
 const BATCH: usize = 40;
 /// How many tasks a worker takes. One that saw more of them fail would back off.
 const TASKS_PER_WORKER: u8 = 6;
-/// More than any handler has failures.
-const MAX_RETRIES: usize = 50;
+/// How often the operator looks at the tasks. Any more often would take time away from the worker.
+const ROUND: Duration = Duration::from_millis(50);
 
 /// When started by [`Worker`], this is the worker for either backend.
 #[test]
@@ -65,12 +63,7 @@ async fn generated_handlers_keep_their_course_on_a_distant_redis() {
 
 async fn check_handlers(env: &TestEnv) {
     let session = env.session("operator").detection(TEST_TIMEOUT).patience(TEST_TIMEOUT);
-    let mut operator = Operator {
-        env,
-        agent: session.await.unwrap(),
-        rejected: HashSet::new(),
-        retries: BTreeMap::new(),
-    };
+    let mut operator = Operator::new(env.dir.path(), session.await.unwrap());
     let mut worker = Worker::start(env);
 
     let seeds = Vec::from_iter(size::seeds(40, 400));
@@ -81,7 +74,7 @@ async fn check_handlers(env: &TestEnv) {
 
         while !open.is_empty() {
             worker.replace_if_killed(env);
-            for (seed, id) in open.clone() {
+            for (seed, id) in operator.list_due(&open).await {
                 if let Some(verdict) = operator.attend_to(&id).await {
                     if let Err(problem) = verdict {
                         operator.print_evidence(seed, &id).await;
@@ -91,94 +84,14 @@ async fn check_handlers(env: &TestEnv) {
                     deadline = wait::Deadline::new("the next handler to end");
                 }
             }
-            deadline.pause((&open, &wrong)).await;
+            tokio::join!(deadline.pause((&open, &wrong)), tokio::time::sleep(ROUND));
         }
     }
 
-    let retries: usize = operator.retries.values().sum();
-    println!("{} kills and {retries} retries by hand", worker.kills);
+    let (kills, retries, withdrawals) = (worker.kills, operator.retries, operator.withdrawals);
+    println!("{kills} kills, {retries} retries by hand and {withdrawals} withdrawn waits");
     assert!(wrong.is_empty(), "{wrong:#?}");
-    assert!(seeds.len() < BATCH || (worker.kills > 0 && retries > 0));
-}
-
-/// The person who votes, replies and retries.
-struct Operator<'a> {
-    env: &'a TestEnv,
-    agent: CoordinationClient,
-    /// The task and the name of each request that has been rejected.
-    rejected: HashSet<(String, String)>,
-    retries: BTreeMap<String, usize>,
-}
-
-impl Operator<'_> {
-    async fn create_tasks(&self, seeds: &[u64]) -> BTreeMap<u64, String> {
-        let describe = |seed: &u64| {
-            let task = NewTask::titled(format!("seed {seed}")).payload(program::generate(*seed));
-            task.unwrap().max_attempts(2).backoff(Duration::from_millis(1))
-        };
-        let created = self.agent.create_tasks(seeds.iter().map(describe).collect()).await;
-        let ids = created.unwrap().into_iter().map(|task| task.key);
-        seeds.iter().copied().zip(ids).collect()
-    }
-
-    /// Does whatever a task needs. Once it has ended, returns whether it went right.
-    async fn attend_to(&mut self, id: &str) -> Option<Result<(), String>> {
-        let task = find_task(&self.agent, id).await;
-        match task.status {
-            TaskStatus::Completed => return Some(self.judge(&task).await),
-            TaskStatus::Failed | TaskStatus::Dead => {
-                let error = task.error.clone().unwrap_or_default();
-                let retries = self.retries.entry(id.to_owned()).or_default();
-                *retries += 1;
-                let is_planned = ["planned", "timed out after", "lost 3 workers"]
-                    .iter()
-                    .any(|word| error.contains(word));
-                if !is_planned || *retries > MAX_RETRIES {
-                    return Some(Err(error));
-                }
-                match self.agent.retry_task(id).await {
-                    // A step has reacted to the planned error, but none undoes anything.
-                    Err(error) if error.is_unsafe_retry() => self.agent.resume_task(id).await.unwrap(),
-                    retried => retried.unwrap(),
-                };
-            }
-            _ => self.answer(&task).await,
-        }
-        None
-    }
-
-    async fn answer(&mut self, task: &TaskInfo) {
-        let Some(wait) = task.facts().wait() else { return };
-        if let WaitCause::Approval(id) = wait.cause {
-            let request = self.agent.approval(id).look().await.unwrap();
-            let is_first = self.rejected.insert((task.key.clone(), wait.step));
-            let ballot = match request.description.as_str() {
-                "Reject" => Ballot::reject("as planned"),
-                "RejectOnce" if is_first => Ballot::reject("as planned"),
-                _ => Ballot::approve(),
-            };
-            self.agent.connection().vote("ada", &request, ballot).await.unwrap();
-        } else if wait.step.starts_with("reply") {
-            let message = self.agent.send_to_task(&task.key, &wait.step);
-            message.key(&wait.step).await.unwrap();
-        }
-    }
-
-    async fn print_evidence(&self, seed: u64, id: &str) {
-        let (task, store) = (find_task(&self.agent, id).await, self.agent.store().await.unwrap());
-        println!("seed {seed}: {:?}", program::generate(seed));
-        for event in Journal::of(self.env.dir.path(), id).read() {
-            println!("  {event:?}");
-        }
-        println!("  {:?}", store.call_log_with_entries(&task.id).await.unwrap());
-    }
-
-    async fn judge(&self, task: &TaskInfo) -> Result<(), String> {
-        let log = self.agent.store().await.unwrap().call_log(&task.id).await.unwrap();
-        let journal = Journal::of(self.env.dir.path(), &task.key);
-        let warning = log.warnings.into_iter().next();
-        journal.find_violation().or(warning).map_or(Ok(()), Err)
-    }
+    assert!(seeds.len() < BATCH || (kills > 0 && retries > 0 && withdrawals > 0));
 }
 
 /// A worker in its own process. Killed on drop.
@@ -234,7 +147,7 @@ async fn work(directory: PathBuf) {
         let journal = Journal::of(&directory, task.id());
         async move {
             match task.parent_id() {
-                Some(_) => Ok(task.payload()?),
+                Some(_) => interpreter::handle_subtask(&task).await,
                 None => interpreter::handle(task, journal).await,
             }
         }

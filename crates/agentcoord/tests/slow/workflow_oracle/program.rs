@@ -10,6 +10,8 @@ pub(super) struct Program {
     pub(super) kills: Vec<usize>,
     /// The numbers of the replayed results after which another task blocks the thread.
     pub(super) blocks: Vec<usize>,
+    /// Whether its waits are only answered while the task is suspended.
+    pub(super) is_answered_late: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -38,12 +40,51 @@ pub(super) enum Statement {
     },
     Nested(String, Vec<Statement>),
     Section(String, Vec<Statement>),
-    Sleep(String),
-    /// A message is sent once the task waits for it, unless the name says that it's a silence.
-    Receive(String),
-    /// Asks for all of them with `FuturesUnordered`.
-    Approvals(Vec<(String, Verdict)>),
-    Subtasks(String),
+    Wait(Wait),
+    /// Runs branches that each have a wait, and notes the order in which they finish. The first error drops the others.
+    Together(Gathering, Vec<Vec<Statement>>),
+    /// Takes the outcomes of the first `winners`, and drops the rest.
+    Race {
+        how: Gathering,
+        waits: Vec<Wait>,
+        winners: usize,
+    },
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Wait {
+    /// Unique in its handler. A wait for a message has this as its topic.
+    pub(super) label: String,
+    /// Its label, or a name that it shares with others of its kind.
+    pub(super) name: String,
+    pub(super) kind: WaitKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum WaitKind {
+    Sleep {
+        millis: u64,
+    },
+    /// A message is sent once the wait has begun.
+    Message,
+    /// It times out, because none is.
+    Silence {
+        millis: u64,
+    },
+    Approval(Verdict),
+    /// A subtask that completes, or else sleeps until it's cancelled.
+    Subtask {
+        completes: bool,
+    },
+}
+
+/// How a handler awaits several waits.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum Gathering {
+    /// The handler polls them all itself, so it can be suspended at once.
+    SelectAll,
+    FuturesUnordered,
+    JoinSet,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -103,7 +144,16 @@ pub(super) enum Verdict {
     Reject,
     /// That fails the task. After a retry by hand, the request is approved.
     RejectOnce,
+    /// Nobody votes.
+    Ignore,
+    /// It's a question.
+    Reply,
+    /// The same, but the first reply doesn't fit.
+    ReplyTwice,
 }
+
+/// A sleep that outlasts the test.
+pub(super) const ENDLESS_MILLIS: u64 = 86_400_000;
 
 pub(super) fn generate(seed: u64) -> Program {
     let mut generator = Generator {
@@ -120,6 +170,7 @@ pub(super) fn generate(seed: u64) -> Program {
         blocks: (0..generator.choose(&[0, 0, 0, 0, 0, 0, 0, 0, 0, 2]))
             .map(|_| generator.random.below(12))
             .collect(),
+        is_answered_late: generator.random.one_in(3),
     }
 }
 
@@ -137,16 +188,6 @@ impl Generator {
     fn name(&mut self, kind: &str) -> String {
         self.names += 1;
         format!("{kind}-{}", self.names)
-    }
-
-    /// Half of the waits of each kind share a name.
-    fn wait_name(&mut self, kind: &str) -> String {
-        let unique = self.name(kind);
-        if self.names.is_multiple_of(2) {
-            kind.to_owned()
-        } else {
-            unique
-        }
     }
 
     fn call(&mut self) -> Call {
@@ -177,11 +218,11 @@ impl Generator {
     /// Returns any statement. A wait is only beside caught failures, since a denial would make the others permanent.
     fn main_statement(&mut self) -> Statement {
         match self.random.below(9) {
-            0 | 1 => self.wait(),
+            0 | 1 | 3 | 4 => self.waits(),
             8 => Statement::Section(self.name("section"), vec![self.main_statement(), self.main_statement()]),
             2 => {
                 self.catches_all = true;
-                let statement = Statement::Join(vec![self.wait()], self.block(1));
+                let statement = Statement::Join(vec![self.waits()], self.block(1));
                 self.catches_all = false;
                 statement
             }
@@ -189,21 +230,81 @@ impl Generator {
         }
     }
 
-    fn wait(&mut self) -> Statement {
-        match self.random.below(6) {
-            0 => Statement::Sleep(self.wait_name("sleep")),
-            1 => Statement::Receive(self.wait_name("reply")),
-            2 => Statement::Receive(self.wait_name("silence")),
-            3 => Statement::Subtasks(self.wait_name("parts")),
-            4 => {
-                let verdict = self.choose(&[Verdict::Approve, Verdict::Reject, Verdict::RejectOnce]);
-                Statement::Approvals(vec![(self.wait_name("ask"), verdict)])
-            }
-            _ => Statement::Approvals(vec![
-                (self.wait_name("ask"), Verdict::Reject),
-                (self.wait_name("ask"), Verdict::Approve),
-            ]),
+    fn waits(&mut self) -> Statement {
+        use Gathering::{FuturesUnordered, JoinSet, SelectAll};
+        let how = self.choose(&[SelectAll, SelectAll, SelectAll, FuturesUnordered, JoinSet]);
+        match self.random.below(5) {
+            0 => Statement::Wait(self.wait("wait", true, true)),
+            1 | 2 => self.together(how),
+            _ => self.race(how),
         }
+    }
+
+    fn together(&mut self, how: Gathering) -> Statement {
+        // Only an error that stops the other branches at once can leave their waits open.
+        let catches_all = self.catches_all || how == Gathering::JoinSet;
+        let outer = std::mem::replace(&mut self.catches_all, catches_all);
+        let has_steps = self.random.one_in(2);
+
+        let branch = |generator: &mut Self| {
+            // Waits can only share a name if they're always opened in the same order.
+            let may_share = !has_steps && how != Gathering::JoinSet;
+            let mut branch = vec![Statement::Wait(generator.wait("wait", may_share, !catches_all))];
+            for _ in 0..generator.choose(&[0, 1, 2]) * usize::from(has_steps) {
+                let place = generator.random.below(branch.len() + 1);
+                branch.insert(place, Statement::Step(generator.call()));
+            }
+            if has_steps && generator.random.one_in(3) {
+                branch.push(Statement::Wait(generator.wait("wait", false, false)));
+            }
+            branch
+        };
+        let branches = (0..self.choose(&[2, 3, 5])).map(|_| branch(self)).collect();
+        self.catches_all = outer;
+        Statement::Together(how, branches)
+    }
+
+    fn race(&mut self, how: Gathering) -> Statement {
+        let (count, may_share) = (self.choose(&[2, 3, 5]), how != Gathering::JoinSet);
+        let winners = self.choose(&[1, 1, 2]).min(count - 1);
+
+        let mut waits = Vec::new();
+        for number in 0..count {
+            let mut wait = self.wait("race", may_share, false);
+            if number >= winners && self.random.one_in(3) {
+                wait.name.clone_from(&wait.label);
+                wait.kind = self.choose(&[
+                    WaitKind::Sleep { millis: ENDLESS_MILLIS },
+                    WaitKind::Approval(Verdict::Ignore),
+                    WaitKind::Subtask { completes: false },
+                ]);
+            }
+            waits.insert(self.random.below(number + 1), wait);
+        }
+        Statement::Race { how, waits, winners }
+    }
+
+    /// Returns a wait that ends. If they may, half of those of each kind share a name.
+    fn wait(&mut self, role: &str, may_share: bool, may_fail: bool) -> Wait {
+        let millis = self.choose(&[0, 20, 20, 150]);
+        let failing = if may_fail { Verdict::RejectOnce } else { Verdict::Reject };
+        let verdict = self.choose(&[Verdict::Approve, Verdict::Reject, failing]);
+        let reply = self.choose(&[Verdict::Reply, Verdict::ReplyTwice]);
+        let (word, kind) = self.choose(&[
+            ("sleep", WaitKind::Sleep { millis }),
+            ("message", WaitKind::Message),
+            ("silence", WaitKind::Silence { millis }),
+            ("parts", WaitKind::Subtask { completes: true }),
+            ("approval", WaitKind::Approval(verdict)),
+            ("approval", WaitKind::Approval(verdict)),
+            ("question", WaitKind::Approval(reply)),
+        ]);
+
+        let shared = format!("{role}-{word}");
+        let label = self.name(&shared);
+        let is_shared = may_share && self.random.one_in(2);
+        let name = if is_shared { shared } else { label.clone() };
+        Wait { label, name, kind }
     }
 
     fn combinator(&mut self) -> Combinator {

@@ -1,22 +1,25 @@
 //! Runs a generated handler.
 
+mod waits;
+
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
 use agentcoord::workflow::WorkflowError;
-use agentcoord::{Failure, NewTask, Task};
+use agentcoord::{Failure, Task};
 use futures_util::future::{BoxFuture, join_all};
-use futures_util::stream::{self, BoxStream, FuturesUnordered};
+use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt};
 use rustix::process::{Signal, getpid, kill_process};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep, timeout};
 
+pub(super) use self::waits::handle_subtask;
 use super::journal::{Event, Journal};
-use super::program::{Call, Combinator, Fault, Program, Statement, Verdict};
+use super::program::{Call, Combinator, Fault, Program, Statement};
 
 const MOMENT: Duration = Duration::from_millis(20);
 /// Longer than it takes a replay to stall.
@@ -33,6 +36,7 @@ pub(super) async fn handle(task: Arc<Task>, journal: Journal) -> Result<u64, Fai
         journal: journal.clone(),
         kills: program.kills,
         blocks: program.blocks,
+        rivals: Vec::new(),
         seen: 0,
     };
 
@@ -50,6 +54,8 @@ struct Lane {
     journal: Journal,
     kills: Vec<usize>,
     blocks: Vec<usize>,
+    /// The labels of the waits that may be open beside its own.
+    rivals: Vec<String>,
     /// A digest of every outcome that it has seen, in order.
     seen: u64,
 }
@@ -111,35 +117,14 @@ impl Lane {
                 self.note(self.step(&call, || self.clone().run(body)).await?);
             }
             Statement::Section(name, body) => self.note(task.section(name, || self.clone().run(body)).await?),
-            Statement::Sleep(name) => task.sleep(name, MOMENT).await?,
-            Statement::Receive(name) if name.starts_with("silence") => {
-                match task.receive::<String>(name).timeout(MOMENT).await {
-                    Err(WorkflowError::NoMessage { .. }) => {}
-                    received => self.note(received?),
-                }
+            Statement::Wait(wait) => {
+                let outcome = self.wait(wait).await?;
+                self.note_ending(wait, outcome)?;
             }
-            Statement::Receive(name) => self.note(task.receive::<String>(name).await?),
-            Statement::Approvals(questions) => {
-                let ask = |(name, verdict): &(String, Verdict)| self.clone().ask(name.clone(), *verdict);
-                let mut answers: FuturesUnordered<_> = questions.iter().map(ask).collect();
-                while let Some(answer) = answers.next().await {
-                    self.note(answer?);
-                }
-            }
-            Statement::Subtasks(name) => {
-                let part = NewTask::titled("part").payload(self.seen)?;
-                self.note(task.subtasks(name, [part]).await?[0].result::<u64>()?);
-            }
+            Statement::Together(how, branches) => self.run_together(*how, branches).await?,
+            Statement::Race { how, waits, winners } => self.race(*how, waits, *winners).await?,
         }
         Ok(())
-    }
-
-    async fn ask(self, name: String, verdict: Verdict) -> Outcome {
-        let request = self.task.approval(&name, format!("{verdict:?}")).payload(self.seen);
-        match request.await {
-            Err(WorkflowError::Denied { .. }) if verdict == Verdict::Reject => Ok(format!("{name} was rejected")),
-            outcome => Ok(outcome.map(|_| name)?),
-        }
     }
 
     async fn fan_out(&self, how: Combinator, calls: &[Call]) -> BoxStream<'static, Outcome> {
@@ -266,17 +251,23 @@ impl Lane {
         Ok(value)
     }
 
+    /// Kills the worker, if this is one of the opportunities that are planned for that.
+    fn risk_kill(&self, events: &[Event]) -> Result<(), Failure> {
+        let opportunity = events.iter().filter(|event| **event == Event::Opportunity).count();
+        self.journal.record(&Event::Opportunity);
+        if self.kills.contains(&opportunity) {
+            kill_process(getpid(), Signal::KILL)?;
+        }
+        Ok(())
+    }
+
     /// Fails or works, depending on how often it has been called. Returns that number.
     async fn act(&self, call: &Call) -> Result<u64, Failure> {
         let events = self.journal.read();
         let is_own = |event: &&Event| matches!(event, Event::Called { step, .. } if *step == call.name);
         let number = events.iter().filter(is_own).count();
 
-        let opportunity = events.iter().filter(|event| **event == Event::Opportunity).count();
-        self.journal.record(&Event::Opportunity);
-        if self.kills.contains(&opportunity) {
-            kill_process(getpid(), Signal::KILL)?;
-        }
+        self.risk_kill(&events)?;
         if call.millis > 0 {
             sleep(Duration::from_millis(call.millis)).await;
         }
