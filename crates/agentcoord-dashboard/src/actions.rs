@@ -1,9 +1,13 @@
 //! Validates and runs the action that a form submits.
 
+use std::collections::BTreeMap;
+
 use agentcoord::core::approval::ApprovalStatus;
+use agentcoord::core::json::JsonText;
 use agentcoord::core::task::NewTask;
 use agentcoord::flow::TaskScope;
 use agentcoord_team::DiffLine;
+use agentcoord_views::approvals::draft::{Draft, Syntax};
 use agentcoord_views::approvals::lookup::find_approval;
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
@@ -25,6 +29,7 @@ use crate::html::feedback::{DROP, LAND, TELL};
 use crate::html::flow::{LIMITER, PAUSE, RESUME};
 use crate::html::forms::{ADD_TASK, digest_task, render_failure, render_success, render_with_notes, success_label};
 use crate::html::incidents::{CANCEL_ALL, RETRY_ALL};
+use crate::html::reply::{EDIT_AS_JSON, PREVIEW_REPLY, render_json_field, render_preview};
 use crate::review::{LandRun, drop_task, find_addressee, land_run, send_message};
 use crate::view::View;
 
@@ -63,6 +68,29 @@ pub(crate) struct ActionForm {
     allow_secrets: bool,
     /// The line that a message to a run is about.
     line: Option<DiffLine>,
+    /// The topic of a message to a task.
+    #[serde(default)]
+    topic: String,
+    /// The reply to a question.
+    reply: Option<ReplyForm>,
+}
+
+/// What a person has entered as the reply to a question.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum ReplyForm {
+    /// The fields that they've edited, by position. The others keep their exact values.
+    Edits(BTreeMap<usize, String>),
+    Json(String),
+}
+
+impl ReplyForm {
+    fn to_reply(&self, draft: &Draft) -> Result<JsonText, CliError> {
+        match self {
+            Self::Edits(edits) => draft.apply_edits(edits),
+            Self::Json(json) => Syntax::Json.parse("the reply", json),
+        }
+    }
 }
 
 /// How an action went, as HTML to show on the page.
@@ -117,6 +145,17 @@ async fn choose_action(context: &Context, land: LandRun, view: &View, form: &Act
             send_message(context, &addressee, &form.text, form.allow_secrets).await
         }
         View::Run(branch) if form.action == LAND => land_run(context, land, branch, form.digest.as_deref()).await,
+        View::Details {
+            row_kind: RowKind::Approval,
+            id,
+        } if let (PREVIEW_REPLY | EDIT_AS_JSON, Some(entered)) = (form.action.as_str(), &form.reply) => {
+            let draft = read_draft(context, id).await?;
+            let reply = entered.to_reply(&draft);
+            Ok(match form.action.as_str() {
+                PREVIEW_REPLY => render_preview(&draft, reply.as_ref()),
+                _ => render_json_field(&reply?),
+            })
+        }
         View::Details { row_kind, id } => act_on_row(context, *row_kind, id, form).await,
         View::Pane(Pane::Inbox) if [RETRY_ALL, CANCEL_ALL].contains(&form.action.as_str()) => {
             act_on_failures(context, form).await
@@ -125,6 +164,11 @@ async fn choose_action(context: &Context, land: LandRun, view: &View, form: &Act
         View::Flow if [PAUSE, RESUME].contains(&form.action.as_str()) => pause_or_resume(context, form).await,
         _ => Err(CliError::invalid(format!("this page has no action `{}`", form.action))),
     }
+}
+
+async fn read_draft(context: &Context, id: &str) -> Result<Draft, CliError> {
+    let draft = Draft::read(&context.store().await?, &find_approval(context, id).await?).await?;
+    draft.ok_or_else(|| CliError::invalid(format!("approval {id} only asks for a yes or a no, and takes no reply")))
 }
 
 async fn add_task(context: &Context, form: &ActionForm) -> Result<Html, CliError> {
@@ -218,14 +262,23 @@ async fn act_on_row(context: &Context, row_kind: RowKind, id: &str, form: &Actio
         return Err(CliError::new(Exit::Refused, "REFUSED", message));
     }
 
+    let reply = match &form.reply {
+        Some(entered) if action.kind == ActionKind::Approve => Some(entered.to_reply(&read_draft(context, id).await?)?),
+        _ => None,
+    };
     let request = Request {
         action,
         id: id.to_owned(),
         digest: form.digest.clone(),
         text: form.text.trim().to_owned(),
+        topic: non_empty(&form.topic),
+        reply: reply.map(|reply| reply.to_string()),
     };
     request.run(context).await?;
 
+    if request.reply.is_some() {
+        return Ok(render_success("Replied", &form.title));
+    }
     if action.kind.is_vote() && find_approval(context, id).await?.approval.status == ApprovalStatus::Pending {
         return Ok(render_success("Your vote counts, but more are needed", &form.title));
     }

@@ -118,7 +118,7 @@ async fn read_overdue_metrics(
     ])
 }
 
-fn build_incident_metrics(health: &Health) -> [Metric; 6] {
+fn build_incident_metrics(health: &Health) -> [Metric; 7] {
     let gauge = |name, help, is_match: fn(&&Incident) -> bool| {
         let count = health.incidents.iter().filter(is_match).count();
         Metric::gauge(name, help, [Sample::unlabelled(count as u64)])
@@ -153,6 +153,11 @@ fn build_incident_metrics(health: &Health) -> [Metric; 6] {
             "parked_tags",
             "Number of tags with tasks that are parked for a person.",
             |incident| matches!(incident, Incident::ParkedTasks(_)),
+        ),
+        gauge(
+            "messages_unread",
+            "1 for a day after a chat has finished with messages that no task will read, otherwise 0.",
+            |incident| matches!(incident, Incident::UnreadMessages { .. }),
         ),
     ]
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use agentcoord::core::approval::{ApprovalDetail, Verdict};
+use agentcoord::core::approval::{Approval, ApprovalDetail, Verdict};
 use agentcoord::core::ids::{Id, IdPrefix};
 use agentcoord::core::json::JsonText;
 use agentcoord::monitoring::activity::PERMISSION_ACTION;
@@ -54,16 +54,24 @@ impl ApprovalButtons {
         let action_type = &detail.approval.action_type;
 
         let agent = need.agent.as_deref().unwrap_or("an agent");
-        let title = title_with_repository(&format!("{agent} needs approval: {action_type}"), context);
+        let question = detail.approval.question.as_ref();
+        let needed = if question.is_some() { "a reply" } else { "approval" };
+        let title = title_with_repository(&format!("{agent} needs {needed}: {action_type}"), context);
         let mut body = ApprovalBody::new(&detail, disclosure);
         if let Reason::Approval { task: Some(task), .. } = &need.reason {
             body.text = format!("Task {}\n{}", task_label(&task.id, &task.title), body.text);
         }
 
-        let buttons = [Decision::Approve, Decision::Reject].map(|decision| self.create_button(decision, &detail));
-        let message = Message::new(&title, &body.text, body.fallback_hint(&detail.approval.key)).with_buttons(buttons);
+        // A button can only accept the payload, which somebody may already have tried to correct.
+        let needs_editing = question.is_some_and(|question| detail.payload.is_none() || question.problem.is_some());
+        if needs_editing {
+            body.text += &format!("\n\nTo reply: agentcoord approve {} --edit", detail.approval.key);
+        }
 
-        if self.is_approvable(action_type) && body.withheld.is_empty() {
+        let buttons = [Decision::Approve, Decision::Reject].map(|decision| self.create_button(decision, &detail));
+        let message = Message::new(&title, &body.text, body.fallback_hint(&detail.approval)).with_buttons(buttons);
+
+        if self.is_approvable(action_type) && body.withheld.is_empty() && !needs_editing {
             Ok(message)
         } else {
             Ok(message.without_approve_button())
@@ -196,15 +204,31 @@ impl ApprovalBody {
             }
         }
 
+        // The problem may quote the reply.
+        match (
+            detail
+                .approval
+                .question
+                .as_ref()
+                .and_then(|question| question.problem.as_ref()),
+            disclosure,
+        ) {
+            (Some(problem), Disclosure::Full) => text += &format!("\n\nThe earlier reply didn't fit: {problem}"),
+            (Some(_), Disclosure::Redacted) => text += "\n\nThe earlier reply didn't fit.",
+            (None, _) => {}
+        }
+
         Self { text, withheld }
     }
 
     /// Explains how to read and approve the action on the computer.
-    fn fallback_hint(&self, id: &str) -> String {
-        let commands = format!(
-            "{}\nto approve it: agentcoord approve {id}",
-            details_hint(NeedKind::Approval, id)
-        );
+    fn fallback_hint(&self, approval: &Approval) -> String {
+        let id = &approval.key;
+        let next = match approval.question {
+            Some(_) => format!("to reply: agentcoord approve {id} --edit"),
+            None => format!("to approve it: agentcoord approve {id}"),
+        };
+        let commands = format!("{}\n{next}", details_hint(NeedKind::Approval, id));
         if self.withheld.is_empty() {
             return commands;
         }

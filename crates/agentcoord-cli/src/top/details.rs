@@ -82,6 +82,8 @@ impl Details {
                 id: subject.id.clone(),
                 digest: entry.digest.clone(),
                 text: text.clone(),
+                topic: None,
+                reply: None,
             })
             .collect()
     }

@@ -5,6 +5,9 @@
 mod actions;
 mod charts;
 mod chromium;
+#[path = "../support/desk.rs"]
+#[allow(dead_code)]
+mod desk;
 mod finding;
 #[path = "../support/http.rs"]
 #[allow(dead_code)]
@@ -13,6 +16,7 @@ mod pictures;
 #[path = "../support/project.rs"]
 #[allow(dead_code)]
 mod project;
+mod questions;
 #[path = "../it/recorder.rs"]
 mod recorder;
 mod run;

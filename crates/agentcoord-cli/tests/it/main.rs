@@ -40,6 +40,7 @@ mod mcp;
 mod notify;
 mod outcomes;
 mod protection;
+mod questions;
 mod recorder;
 mod reference;
 mod released;

@@ -5,6 +5,7 @@ pub(crate) mod backups;
 pub(crate) mod conversation;
 pub(crate) mod dashboard;
 pub(crate) mod demo;
+pub(crate) mod desk;
 pub(crate) mod doctor;
 pub(crate) mod http;
 pub(crate) mod inbox;

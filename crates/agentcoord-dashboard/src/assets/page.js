@@ -13,6 +13,7 @@ const DOUBLE_TAP_PIXELS = 24;
 const MISCLICK_MESSAGE = 'The page changed just as you clicked. Please try again.';
 // A search can examine thousands of tasks, so it waits for a pause in the typing.
 const SEARCH_DELAY_MS = 150;
+const PREVIEW_DELAY_MS = 200;
 const MAX_QUOTED_CHARS = 200;
 const SIGNED_OUT_MESSAGE = 'Nothing was done, because you are signed out. Open the new link that agentcoord serve printed.';
 const DIFF_LINE = '#diff :is([data-old], [data-new])';
@@ -34,10 +35,13 @@ let currentPoll = new AbortController();
 let rowsMovedAt = 0;
 let lastTap = null;
 let searchTimer = null;
+let previewTimer = null;
 
 // Changes a node to match the target. Unchanged parts are left alone, so they keep their text, scroll and open state.
 function morph(node, target) {
   if (node.isEqualNode(target) || wouldRetarget(node, target)) return;
+  // A question never changes, and the server doesn't know what its form has become.
+  if (node.matches?.('form.reply') && node.id === target.id) return;
 
   if (node.nodeType !== Node.ELEMENT_NODE || node.nodeName !== target.nodeName) {
     node.replaceWith(target);
@@ -189,6 +193,53 @@ function rememberDraft({ target: { form } }) {
   if (form?.dataset.action) drafts.set(identify(form), form);
 }
 
+// The server puts the reply together, because JavaScript would round its numbers. A field that hasn't been edited isn't
+// sent, since a text area changes some characters.
+function readReply(form) {
+  if (form.elements.json) return { json: form.elements.json.value };
+
+  const edited = [...form.querySelectorAll('[data-position]')].filter(field => field.value !== field.defaultValue);
+  return { edits: Object.fromEntries(edited.map(field => [field.dataset.position, field.value])) };
+}
+
+// Asks the server to render something for a reply. Resolves to null if that fails, or if the reply has changed since.
+async function renderForReply(form, action, onFailure) {
+  const reply = readReply(form);
+  const response = await postJson(form.getAttribute('action'), { action, reply });
+  if (!response?.ok) {
+    await onFailure?.(response);
+    return null;
+  }
+
+  const html = await response.text();
+  return JSON.stringify(reply) === JSON.stringify(readReply(form)) ? html : null;
+}
+
+function previewReply({ target: { form } }) {
+  if (!form?.matches('.reply')) return;
+
+  clearTimeout(previewTimer);
+  previewTimer = setTimeout(async () => {
+    const changes = form.querySelector('.changes');
+    // It's better to show nothing than changes that are out of date.
+    const html = await renderForReply(form, 'preview reply', () => changes.replaceChildren());
+    if (html !== null) changes.innerHTML = html;
+  }, PREVIEW_DELAY_MS);
+}
+
+async function editReplyAsJson({ target: button }) {
+  if (!button.matches('.reply .as-json')) return;
+
+  const { form } = button;
+  const html = await renderForReply(form, 'edit as json', showInMessageBar);
+  if (html === null) return;
+
+  form.querySelector('.fields').innerHTML = html;
+  button.remove();
+  drafts.set(identify(form), form);
+  form.elements.json.focus();
+}
+
 // Puts what the user has typed back into the forms that have returned to the page.
 function restoreDrafts() {
   for (const [identity, draft] of drafts) {
@@ -201,6 +252,11 @@ function restoreDrafts() {
 
     const form = [...page.querySelectorAll('form')].find(form => identify(form) === identity);
     if (!form) continue;
+    if (draft.matches('.reply')) {
+      form.replaceWith(draft);
+      continue;
+    }
+
     for (const { name, value } of draft.elements) {
       if (form.elements[name]) form.elements[name].value = value;
     }
@@ -365,8 +421,12 @@ async function runAction(form, overrides = {}) {
 
   const button = form.querySelector('button');
   const { busy, line = 'null', postscript = '', ...fields } = form.dataset;
-  for (const { name, value } of form.elements) {
-    if (name) fields[name] = value;
+  if (form.matches('.reply')) {
+    fields.reply = readReply(form);
+  } else {
+    for (const { name, value } of form.elements) {
+      if (name) fields[name] = value;
+    }
   }
   fields.text = fields.text?.concat(postscript);
 
@@ -550,7 +610,9 @@ document.addEventListener('submit', submitAction);
 document.addEventListener('click', guardAgainstDoubleTap, { capture: true });
 document.addEventListener('click', followLink);
 document.addEventListener('click', startLineRequest);
+document.addEventListener('click', editReplyAsJson);
 document.addEventListener('input', updateSearch);
+document.addEventListener('input', previewReply);
 document.addEventListener('input', rememberDraft);
 document.addEventListener('keydown', handleShortcut);
 document.addEventListener('keydown', moveThroughDiff);

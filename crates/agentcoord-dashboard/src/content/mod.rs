@@ -8,6 +8,8 @@ mod tasks;
 
 use agentcoord_history::story::Subject;
 use agentcoord_views::agents::list::read_agents;
+use agentcoord_views::approvals::draft::Draft;
+use agentcoord_views::approvals::lookup::find_approval;
 use agentcoord_views::approvals::vote::has_voted;
 use agentcoord_views::audit;
 use agentcoord_views::context::Context;
@@ -20,7 +22,7 @@ use agentcoord_views::output::Stamp;
 use agentcoord_views::output::grid::{Row, RowKind};
 use agentcoord_views::output::inbox::Inbox;
 use agentcoord_views::output::page::Part;
-use agentcoord_views::panes::actions::{Access, available_actions};
+use agentcoord_views::panes::actions::{Access, ActionKind, available_actions};
 use agentcoord_views::panes::{MAX_SEARCHED_ROWS, Pane, read_details};
 use agentcoord_views::tasks::view::step::WholeStep;
 use jiff::tz::TimeZone;
@@ -36,6 +38,7 @@ use crate::html::graph::render_graph;
 use crate::html::layout::Content;
 use crate::html::merge_queue::render_merge_queue;
 use crate::html::output::{self, DetailsPage};
+use crate::html::reply::render_reply_form;
 use crate::html::story::{render_agent_story, render_check_output};
 use crate::html::timeline::render_timeline;
 use crate::html::{lists, locks, log, table};
@@ -293,7 +296,7 @@ impl ContentLoader<'_> {
         let DetailsPage { title, body } = output::render_details(&page, Some(row_kind), id);
 
         let review = self.find_reviewed_branch(row_kind, id);
-        let actions = match self.access {
+        let mut actions = match self.access {
             // A reply would only dismiss it.
             Access::ReadWrite if review.is_some() => Vec::new(),
             Access::ReadWrite if row_kind == RowKind::Approval && has_voted(self.context, id).await? => Vec::new(),
@@ -311,12 +314,22 @@ impl ContentLoader<'_> {
         };
 
         let digest = details.digest();
+        let mut reply_form = Html::default();
+        if let Some(approve) = actions.iter().position(|action| action.kind == ActionKind::Approve) {
+            let detail = find_approval(self.context, id).await?;
+            if let Some(draft) = Draft::read(&self.context.store().await?, &detail).await? {
+                actions.remove(approve);
+                reply_form = render_reply_form(&detail.approval.key, title, digest.as_deref(), &draft);
+            }
+        }
+
         let forms = ActionForms {
             row_kind,
             id,
             title,
             digest: digest.as_deref(),
             agent_names: &self.list_assignees(&actions, id).await?,
+            topics: &[],
         };
 
         Ok(Content {
@@ -325,6 +338,7 @@ impl ContentLoader<'_> {
                 article class=(row_kind.noun()) {
                     div { (body) }
                     @if let Some(branch) = review { p { a.link href=(View::Run(branch.to_owned()).url()) { "Review the run" } } }
+                    (reply_form)
                     (forms.render(&actions))
                     (revoke_forms)
                 }

@@ -1,7 +1,6 @@
 //! Loads a task's own page.
 
 use agentcoord::task::StreamReader;
-use agentcoord::workflow::WaitCause;
 use agentcoord_history::story::Story;
 use agentcoord_views::error::CliError;
 use agentcoord_views::operations::agents::{AgentScope, list_agents};
@@ -69,8 +68,8 @@ impl ContentLoader<'_> {
             let rest = actions.split_off(retry + 1);
             actions.extend(RETRY_CHOICES.into_iter().chain(rest));
         }
-        if self.access == Access::ReadWrite && task.facts().wait().is_some_and(|wait| wait.cause == WaitCause::Message)
-        {
+        let topics = task.wait_topics.as_deref().unwrap_or_default();
+        if self.access == Access::ReadWrite && !topics.is_empty() {
             actions.insert(0, SEND);
         }
 
@@ -80,6 +79,7 @@ impl ContentLoader<'_> {
             title,
             digest: Some(&digest_task(task)),
             agent_names: &self.list_assignees(&actions, id).await?,
+            topics,
         };
 
         Ok(Content {

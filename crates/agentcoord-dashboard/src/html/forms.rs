@@ -25,6 +25,8 @@ pub(crate) struct ActionForms<'a> {
     pub(crate) digest: Option<&'a str>,
     /// The choices for an action that takes an agent.
     pub(crate) agent_names: &'a [String],
+    /// The topics on which a task is waiting for a message. An empty one stands for messages without a topic.
+    pub(crate) topics: &'a [String],
 }
 
 impl ActionForms<'_> {
@@ -68,6 +70,7 @@ impl ActionForms<'_> {
                 data-digest=[self.digest]
             {
                 @if let Some(input) = action.input { (self.render_input(input)) }
+                @if action.kind == ActionKind::Send { (self.render_topic_input()) }
                 @if let Some(warning) = find_warning(action) { p { (warning) } }
                 button.danger[is_destructive(action)] { (self.label(action.kind)) }
                 @if is_folded(action) { " " button type="reset" { "go back" } }
@@ -83,6 +86,16 @@ impl ActionForms<'_> {
             ActionKind::Evict => "evict agent".to_owned(),
             ActionKind::Revoke => format!("revoke {}", escape_line(self.title)),
             _ => kind.label().to_owned(),
+        }
+    }
+
+    fn render_topic_input(&self) -> Html {
+        html! {
+            label.topic {
+                span { "Topic" }
+                input name="topic" list="topics" value=[self.topics.first()] placeholder="none" autocomplete="off" autocapitalize="off";
+            }
+            datalist #topics { @for topic in self.topics.iter().filter(|topic| !topic.is_empty()) { option value=(topic) {} } }
         }
     }
 
@@ -115,6 +128,7 @@ pub(crate) fn render_revoke_forms(locks: &[&LockView]) -> Html {
             title: &title,
             digest: Some(&number),
             agent_names: &[],
+            topics: &[],
         };
         Some(forms.render(&available_actions(RowKind::Lock, None)))
     };
@@ -184,7 +198,8 @@ fn find_warning(action: &Action) -> Option<&'static str> {
 /// Identifies who has a task and what it's waiting for.
 pub(crate) fn digest_task(task: &TaskRecord) -> String {
     let step = task.facts().wait().map(|wait| wait.step);
-    short_digest([task.session.as_ref().map(ToString::to_string), step].map(Option::unwrap_or_default))
+    let topics = task.wait_topics.as_ref().map(|topics| topics.join("\n"));
+    short_digest([task.session.as_ref().map(ToString::to_string), step, topics].map(Option::unwrap_or_default))
 }
 
 /// Whether an action stops someone's work. Those are the ones that ask for a reason.

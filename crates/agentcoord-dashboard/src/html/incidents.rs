@@ -18,6 +18,7 @@ pub(crate) const RETRY_ALL: &str = "retry all";
 pub(crate) const CANCEL_ALL: &str = "cancel all";
 
 const MAX_EXAMPLES: usize = 5;
+const MAX_LINKED_CHATS: usize = 100;
 
 /// `details` belong to the agent or task of the expanded row.
 pub(crate) fn render_incidents(
@@ -58,6 +59,10 @@ fn render_remedy(row: &IncidentRow, details: &Html, access: Access) -> Html {
             Topic::Tags { task: Some(task), .. } | Topic::Schedule { task } => {
                 p.culprit { a.link href=(details_url(RowKind::Task, task)) { "See task " (task) } }
             }
+            Topic::UnreadMessages { tasks } => p.culprit {
+                "See the messages of"
+                @for id in tasks.iter().take(MAX_LINKED_CHATS) { " " a.link href=(details_url(RowKind::Task, id)) { (id) } }
+            },
             Topic::Tags { .. } | Topic::Workspace => {},
         }
         @if access == Access::ReadOnly || !matches!(row.topic, Topic::One(_) | Topic::Failures(_) | Topic::Agents) {

@@ -20,6 +20,7 @@ pub(crate) mod merge_queue;
 pub(crate) mod needs;
 pub(crate) mod output;
 mod prose;
+pub(crate) mod reply;
 pub(crate) mod run;
 pub(crate) mod service;
 pub(crate) mod steps;

@@ -56,7 +56,10 @@ pub(crate) fn render_steps(task: &Task, view: &Highlights, running_since: Option
     };
     let mut steps = Vec::from_iter(&view.steps);
     steps.sort_by_key(|step| step.start);
-    let (earlier, latest) = steps.split_at(steps.len().saturating_sub(MAX_UNFOLDED_STEPS));
+    let recent = steps.split_off(steps.len().saturating_sub(MAX_UNFOLDED_STEPS));
+    // An open wait is never folded away.
+    let (mut latest, earlier): (Vec<_>, Vec<_>) = steps.into_iter().partition(|step| step.end.is_none());
+    latest.extend(recent);
 
     html! {
         h2 { "Steps and waits " @if last > scale.first { b { (format_length(last - scale.first)) } } }

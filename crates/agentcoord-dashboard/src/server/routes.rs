@@ -27,6 +27,8 @@ use crate::renderer::Request;
 use crate::view::{View, ViewParams};
 
 const MAX_BODY_BYTES: usize = 64 * 1024;
+/// The reply to a question can be as large as a payload, and its JSON is escaped once more on the way.
+const MAX_ACTION_BYTES: usize = 2 * agentcoord::core::limits::BLOB_BYTES;
 /// How long a page waits for a change. The timeout in `page.js` is longer than this.
 const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many pages may wait at once. A browser only opens six connections to a server and all its tabs share them, so
@@ -87,7 +89,12 @@ pub(crate) fn build_router(
         .route(METRICS_PATH, get(get_metrics))
         .route(HEALTH_PATH, get(get_health))
         .route("/", get(get_page))
-        .route("/{*path}", get(get_page).post(post_action))
+        .route(
+            "/{*path}",
+            get(get_page)
+                .post(post_action)
+                .layer(DefaultBodyLimit::max(MAX_ACTION_BYTES)),
+        )
         // Later layers wrap earlier ones, so a request is authenticated before it reaches any handler.
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
         .layer(from_fn_with_state(Arc::clone(&auth), authenticate))

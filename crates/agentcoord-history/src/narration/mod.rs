@@ -20,9 +20,9 @@ pub(crate) use self::name_cache::fetch_session;
 pub use self::outcomes::{Repeats, describe_landing_result, format_cost};
 pub(crate) use self::outcomes::{describe_outcome, describe_turn};
 use self::sentences::describe_event;
-pub(crate) use self::subjects::find_subject_approval;
 pub use self::subjects::{affects_agent, find_task_key};
 use self::subjects::{find_claimant, find_subject_session};
+pub(crate) use self::subjects::{find_subject_approval, find_successors, list_withdrawn_waits};
 
 /// An event in words.
 #[derive(Debug)]

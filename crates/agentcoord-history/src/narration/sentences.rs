@@ -11,6 +11,7 @@ use agentcoord::core::record::{
 use agentcoord::core::schedule::SetSchedule;
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{CancelTasks, Pause, TaskStatus, TurnTasks};
+use agentcoord::core::workflow::LetterRecord;
 use agentcoord::monitoring::activity::Activity;
 use agentcoord::monitoring::outcome::{Outcome, Record};
 use agentcoord::monitoring::task_state::TaskState;
@@ -21,8 +22,8 @@ use super::detail::Detail;
 use super::name_cache::{NameCache, join_paths};
 use super::outcomes::describe_outcome;
 use super::subjects::{
-    find_new_subtasks, find_subject_approval, find_subject_session, find_subject_tasks, find_workflow_task,
-    list_saved_steps,
+    find_new_subtasks, find_subject_approval, find_subject_session, find_subject_tasks, find_successors,
+    find_workflow_task, list_saved_steps, list_withdrawn_waits,
 };
 use crate::records::{reply, written_records};
 
@@ -91,6 +92,9 @@ fn describe_side_effects(event: &Event, detail: Detail) -> Vec<String> {
             lock.name,
             join_paths(&lock.paths)
         ));
+    }
+    for task in find_successors(event) {
+        effects.push(format!("{} took over the unread messages", label_task(&task)));
     }
     for task in written_records::<TaskRecord>(event).filter(|task| task.offer.is_some()) {
         effects.push(format!(
@@ -284,7 +288,17 @@ fn describe_workflow_event(event: &Event, verb: &str, who: &str) -> Option<Strin
                 subtasks => format!("{who} added {} subtasks to {parent}", subtasks.len()),
             }
         }
-        "send" => format!("{who} sent a message to task {}", find_workflow_task(event)?),
+        "send" => describe_message(event, who)?,
+        "withdraw" => {
+            let names = Vec::from_iter(list_withdrawn_waits(event).into_iter().map(|(_, name)| name));
+            let waits = match names.len() {
+                ..=MAX_NAMED_TASKS => names.join(", "),
+                count => format!("{count} waits"),
+            };
+            format!("{who} stopped waiting at {waits} (task {})", find_workflow_task(event)?)
+        }
+        // A handler may set its state many times a second, and the event doesn't have the value.
+        "state" => return None,
         "park" => {
             let task = find_subject_tasks(event, verb).pop()?;
             format!("{who} left {} {}", label_task(&task), task.facts().wait()?)
@@ -299,6 +313,22 @@ fn describe_workflow_event(event: &Event, verb: &str, who: &str) -> Option<Strin
         }
         _ => return None,
     })
+}
+
+fn describe_message(event: &Event, who: &str) -> Option<String> {
+    let key = find_workflow_task(event)?;
+    let topic = written_records::<LetterRecord>(event).find_map(|letter| letter.record.topic);
+    let topic = topic.map(|topic| format!(" on the topic {topic}")).unwrap_or_default();
+
+    let is_new = |task: &Keyed<TaskRecord>| task.is_chat.is_some() && task.created_at == event.at;
+    Some(
+        match written_records::<TaskRecord>(event).find(|task| task.key == key && is_new(task)) {
+            Some(task) if task.messages_sent == Some(1) => {
+                format!("{who} added {} with a message{topic}", label_task(&task))
+            }
+            _ => format!("{who} sent a message to task {key}{topic}"),
+        },
+    )
 }
 
 fn describe_schedule_event(event: &Event, verb: &str, who: &str) -> Option<String> {
@@ -343,7 +373,7 @@ fn describe_task_event(event: &Event, verb: &str, who: &str) -> Option<String> {
         "start" => format!("{who} started {label}"),
         "progress" => {
             let percent = task.percent.map(|percent| format!("{percent}%"));
-            let facts: Vec<String> = [percent, task.note.clone()].into_iter().flatten().collect();
+            let facts: Vec<String> = [percent, task.facts().note()].into_iter().flatten().collect();
             format!("{who} reported on {label}: {}", facts.join(", "))
         }
         "extend" => format!("{who} extended the claim on {label}"),
@@ -384,7 +414,9 @@ fn describe_approval_event(event: &Event, verb: &str, who: &str) -> Option<Strin
     let label = format!("{} {}: {}", approval.key, approval.action_type, approval.description);
 
     Some(match verb {
+        "request" if approval.question.is_some() => format!("{who} asked question {label}"),
         "request" => format!("{who} requested approval {label}"),
+        "vote" if approval.has_reply.is_some() => format!("{who} replied to {label}"),
         "vote" => format!("{who} voted on {label}, now {}", approval.status.word()),
         "cancel" => format!("{who} cancelled {label}"),
         "consume" => format!("{who} used approval {label}"),

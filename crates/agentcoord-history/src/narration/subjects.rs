@@ -12,10 +12,10 @@ use agentcoord::core::record::{
 };
 use agentcoord::core::table::Keyed;
 use agentcoord::core::task::{CancelTask, Claim, ClaimTask, CreateTasks, WithdrawTask};
-use agentcoord::core::workflow::{SendToTask, SpawnSubtasks, StoredKind, split_step_key};
+use agentcoord::core::workflow::{LetterRecord, SendToTask, SpawnSubtasks, StoredKind, split_step_key};
 use agentcoord::monitoring::outcome::{Outcome, Record};
 
-use crate::records::{reply, written_records};
+use crate::records::{deleted_keys, reply, written_records};
 
 /// Finds the tasks that a request was about. Only its reply tells them apart from the others.
 pub(super) fn find_subject_tasks(event: &Event, verb: &str) -> Vec<Keyed<TaskRecord>> {
@@ -43,6 +43,7 @@ pub(super) fn find_workflow_task(event: &Event) -> Option<String> {
         "ask" => find_subject_approval(event)?.origin()?.task.to_owned(),
         "spawn" => find_new_subtasks(event).pop()?.facts().origin()?.task.to_owned(),
         "send" => reply::<SendToTask>(event).filter(|sent| !sent.duplicate)?.key,
+        "withdraw" => list_withdrawn_waits(event).pop()?.0,
         "save" | "save_many" => {
             let steps = list_saved_steps(event);
             let (first, _) = steps.first()?;
@@ -63,6 +64,30 @@ pub(super) fn list_saved_steps(event: &Event) -> Vec<(String, String)> {
         (kind == StoredKind::Step.word()).then(|| (record.task, name.to_owned()))
     };
     written_records(event).filter_map(describe).collect()
+}
+
+/// Lists the waits that an event has withdrawn, each as a task's short ID and a wait's name.
+pub(crate) fn list_withdrawn_waits(event: &Event) -> Vec<(String, String)> {
+    if event.verb != "workflow/withdraw" {
+        return Vec::new();
+    }
+    let describe = |Keyed { key, record }: Keyed<StepRecord>| {
+        let [_, _, name] = split_step_key(&key);
+        record.withdrawn_after.map(|_| (record.task, name.to_owned()))
+    };
+    written_records(event).filter_map(describe).collect()
+}
+
+/// Finds the tasks that have taken over a finished chat's unread messages in this event.
+pub(crate) fn find_successors(event: &Event) -> Vec<Keyed<TaskRecord>> {
+    if deleted_keys::<LetterRecord>(event).next().is_none() {
+        return Vec::new();
+    }
+
+    let unread = Vec::from_iter(written_records::<LetterRecord>(event).filter(|letter| letter.is_read.is_none()));
+    let is_recipient = |task: &Keyed<TaskRecord>| unread.iter().any(|letter| letter.key.starts_with(task.id.as_str()));
+    let chats = written_records::<TaskRecord>(event).filter(|task| task.is_chat.is_some());
+    chats.filter(is_recipient).collect()
 }
 
 pub(super) fn find_new_subtasks(event: &Event) -> Vec<Keyed<TaskRecord>> {

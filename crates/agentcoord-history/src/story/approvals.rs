@@ -27,6 +27,14 @@ pub(super) fn describe_own_request(event: &Event, task: &str) -> Option<Entry> {
     let entry = |by: &str, kind, action: &str| Entry::new(event.at, by, kind, format!("{action} {label}"));
 
     Some(match event.verb.as_str() {
+        "workflow/ask" if let Some(question) = &approval.question => {
+            let action = if question.previous.is_some() {
+                "asked again in"
+            } else {
+                "asked question"
+            };
+            entry(&approval.requested_by, Kind::Wait, action).quoting(question.problem.as_deref())
+        }
         "workflow/ask" => entry(&approval.requested_by, Kind::Wait, "requested approval"),
         "approval/cancel" => entry(&approval.requested_by, Kind::Failure, "cancelled approval"),
         "approval/vote" => {
@@ -34,6 +42,7 @@ pub(super) fn describe_own_request(event: &Event, task: &str) -> Option<Entry> {
             let (kind, action) = match (approval.status, vote.verdict) {
                 (ApprovalStatus::Pending, Verdict::Approve) => (Kind::Routine, "voted for"),
                 (ApprovalStatus::Pending, Verdict::Reject) => (Kind::Routine, "voted against"),
+                (_, Verdict::Approve) if vote.reply_digest.is_some() => (Kind::Success, "replied to"),
                 (_, Verdict::Approve) => (Kind::Success, "approved"),
                 (_, Verdict::Reject) => (Kind::Failure, "rejected"),
             };

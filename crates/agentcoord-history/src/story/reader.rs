@@ -16,7 +16,7 @@ use super::approvals::{describe_own_request, is_request_for_task};
 use super::entry::{Entry, Kind};
 use super::task::{describe_change, is_creation, is_restart};
 use crate::Cursor;
-use crate::narration::{Narrator, affects_agent, find_task_key};
+use crate::narration::{Narrator, affects_agent, find_task_key, list_withdrawn_waits};
 use crate::records::written_records;
 
 const MAX_ENTRIES: usize = 200;
@@ -151,6 +151,14 @@ impl Story {
         // A decision also wakes the task, so there's more to follow.
         if let Some(entry) = describe_own_request(event, key) {
             self.push(entry);
+        }
+        for (_, name) in list_withdrawn_waits(event).iter().filter(|(task, _)| task == key) {
+            self.push(Entry::new(
+                event.at,
+                "",
+                Kind::Routine,
+                format!("It stopped waiting at {name}"),
+            ));
         }
         if let Some(entry) = self.describe_wait(connection, narrator, event, key).await? {
             return Ok(Some(entry));

@@ -7,7 +7,7 @@ use agentcoord::core::task::TaskStatus;
 use agentcoord::monitoring::task_state::{TaskState, is_holder_name};
 
 use super::entry::{Entry, Kind};
-use crate::narration::find_task_key;
+use crate::narration::{find_successors, find_task_key};
 use crate::records::written_records;
 
 /// The author of an entry that no agent or person caused.
@@ -59,9 +59,9 @@ pub(super) fn describe_change(
 
 /// Whether the first event that shows a task is the one that created it.
 pub(super) fn is_creation(event: &Event, task: &TaskRecord) -> bool {
-    // A parent also retries its subtasks with this verb.
-    matches!(event.verb.as_str(), "task/create" | "schedule/run")
-        || (event.verb == "workflow/spawn" && task.created_at == event.at)
+    // A parent also retries its subtasks with this verb. A chat starts with a message, or when an earlier one ends.
+    let may_create = event.verb == "workflow/spawn" || task.is_chat.is_some();
+    matches!(event.verb.as_str(), "task/create" | "schedule/run") || (may_create && task.created_at == event.at)
 }
 
 pub(super) fn is_restart(event: &Event, key: &str) -> bool {
@@ -81,7 +81,22 @@ impl TaskChange<'_> {
     fn describe_creation(&self) -> Entry {
         match self.task.facts().origin() {
             Some(origin) => self.routine_entry(&format!("added it as a subtask of {}", origin.task)),
+            None if self.event.verb == "workflow/send" => self.routine_entry("added it with a message"),
+            None if self.task.is_chat.is_some() => {
+                self.impersonal_entry("It took over the unread messages of an earlier task with its key")
+            }
             None => self.routine_entry("added it"),
+        }
+    }
+
+    fn describe_completion(&self) -> Entry {
+        let mut successors = find_successors(self.event).into_iter();
+        match successors.find(|next| next.record.key == self.task.key) {
+            Some(next) => {
+                let text = format!("completed it, and task {} took over its unread messages", next.key);
+                self.entry(Kind::Success, &text)
+            }
+            None => self.entry(Kind::Success, "completed it"),
         }
     }
 
@@ -123,7 +138,7 @@ impl TaskChange<'_> {
         if self.event.verb == "task/progress" {
             let percent = task.percent.map(|percent| format!(" ({percent}%)")).unwrap_or_default();
             let entry = self.routine_entry(&format!("reported progress{percent}"));
-            return Some(entry.quoting(task.note.as_deref()));
+            return Some(entry.quoting(task.facts().note().as_deref()));
         }
         None
     }
@@ -142,7 +157,7 @@ impl TaskChange<'_> {
             TaskState::Active | TaskState::Landing | TaskState::Waiting => return None,
             TaskState::Done if previous == TaskState::Landing => return None,
 
-            TaskState::Done => self.entry(Kind::Success, "completed it"),
+            TaskState::Done => self.describe_completion(),
             TaskState::Cancelled if self.event.verb.starts_with("task/cancel") => {
                 self.entry(Kind::Failure, "cancelled it").quoting(error)
             }

@@ -2,11 +2,12 @@
 
 use agentcoord::approval::approver::Doubt;
 use agentcoord::backend::Connection;
-use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote};
+use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, Vote, digest_reply};
 use agentcoord::core::json::JsonText;
 use agentcoord_util::escape::shorten_principal;
 use serde::Serialize;
 
+use super::question::QuestionView;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::grid::RowKind;
@@ -37,6 +38,8 @@ pub struct ApprovalView {
     /// The task whose handler has asked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub task: Option<OriginView>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    question: Option<QuestionView>,
     #[serde(flatten)]
     details: Option<ActionDetails>,
 }
@@ -56,7 +59,7 @@ struct VoteView {
 struct ActionDetails {
     payload: Option<JsonText>,
     diff: Option<String>,
-    /// True if the stored action doesn't match the digest.
+    /// True if the stored action or reply doesn't match its digest.
     changed: bool,
 }
 
@@ -112,6 +115,7 @@ impl ApprovalView {
             note: deciding.and_then(|vote| vote.note),
             consumed: approval.consumed_at.is_some(),
             task,
+            question: approval.question.map(QuestionView::from),
             details: None,
         })
     }
@@ -121,7 +125,10 @@ impl ApprovalView {
     /// # Errors
     /// See [`ApprovalView::new`].
     pub async fn with_action(connection: &Connection, detail: ApprovalDetail) -> Result<Self, CliError> {
-        let changed = detail.digest() != detail.approval.digest;
+        let voted_reply = detail.approval.votes.last().and_then(|vote| vote.reply_digest.clone());
+        let changed =
+            detail.digest() != detail.approval.digest || detail.reply.as_deref().map(digest_reply) != voted_reply;
+        let question = QuestionView::read(&connection.store().await?, &detail).await?;
         let details = ActionDetails {
             payload: detail.payload.as_deref().map(JsonText::parse_or_quote),
             diff: detail.diff,
@@ -130,6 +137,7 @@ impl ApprovalView {
 
         let mut view = Self::new(connection, detail.approval)?;
         view.details = Some(details);
+        view.question = question;
         load_titles(connection, Vec::from_iter(&mut view.task)).await?;
         Ok(view)
     }
@@ -159,6 +167,12 @@ impl ApprovalView {
             (Label::Id("id"), Some(self.id.clone())),
             (Label::Plain("action"), Some(self.action_type.clone())),
             (Label::Subject("what"), Some(self.description.clone())),
+            (
+                Label::Plain("kind"),
+                self.question
+                    .as_ref()
+                    .map(|_| "a question, which takes a reply".to_owned()),
+            ),
             (Label::Task("task"), self.task.as_ref().map(OriginView::label)),
             (
                 Label::Plain("asked by"),
@@ -175,12 +189,15 @@ impl ApprovalView {
             );
         }
         if let Some(payload) = &details.payload {
-            print_payload(page, payload);
+            print_json(page.payload_heading(), payload, page);
         }
         if let Some(diff) = &details.diff {
             page.gap();
             page.line("diff");
             page.diff(diff, 2);
+        }
+        if let Some(question) = &self.question {
+            question.print(self.status, details.payload.as_ref(), page);
         }
     }
 
@@ -226,20 +243,21 @@ impl ApprovalView {
     }
 }
 
-/// Prints a payload. The long strings in an object or array are moved below it, so that they can be read line by line.
-fn print_payload(page: &mut Page, payload: &JsonText) {
+/// Prints a payload or a reply. The long strings in an object or array are moved below it, so that they can be read line
+/// by line.
+pub(super) fn print_json(heading: &str, value: &JsonText, page: &mut Page) {
     page.gap();
-    page.line(page.payload_heading());
-    if let Some(text) = payload.to_text() {
+    page.line(heading);
+    if let Some(text) = value.to_text() {
         page.draft(&text, 2);
         return;
     }
 
-    let split = split_payload(payload);
+    let split = split_payload(value);
     page.block(split.outline, 2);
     for (name, text) in split.texts {
         page.gap();
-        page.line(format!("{}, {name}", page.payload_heading()));
+        page.line(format!("{heading}, {name}"));
         page.draft(&text, 2);
     }
 }
@@ -257,10 +275,10 @@ pub fn build_grid(items: &[ApprovalView]) -> Grid {
         let cells = [
             approval.id.clone(),
             // Empty columns are hidden.
-            if pending {
-                String::new()
-            } else {
-                approval.describe_status()
+            match (pending, &approval.question) {
+                (true, None) => String::new(),
+                (true, Some(_)) => "question".to_owned(),
+                (false, _) => approval.describe_status(),
             },
             approval.action_type.clone(),
             approval.description.clone(),
@@ -349,6 +367,10 @@ impl Render for OneApproval {
             approval.print_action(page);
             page.gap();
             approval.print_votes(page);
+            if approval.question.is_some() && approval.status == ApprovalStatus::Pending {
+                let command = format!("agentcoord approve {} --edit, or --reply JSON", approval.id);
+                page.command_hint("To reply", &command);
+            }
             return;
         }
 

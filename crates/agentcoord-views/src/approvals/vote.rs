@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use agentcoord::approval::Ballot;
 use agentcoord::backend::Store;
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, same_name};
+use agentcoord::core::json::JsonText;
 use agentcoord::core::principal::Principal;
 use agentcoord::core::record::ApprovalRecord;
 use agentcoord::settings::keys::APPROVERS;
@@ -33,6 +34,8 @@ pub struct Voting {
     pub key: Option<PathBuf>,
     /// A signature that was made elsewhere.
     pub signature: Option<String>,
+    /// The reply to a question.
+    pub reply: Option<JsonText>,
 }
 
 #[derive(Debug, Serialize)]
@@ -81,6 +84,9 @@ pub async fn cast_votes(
     // Look up all the approvals first, so that no votes are cast if one ID is mistyped. Each vote carries the digest we
     // read here, and is refused if the ID refers to a different action by then.
     let approvals = find_pending_approvals(context, &voting).await?;
+    if verdict == Verdict::Approve {
+        check_replies(&approvals, voting.reply.is_some())?;
+    }
 
     let given_signature = &voting.signature;
     let (key, name) = if given_signature.is_some() {
@@ -98,18 +104,17 @@ pub async fn cast_votes(
     let mut items = Vec::new();
     for detail in approvals {
         let approval = &detail.approval;
-        let statement = agentcoord::approval::approver::statement(connection.namespace(), approval, verdict);
         let vote = async {
-            let signed = key
-                .as_ref()
-                .map(|key| key.sign(&statement, context.has_terminal()))
-                .transpose()?;
-            let ballot = Ballot {
+            let mut ballot = Ballot {
                 verdict,
                 note: note.clone(),
-                signature: signed.or_else(|| given_signature.clone()),
-                reply: None,
+                signature: given_signature.clone(),
+                reply: voting.reply.as_ref().map(JsonText::to_string),
             };
+            if let Some(key) = &key {
+                let statement = ballot.statement(connection.namespace(), approval);
+                ballot.signature = Some(key.sign(&statement, context.has_terminal())?);
+            }
             Ok::<_, CliError>(connection.vote(&name, approval, ballot).await?)
         };
         vote.await.map_err(|error| mention_counted_votes(error, &items))?;
@@ -121,6 +126,34 @@ pub async fn cast_votes(
         items,
         was_shown: false,
     })
+}
+
+/// Fails unless all of these can be approved with, or else without, a reply.
+pub fn check_replies(approvals: &[ApprovalDetail], has_reply: bool) -> Result<(), CliError> {
+    let is_bulk = approvals.len() > 1;
+    if has_reply && is_bulk {
+        return Err(CliError::invalid(
+            "a reply applies to one question; answer one at a time",
+        ));
+    }
+
+    for ApprovalDetail { approval, payload, .. } in approvals {
+        let id = &approval.key;
+        let reason = match &approval.question {
+            None if has_reply => {
+                let error = CliError::invalid(format!("approval {id} only asks for a yes or a no, and takes no reply"));
+                return Err(error.next("approve it as it is", format!("agentcoord approve {id}")));
+            }
+            Some(_) if has_reply => continue,
+            Some(_) if payload.is_none() => "needs a reply",
+            // Accepting its payload would undo what somebody has tried to correct.
+            Some(question) if is_bulk && question.problem.is_some() => "has had a reply that didn't fit",
+            _ => continue,
+        };
+        let error = CliError::invalid(format!("question {id} {reason}, so nothing was approved"));
+        return Err(error.next("reply to it", format!("agentcoord approve {id} --edit")));
+    }
+    Ok(())
 }
 
 /// Returns whether an approval already has a vote under the user's login name.
@@ -208,7 +241,7 @@ fn mention_counted_votes(error: CliError, counted: &[ApprovalView]) -> CliError 
 }
 
 /// Returns the approvals to vote on, without duplicates.
-async fn find_pending_approvals(context: &Context, voting: &Voting) -> Result<Vec<ApprovalDetail>, CliError> {
+pub async fn find_pending_approvals(context: &Context, voting: &Voting) -> Result<Vec<ApprovalDetail>, CliError> {
     let mut approvals: Vec<ApprovalDetail> = Vec::new();
     for id in &voting.ids {
         let detail = find_approval(context, id).await?;

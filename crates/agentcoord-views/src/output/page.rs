@@ -119,7 +119,7 @@ impl Page {
         if self.is_command_line() { "payload" } else { "details" }
     }
 
-    fn is_command_line(&self) -> bool {
+    pub(crate) fn is_command_line(&self) -> bool {
         self.translate_command.is_none()
     }
 

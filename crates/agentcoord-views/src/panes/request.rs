@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use agentcoord::core::approval::Verdict;
 use agentcoord::core::ids::Token;
+use agentcoord::core::json::JsonText;
 use agentcoord_caller::require_person;
 
 use super::actions::{Action, ActionKind};
@@ -41,6 +42,10 @@ pub struct Request {
     pub digest: Option<String>,
     /// What the person entered.
     pub text: String,
+    /// The topic of a message to a task.
+    pub topic: Option<String>,
+    /// The reply to a question, as JSON.
+    pub reply: Option<String>,
 }
 
 impl Request {
@@ -67,7 +72,7 @@ impl Request {
             ActionKind::Reject => self.vote(context, Verdict::Reject, Some(text)).await,
             ActionKind::Message => tell_agent(context, id, text).await.map(drop),
             ActionKind::Reply => post_reply(context, id, text, ReplyOptions::default()).await.map(drop),
-            ActionKind::Send => send_to_task(context, id, read_json("message", &text)?, None)
+            ActionKind::Send => send_to_task(context, id, read_json("message", &text)?, None, self.topic.clone())
                 .await
                 .map(drop),
             ActionKind::Snooze => snooze_alerts(context, id, SNOOZE_TIME).await.map(drop),
@@ -112,6 +117,7 @@ impl Request {
         let voting = Voting {
             ids: vec![self.id.clone()],
             digest: self.digest.clone(),
+            reply: self.reply.as_deref().map(JsonText::parse_or_quote),
             ..Voting::default()
         };
         cast_votes(context, verdict, voting, note).await.map(drop)

@@ -1,7 +1,9 @@
 //! `approve` and `reject` without an ID: shows each waiting request in full, and asks.
 
 use agentcoord::core::approval::{Approval, ApprovalDetail, ApprovalStatus, Verdict, same_name};
+use agentcoord::core::json::JsonText;
 use agentcoord_caller::{person_name, require_person};
+use agentcoord_views::approvals::draft::Draft;
 use agentcoord_views::approvals::lookup::find_approval;
 use agentcoord_views::approvals::view::ApprovalView;
 use agentcoord_views::approvals::vote::{View, has_vote_from, to_command};
@@ -10,6 +12,7 @@ use agentcoord_views::error::CliError;
 use agentcoord_views::exit::Exit;
 use agentcoord_views::output::text;
 
+use super::reply::{edit_reply, keep_reply};
 use super::vote::{VoteArgs, cast_votes};
 use crate::terminal::{self, create_page, input};
 
@@ -52,11 +55,23 @@ pub(super) async fn ask_and_vote(
             ..voting.clone()
         };
 
+        let draft = Draft::read(&store, &detail).await?;
+        let offer = Offer::for_request(&detail);
         show_request(context, detail).await?;
-        let chosen = match ask_for_choice(context, verdict, &format!("{number} of {total}"))? {
-            Choice::Vote(chosen) => chosen,
-            Choice::Skip => continue,
-            Choice::Quit => break,
+        let (chosen, reply) = match (
+            ask_for_choice(context, verdict, offer, &format!("{number} of {total}"))?,
+            draft,
+        ) {
+            (Choice::Vote(chosen), _) => (chosen, None),
+            (Choice::Edit, Some(draft)) => match edit_reply(context, &request.key, &draft).await {
+                Ok(reply) => (Verdict::Approve, Some(reply)),
+                Err(error) => {
+                    terminal::write_stderr(&format!("{}\n", text::error(&error)));
+                    continue;
+                }
+            },
+            (Choice::Skip | Choice::Edit, _) => continue,
+            (Choice::Quit, _) => break,
         };
 
         let note = match note.clone().filter(|_| chosen == verdict) {
@@ -67,7 +82,14 @@ pub(super) async fn ask_and_vote(
             context.note("a rejection needs a reason, so the request is still waiting");
             continue;
         }
-        match cast_votes(context, chosen, vote, note).await {
+        let unsent = reply.as_ref().map(JsonText::pretty);
+        let voted = cast_votes(context, chosen, vote, note, reply)
+            .await
+            .map_err(|error| match &unsent {
+                Some(reply) => keep_reply(error, &request.key, reply),
+                None => error,
+            });
+        match voted {
             Ok(voted) => {
                 terminal::write_stderr(&format!("Your vote to {} it has been counted.\n\n", to_command(chosen)));
                 items.extend(voted.items);
@@ -101,14 +123,41 @@ async fn show_request(context: &Context, detail: ApprovalDetail) -> Result<(), C
 
 enum Choice {
     Vote(Verdict),
+    Edit,
     Skip,
     Quit,
 }
 
-fn ask_for_choice(context: &Context, if_yes: Verdict, position: &str) -> Result<Choice, CliError> {
+/// The ways to approve a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Offer {
+    Approve,
+    ApproveOrEdit,
+    Edit,
+}
+
+impl Offer {
+    fn for_request(detail: &ApprovalDetail) -> Self {
+        match &detail.approval.question {
+            None => Self::Approve,
+            // After a reply that didn't fit, "approve" could be taken to mean that reply instead of the payload.
+            Some(question) if detail.payload.is_none() || question.problem.is_some() => Self::Edit,
+            Some(_) => Self::ApproveOrEdit,
+        }
+    }
+}
+
+fn ask_for_choice(context: &Context, if_yes: Verdict, offer: Offer, position: &str) -> Result<Choice, CliError> {
+    let first = match offer {
+        Offer::Approve => "[a]pprove",
+        Offer::ApproveOrEdit => "[a]pprove, [e]dit",
+        Offer::Edit => "[e]dit the reply",
+    };
+
     loop {
-        let answer = input::ask(context, &format!("{position}: [a]pprove, [r]eject, [s]kip or [q]uit?"))?;
-        return Ok(match answer.as_deref() {
+        let answer = input::ask(context, &format!("{position}: {first}, [r]eject, [s]kip or [q]uit?"))?;
+        let choice = match answer.as_deref() {
+            Some("e" | "edit") if offer != Offer::Approve => Choice::Edit,
             Some("y" | "yes") => Choice::Vote(if_yes),
             Some("a" | "approve") => Choice::Vote(Verdict::Approve),
             Some("r" | "reject") => Choice::Vote(Verdict::Reject),
@@ -118,6 +167,10 @@ fn ask_for_choice(context: &Context, if_yes: Verdict, position: &str) -> Result<
             }
             Some("q" | "quit") | None => Choice::Quit,
             Some(_) => continue,
+        };
+        return Ok(match (choice, offer) {
+            (Choice::Vote(Verdict::Approve), Offer::Edit) => Choice::Edit,
+            (choice, _) => choice,
         });
     }
 }

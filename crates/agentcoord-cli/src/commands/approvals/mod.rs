@@ -7,6 +7,7 @@ mod list;
 pub(crate) mod listing;
 mod lookup;
 pub(crate) mod reject;
+mod reply;
 mod request;
 mod show;
 mod statement;

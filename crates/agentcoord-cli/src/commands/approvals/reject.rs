@@ -33,5 +33,5 @@ pub(crate) async fn run(context: &Context, mut args: Args) -> Result<View, CliEr
         return Err(CliError::invalid("a rejection needs a reason").next("give a reason", command));
     };
 
-    vote::cast_votes(context, Verdict::Reject, args.voting, Some(reason)).await
+    vote::cast_votes(context, Verdict::Reject, args.voting, Some(reason), None).await
 }

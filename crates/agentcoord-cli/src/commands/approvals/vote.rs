@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use agentcoord::core::approval::Verdict;
 use agentcoord::core::ids::IdPrefix;
+use agentcoord::core::json::JsonText;
 use agentcoord_views::approvals::vote::{View, Voting, cast_votes as cast};
 use agentcoord_views::context::Context;
 use agentcoord_views::error::CliError;
@@ -56,6 +57,7 @@ pub(super) async fn cast_votes(
     verdict: Verdict,
     args: VoteArgs,
     note: Option<String>,
+    reply: Option<JsonText>,
 ) -> Result<View, CliError> {
     let voting = Voting {
         signature: args.signature.map(|file| read_signature(context, &file)).transpose()?,
@@ -63,6 +65,7 @@ pub(super) async fn cast_votes(
         by: args.by,
         digest: args.digest,
         key: args.key,
+        reply,
     };
     cast(context, verdict, voting, note).await
 }

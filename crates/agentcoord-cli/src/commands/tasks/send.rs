@@ -23,9 +23,12 @@ pub(crate) struct Args {
     /// Send nothing if the task has already been sent a message with this key
     #[arg(long)]
     key: Option<String>,
+    /// Send it on this topic, which `task.receive` has to name to get it
+    #[arg(long)]
+    topic: Option<String>,
 }
 
 pub(crate) async fn run(context: &Context, args: Args) -> Result<Fact, CliError> {
     let message = input::json(context, "message", args.message, args.message_text)?.unwrap_or_default();
-    send_to_task(context, &args.id, message, args.key).await
+    send_to_task(context, &args.id, message, args.key, args.topic).await
 }

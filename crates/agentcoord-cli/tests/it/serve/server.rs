@@ -152,7 +152,7 @@ fn changes_require_a_post_with_a_small_json_body() {
         );
     }
 
-    let oversized = json!({"action": "reject", "digest": digest, "text": "x".repeat(100_000)});
+    let oversized = json!({"action": "reject", "digest": digest, "text": "x".repeat(2 << 20)});
     assert_eq!(server.post(&path, &oversized).status, 413);
     assert_eq!(
         server.post(&path, &json!({"action": "purge"})).status,
@@ -328,7 +328,7 @@ fn pages_with_two_hundred_agents_are_small_and_self_contained() {
     assert!(files[1].contains("agent-000") && files[1].contains("180 more"));
 
     let size: usize = files.iter().map(String::len).sum();
-    assert!(size <= 112_000, "{size} bytes");
+    assert!(size <= 116_000, "{size} bytes");
 
     let charts = ["/charts.css", "/charts.js", "/story.css", "/tasks.css"].map(|path| server.get(path).body);
     assert!(charts.concat().len() <= 42_000);

@@ -8,6 +8,7 @@ mod import_issues;
 mod import_plans;
 mod lifecycle;
 mod missing_workers;
+mod open_waits;
 mod own_ids;
 mod payloads;
 mod queue;

@@ -12,7 +12,7 @@ use super::backend::{
 };
 use super::overdue::{describe_schedule, describe_tasks, describe_unserved};
 use super::row::{IncidentRow, Topic};
-use super::runs::{describe_crashes, describe_failing, describe_parked, describe_skipping};
+use super::runs::{describe_crashes, describe_failing, describe_parked, describe_skipping, describe_unread};
 use crate::clock::Stamp;
 use crate::output::needs::NeedView;
 use crate::output::text::{brief_list, count};
@@ -30,6 +30,9 @@ pub struct IncidentView {
     /// If nothing has recorded when it began, this is when it was noticed.
     since: Stamp,
     expires_at: Option<Stamp>,
+    /// The tasks that have unread messages.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    tasks: Vec<String>,
 }
 
 impl IncidentRow {
@@ -107,6 +110,7 @@ pub(super) fn describe(incident: &Incident) -> Option<(IncidentRow, IncidentView
             schedule, state, since, ..
         } => ("skipping_schedule", None, describe_skipping(schedule, *state, *since)),
         Incident::ParkedTasks(tasks) => ("parked_tasks", None, describe_parked(tasks)?),
+        Incident::UnreadMessages { tasks, since, .. } => ("unread_messages", None, describe_unread(tasks, *since)?),
         _ => return None,
     };
     let view = IncidentView {
@@ -116,6 +120,10 @@ pub(super) fn describe(incident: &Incident) -> Option<(IncidentRow, IncidentView
         agent,
         since: row.since.unwrap_or_else(Stamp::now),
         expires_at: None,
+        tasks: match &row.topic {
+            Topic::UnreadMessages { tasks } => tasks.clone(),
+            _ => Vec::new(),
+        },
     };
     Some((row, view))
 }

@@ -34,6 +34,10 @@ pub enum Topic {
     Schedule {
         task: String,
     },
+    /// The chats that have finished with unread messages, latest first.
+    UnreadMessages {
+        tasks: Vec<String>,
+    },
     Workspace,
 }
 

@@ -1,4 +1,4 @@
-//! Describes work that keeps running without finishing, or is parked.
+//! Describes work that keeps running without finishing, is parked, or has left messages unread.
 
 use std::collections::BTreeSet;
 
@@ -15,6 +15,7 @@ use crate::output::text::{brief, brief_list, count};
 
 /// How many of the things that parked tasks hold up are named.
 const MAX_HELD_UP: usize = 5;
+const MAX_NAMED_CHATS: usize = 5;
 
 pub(super) fn describe_crashes(tags: &[String], worker: &str, reason: &str, crashes: &[WallMs]) -> IncidentRow {
     IncidentRow {
@@ -65,6 +66,35 @@ pub(super) fn describe_skipping(schedule: &Schedule, state: TaskState, since: Wa
         advice: format!("see why with `agentcoord tasks show {task}`, or `agentcoord tasks cancel {task}`"),
         topic: Topic::Schedule { task },
     }
+}
+
+pub(super) fn describe_unread(chats: &[(String, u32)], since: WallMs) -> Option<IncidentRow> {
+    let tasks = Vec::from_iter(chats.iter().rev().map(|(id, _)| id.clone()));
+    let latest = tasks.first()?;
+    let messages = count(
+        chats.iter().map(|(_, unread)| u64::from(*unread)).sum::<u64>(),
+        "message",
+    );
+
+    let (subject, what) = match &tasks[..] {
+        [_] => (latest.clone(), format!("finished without reading {messages}")),
+        _ => (
+            count(tasks.len() as u64, "task"),
+            format!(
+                "finished without reading {messages}: {}",
+                brief_list(&tasks, MAX_NAMED_CHATS)
+            ),
+        ),
+    };
+    Some(IncidentRow {
+        id: "unread".to_owned(),
+        label: "unread",
+        subject,
+        what,
+        since: Some(Stamp(since)),
+        advice: format!("`agentcoord tasks show {latest}` lists its messages; send them again if they still matter"),
+        topic: Topic::UnreadMessages { tasks },
+    })
 }
 
 pub(super) fn describe_parked(tasks: &[ParkedTask]) -> Option<IncidentRow> {

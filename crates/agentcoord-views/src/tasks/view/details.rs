@@ -33,6 +33,9 @@ pub fn print_details(task: &TaskView, audience: Audience, page: &mut Page) {
     print_fields(task, audience, page);
 
     let Some(details) = &task.details else { return };
+    if let Some(state) = &task.handler_state {
+        print_section("state", &state.pretty(), page);
+    }
     print_dependencies(&details.dependencies, page);
     if let Some(workflow) = &task.workflow {
         workflow.print(task, page);
@@ -112,6 +115,7 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
 
     let pauses = describe_pauses(&task.held_by.pauses);
     let workflow = task.workflow.as_ref();
+    let other_waits = workflow.and_then(|workflow| workflow.describe_other_waits(task.wait.as_ref()?));
     page.fields([
         (Label::Id("id"), Some(task.id.clone())),
         (Label::Plain("issue"), issue),
@@ -126,6 +130,7 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         (Label::Task("subtask of"), task.parent.as_ref().map(OriginView::label)),
         (Label::Task("cleanup of"), task.cleanup_of.clone()),
         waits_for,
+        (Label::Plain("and for"), other_waits),
         (Label::Plain("waited"), waited),
         (Label::Plain("paused"), (!pauses.is_empty()).then(|| pauses.join("; "))),
         (Label::Plain("not before"), not_before),
@@ -137,6 +142,10 @@ fn print_fields(task: &TaskView, audience: Audience, page: &mut Page) {
         (Label::Argument("token"), token.and_then(unless_claimant)),
         (Label::Plain("attempt"), attempt),
         (Label::Plain("progress"), describe_progress(task)),
+        (
+            Label::Plain("note"),
+            task.progress.as_ref().and(find_own_note(task)).cloned(),
+        ),
         (
             Label::Plain("running"),
             workflow.and_then(|workflow| workflow.running_step.clone()),
@@ -208,15 +217,22 @@ fn describe_attempt(task: &TaskView) -> String {
     }
 }
 
-fn describe_progress(task: &TaskView) -> Option<String> {
-    // A waiting task's note only repeats what it's waiting for.
-    if task.status.is_final() || task.wait.is_some() || task.hold.is_some() {
+/// Returns a note such as why it was snoozed. Otherwise, its note only repeats its progress or what it's waiting for.
+fn find_own_note(task: &TaskView) -> Option<&String> {
+    if task.status.is_final() || task.wait.is_some() || task.hold.is_some() || task.note == task.progress {
         return None;
     }
-    match (&task.note, task.percent) {
+    task.note.as_ref()
+}
+
+fn describe_progress(task: &TaskView) -> Option<String> {
+    if task.status.is_final() {
+        return None;
+    }
+    match (task.progress.as_ref().or(find_own_note(task)), task.percent) {
         (Some(note), Some(percent)) => Some(format!("{percent}%  {note}")),
         (None, Some(percent)) => Some(format!("{percent}%")),
-        (note, None) => note.clone(),
+        (note, None) => note.cloned(),
     }
 }
 

@@ -39,7 +39,7 @@ impl From<&StepView> for StepRow {
             name: step.name.clone(),
             is_wait: !matches!(step.step_kind, StepKind::Step { .. }),
             start: step.saved_at.0.saturating_sub(step.took),
-            end: step.finished.then_some(step.saved_at.0),
+            end: (!step.is_open()).then(|| step.saved_at.0 + step.withdrawn_after.unwrap_or(0)),
             tokens: step.tokens.map(|tokens| tokens.describe_briefly()),
             summary: step.describe_result(),
             has_result: step.result.is_some(),

@@ -87,7 +87,13 @@ pub struct TaskView {
     completed_at: Option<Stamp>,
     error: Option<String>,
     note: Option<String>,
+    /// The last progress note, which lasts through waits and retries.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    progress: Option<String>,
     percent: Option<u8>,
+    /// What its handler has passed to `set_state`. Lists leave it out.
+    #[serde(rename = "state", skip_serializing_if = "Option::is_none")]
+    handler_state: Option<JsonText>,
     /// True if no live agent has all the required capabilities.
     stranded: bool,
     /// Where its handler has stopped.
@@ -184,7 +190,7 @@ impl From<Task> for TaskView {
             deadline_at,
             next_attempt_at,
             stranded,
-            state: _,
+            state,
         } = task;
         // A waiting task's time is usually just an internal check, and never a retry.
         let retry_at = if wait.is_some() {
@@ -236,7 +242,9 @@ impl From<Task> for TaskView {
             completed_at: task.completed_at.map(Stamp),
             error: task.error,
             note: task.note,
+            progress: task.progress,
             percent: task.percent,
+            handler_state: state.as_deref().map(JsonText::parse_or_quote),
             stranded,
             wait,
             workflow: None,
@@ -338,7 +346,7 @@ pub fn build_grid(items: &[TaskView], is_for_terminal: bool) -> Grid {
         // While an agent has the task, what matters is how long it's been working on it.
         let since = task.claimed_at.unwrap_or(task.created_at);
         let title = shorten_title(&task.title);
-        let wait = task.wait.as_ref().map(WaitView::describe);
+        let wait = task.wait.as_ref().map(WaitView::summarize);
         let cells = [
             task.id.clone(),
             task.describe_state(),
@@ -390,6 +398,7 @@ mod tests {
                 deadline_at: None,
                 next_attempt_at: None,
                 stranded: false,
+                state: None,
             };
             build_grid(&[task.into()], false).rows()[0].cells.concat()
         };

@@ -66,7 +66,7 @@ impl TaskView {
         if let Some(wait) = self
             .wait
             .as_ref()
-            .map(WaitView::describe)
+            .map(WaitView::summarize)
             .or_else(|| self.describe_turn())
         {
             return Some(format!("waits for {wait}"));

@@ -14,6 +14,8 @@ pub(super) struct MessageView {
     message: JsonText,
     by: String,
     at: Stamp,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    topic: Option<String>,
 }
 
 impl From<TaskMessage> for MessageView {
@@ -22,6 +24,7 @@ impl From<TaskMessage> for MessageView {
             message: JsonText::parse_or_quote(&sent.json),
             by: sent.by,
             at: Stamp(sent.at),
+            topic: sent.topic,
         }
     }
 }
@@ -31,9 +34,10 @@ pub(super) fn print_unread(messages: &[MessageView], max_rows: usize, page: &mut
         return;
     }
 
-    let mut grid = Grid::new(["SENT", "BY", "TEXT"]).prose(["TEXT"]);
-    for MessageView { message, by, at } in messages {
-        grid.row(Tone::Plain, [ago(*at), by.clone(), shorten_result(message)]);
+    let mut grid = Grid::new(["SENT", "BY", "TOPIC", "TEXT"]).prose(["TEXT"]);
+    for MessageView { message, by, at, topic } in messages {
+        let topic = topic.clone().unwrap_or_default();
+        grid.row(Tone::Plain, [ago(*at), by.clone(), topic, shorten_result(message)]);
     }
     page.gap();
     page.line("unread messages");

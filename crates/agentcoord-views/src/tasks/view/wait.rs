@@ -23,26 +23,44 @@ pub struct WaitView {
     subtasks: Option<usize>,
     /// When a sleep ends.
     until: Option<Stamp>,
+    /// How many other waits are open beside it.
+    others: u32,
 }
 
 impl WaitView {
     pub(crate) fn from_task(task: &Task) -> Option<Self> {
         let wait = task.facts().wait()?;
+        Some(Self {
+            others: wait.others,
+            ..Self::new(wait.step, wait.cause, task.next_attempt_at.map(Stamp))
+        })
+    }
+
+    pub(super) fn new(step: String, cause: WaitCause, until: Option<Stamp>) -> Self {
         let mut view = Self {
-            kind: wait.cause.word(),
-            step: wait.step,
+            kind: cause.word(),
+            step,
             approval: None,
             subtasks: None,
             until: None,
+            others: 0,
         };
 
-        match wait.cause {
+        match cause {
             WaitCause::Approval(id) => view.approval = Some(id),
             WaitCause::Subtasks(number) => view.subtasks = Some(number),
-            WaitCause::Sleep => view.until = task.next_attempt_at.map(Stamp),
+            WaitCause::Sleep => view.until = until,
             _ => {}
         }
-        Some(view)
+        view
+    }
+
+    /// Like [`Self::describe`], but also counts the other open waits.
+    pub(super) fn summarize(&self) -> String {
+        match self.others {
+            0 => self.describe(),
+            others => format!("{} and {others} more", self.describe()),
+        }
     }
 
     /// Returns the words that follow "waits for".
@@ -104,7 +122,7 @@ async fn describe_delays(store: &Store, mut tasks: Vec<Task>) -> Result<Vec<Stri
 async fn describe_handler_waits(store: &Store, tasks: &[Task]) -> Result<Vec<String>> {
     let describe = async |task: &Task| -> Result<String> {
         let wait = WaitView::from_task(task)
-            .map(|wait| wait.describe())
+            .map(|wait| wait.summarize())
             .unwrap_or_default();
         let (since, held_up) = tokio::try_join!(biased; store.wait_start(task), find_held_up_group(store, task))?;
 

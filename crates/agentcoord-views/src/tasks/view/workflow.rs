@@ -12,7 +12,7 @@ use agentcoord::core::task::{Task, TaskStatus};
 use agentcoord::core::time::NEVER;
 use agentcoord::monitoring::attention::detect_hang;
 use agentcoord::monitoring::task_state::TaskState;
-use agentcoord::workflow::{SavedStep, StepKind};
+use agentcoord::workflow::{SavedStep, StepKind, WaitCause};
 use agentcoord::{Error, Result};
 use agentcoord_system::quote::shell_quote;
 use agentcoord_util::duration::millis;
@@ -21,14 +21,16 @@ use serde::Serialize;
 
 use super::details::print_section;
 use super::values::{MessageView, print_unread, shorten_result, shorten_text};
-use super::{TaskView, status_tone};
+use super::{TaskView, WaitView, status_tone};
 use crate::output::grid::RowKind;
 use crate::output::reply::{ModelReply, Tokens, sum_tokens};
-use crate::output::text::count;
+use crate::output::text::{brief_list, count};
 use crate::output::{Grid, Label, Page, Stamp, Tone, ago};
 
 /// How many steps, and how many subtasks, are listed without `--all`.
 const MAX_LISTED_ROWS: usize = 20;
+/// Any more open waits are only in the table of steps.
+const MAX_NAMED_WAITS: usize = 4;
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct WorkflowView {
@@ -79,6 +81,15 @@ pub(super) struct StepView {
     pub(super) step_kind: StepKind,
     /// Whether the handler has got past it.
     pub(super) finished: bool,
+    /// Whether it's a wait that the handler has dropped.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    withdrawn: bool,
+    /// How many milliseconds it had been open by then.
+    #[serde(skip)]
+    pub(super) withdrawn_after: Option<u64>,
+    /// The topic of a wait for a message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    topic: Option<String>,
     /// What its function returned, or the message that it received.
     pub(super) result: Option<JsonText>,
     pub(super) approval: Option<RequestView>,
@@ -163,18 +174,36 @@ impl WorkflowView {
         }
     }
 
+    /// Says what else a waiting task is waiting for, apart from its first wait.
+    pub(super) fn describe_other_waits(&self, first: &WaitView) -> Option<String> {
+        let others = self
+            .saved_steps
+            .iter()
+            .filter(|step| step.is_open() && step.name != first.step);
+        let others = Vec::from_iter(others.map(|step| step.to_wait().describe()));
+        (!others.is_empty()).then(|| brief_list(&others, MAX_NAMED_WAITS))
+    }
+
     fn print_steps(&self, task: &TaskView, show_all: &str, page: &mut Page) {
         if self.saved_steps.is_empty() || self.hides_steps {
             return;
         }
 
-        let (earlier, latest) = self
-            .saved_steps
-            .split_at(self.saved_steps.len().saturating_sub(self.max_rows));
+        // An open wait is always listed, however long ago it began.
+        let first_listed = self.saved_steps.len().saturating_sub(self.max_rows);
+        let (mut earlier, mut latest) = (Vec::new(), Vec::new());
+        for (position, step) in self.saved_steps.iter().enumerate() {
+            if position < first_listed && !step.is_open() {
+                earlier.push(step);
+            } else {
+                latest.push(step);
+            }
+        }
+
         page.gap();
         page.line("saved steps");
-        page.fold(build_step_grid(earlier, task), "earlier step", show_all);
-        page.excerpt(build_step_grid(latest, task), usize::MAX);
+        page.fold(build_step_grid(&earlier, task), "earlier step", show_all);
+        page.excerpt(build_step_grid(&latest, task), usize::MAX);
         if let Some(step) = latest.iter().rfind(|step| step.is_shortened()) {
             let command = format!("agentcoord tasks show {} --step {}", task.id, shell_quote(&step.name));
             page.command_hint("To see a whole result", &command);
@@ -213,6 +242,9 @@ impl StepView {
             took: step.took,
             step_kind: step.kind,
             finished: step.value.is_some(),
+            withdrawn: step.withdrawn_after.is_some(),
+            withdrawn_after: step.withdrawn_after,
+            topic: step.topic.clone(),
             result: None,
             approval: None,
             subtasks: Vec::new(),
@@ -223,15 +255,31 @@ impl StepView {
 
         match step.kind {
             StepKind::Step { .. } => view.result = step.value.as_deref().map(JsonText::parse_or_quote),
+            // It was withdrawn before it could ask.
+            StepKind::Approval if step.targets.is_empty() => {}
             StepKind::Approval => view.approval = Some(read_request(store, step.targets.concat()).await?),
             StepKind::Subtasks { .. } => view.subtasks = read_subtasks(store, step.targets).await?,
             _ => view.result = step.message().map(JsonText::parse_or_quote),
         }
-        if !view.finished && step.until < NEVER {
+        if view.is_open() && step.until < NEVER {
             let (_, clock) = store.now().await?;
             view.until = Some(Stamp(clock.wall_at(step.until)));
         }
         Ok(view)
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        !self.finished && !self.withdrawn
+    }
+
+    fn to_wait(&self) -> WaitView {
+        let cause = match (&self.approval, self.step_kind) {
+            (Some(request), _) => WaitCause::Approval(request.id.clone()),
+            (None, StepKind::Subtasks { .. }) => WaitCause::Subtasks(self.subtasks.len()),
+            (None, StepKind::Receive { .. }) => WaitCause::Message,
+            (None, _) => WaitCause::Sleep,
+        };
+        WaitView::new(self.name.clone(), cause, self.until)
     }
 
     fn is_shortened(&self) -> bool {
@@ -239,6 +287,9 @@ impl StepView {
     }
 
     pub(super) fn describe_result(&self) -> String {
+        if self.withdrawn {
+            return "withdrawn by the handler".to_owned();
+        }
         if let Some(said) = &self.said {
             return said.clone();
         }
@@ -249,10 +300,15 @@ impl StepView {
             return format!("approval {id}: {}", status.map_or("pruned", ApprovalStatus::word));
         }
 
+        let topic = self
+            .topic
+            .as_ref()
+            .map(|topic| format!(" on the topic {topic}"))
+            .unwrap_or_default();
         match (self.method, self.until) {
-            ("receive", Some(until)) => format!("waits for a message until {}", until.local()),
+            ("receive", Some(until)) => format!("waits for a message{topic} until {}", until.local()),
             ("receive", None) if self.finished => "no message arrived in time".to_owned(),
-            ("receive", None) => "waits for a message".to_owned(),
+            ("receive", None) => format!("waits for a message{topic}"),
             ("subtasks", _) => summarize_subtasks(&self.subtasks),
             (_, Some(until)) => format!("sleep until {}", until.local()),
             (_, None) => "slept".to_owned(),
@@ -315,11 +371,11 @@ fn name_state(state: Option<TaskState>) -> &'static str {
     state.map_or("pruned", TaskState::word)
 }
 
-fn build_step_grid(steps: &[StepView], task: &TaskView) -> Grid {
+fn build_step_grid(steps: &[&StepView], task: &TaskView) -> Grid {
     let mut grid = Grid::new(["STEP", "SAVED", "TOKENS", "RESULT"]).prose(["STEP", "RESULT"]);
 
     for step in steps {
-        let is_awaited = task.wait.as_ref().is_some_and(|wait| wait.step == step.name);
+        let is_awaited = task.wait.is_some() && step.is_open();
         let tone = if is_awaited { Tone::Warn } else { Tone::Plain };
 
         let tokens = step.tokens.map(Tokens::describe_briefly).unwrap_or_default();
