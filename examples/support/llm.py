@@ -32,7 +32,7 @@ class Refund(BaseModel):
     order: int
 
 
-def ask_model(history: list[Line], emit: Callable[[str], None]) -> Reply:
+def ask_model(history: list[Line], emit: Callable[[str], None] = lambda _: None) -> Reply:
     """Returns the reply, and passes its text to `emit` as that arrives."""
     if os.environ.get("ANTHROPIC_API_KEY") or os.environ.get("ANTHROPIC_BASE_URL"):
         return ask_server(history, emit)

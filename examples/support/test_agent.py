@@ -27,7 +27,7 @@ def read_last_line(chat: WorkflowTest) -> str:
 
 def test_an_order_is_refunded_once_and_only_after_approval(chat: WorkflowTest) -> None:
     chat.send("Please refund order 1001")
-    assert chat.request().payload["item"] == "teapot"
+    assert "$24.50" in chat.request().description
     assert not REFUNDS.exists()
 
     chat.approve()
@@ -35,6 +35,19 @@ def test_an_order_is_refunded_once_and_only_after_approval(chat: WorkflowTest) -
 
     chat.send("Please refund order 1001 again")
     assert "already been refunded" in read_last_line(chat)
+
+
+def test_the_customer_only_sees_the_reply_as_the_manager_has_edited_it(chat: WorkflowTest) -> None:
+    chat.send("Please refund order 1001")
+    assert chat.request().payload == "We've refunded $24.50 for your teapot. Anything else?"
+    assert chat.coord.tasks.get(chat.task_id).state == {"phase": "reviewing", "item": "teapot"}
+
+    chat.reply("Sorry about the teapot! Your money is on its way.")
+    assert list(read_transcript(chat.coord, chat.task_id).values())[1:] == [
+        "Agent: Let me see if we can refund that.",
+        "Agent: Sorry about the teapot! Your money is on its way.",
+    ]
+    assert (REFUNDS / "1001").exists()
 
 
 def test_the_customer_hears_why_a_refund_was_rejected(chat: WorkflowTest) -> None:

@@ -68,7 +68,8 @@ class Handler(BaseHTTPRequestHandler):
         ending = None
         if outcome.is_finished:
             ending = outcome.result() if outcome.is_completed else "This chat was stopped."
-        return {"lines": read_transcript(self.coord, chat_id), "ending": ending}
+        state = self.coord.tasks.get(chat_id).state
+        return {"lines": read_transcript(self.coord, chat_id), "state": state, "ending": ending}
 
     def send_stream(self, chat_id: str) -> None:
         # A browser that reconnects sends the ID of the last event that it got.

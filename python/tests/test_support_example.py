@@ -67,7 +67,7 @@ def test_a_chat_continues_after_each_kill(coord, agentcoord, monkeypatch):
 
 
 class Provider(BaseHTTPRequestHandler):
-    """Asks for a refund, leaves the second request unanswered, and then confirms the refund."""
+    """Asks for a refund, leaves the second request unanswered, and then drafts the confirmation."""
 
     def do_POST(self):
         prompts = self.server.prompts
@@ -98,15 +98,15 @@ def provider(monkeypatch):
 
 
 def test_a_kill_only_repeats_the_model_call_in_flight(coord, agentcoord, provider):
-    with chatting("My teapot leaks") as chat:
+    with chatting("My teapot leaks"):
+        assert provider.is_stalled.wait(PATIENCE)
+
+    with chatting() as chat:
         expect(chat, "Waiting for a manager")
         [request] = coord.approvals.list()
         agentcoord("approve", request.id, "--by", "manager")
-        assert provider.is_stalled.wait(PATIENCE)
-
-    RECEIPT.unlink()
-    assert "Agent: It's on its way." in run_chat("bye\n")
-    assert not RECEIPT.exists()
+        expect(chat, "Agent: It's on its way.")
+    assert RECEIPT.exists()
 
     question = [("user", "My teapot leaks")]
     report = "The shop reports: We've refunded $24.50 for your teapot."

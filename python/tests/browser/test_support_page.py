@@ -70,6 +70,11 @@ def expect(browser, *lines):
     assert read_lines() == list(lines)
 
 
+def expect_status(browser, text):
+    status = browser.find_element("css selector", "#status")
+    WebDriverWait(browser, PATIENCE, poll_frequency=0.05).until(lambda _: status.text == text)
+
+
 def wait_until_shown(browser, selector):
     element = browser.find_element("css selector", selector)
     WebDriverWait(browser, PATIENCE, poll_frequency=0.05).until(lambda _: element.is_displayed())
@@ -90,6 +95,7 @@ def test_a_reply_is_right_after_a_reload_a_kill_and_stop(workspace, browser, nex
         reply = next_reply()
         reply.put("Good ")
         expect(browser, "Hello", "Good ")
+        expect_status(browser, "Writing a reply…")
 
         browser.refresh()
         expect(browser, "Hello", "Good ")
@@ -121,6 +127,31 @@ def test_a_reply_is_right_after_a_reload_a_kill_and_stop(workspace, browser, nex
         browser.refresh()
         wait_until_shown(browser, "#ending")
         expect(browser, *conversation)
+
+
+def test_the_page_shows_the_state_and_then_the_managers_reply(coord, agentcoord, browser, monkeypatch):
+    monkeypatch.delenv("ANTHROPIC_API_KEY")
+    monkeypatch.delenv("ANTHROPIC_BASE_URL")
+    reviewing = "A manager is looking at the refund for your teapot."
+    conversation = ["Order 1001 arrived broken", "Let me see if we can refund that."]
+
+    port = free_port()
+    with serving(port):
+        browser.get(f"http://127.0.0.1:{port}")
+        send(browser, conversation[0])
+        expect_status(browser, reviewing)
+        [request] = eventually(coord.approvals.list)
+
+    with serving(port):
+        browser.refresh()
+        expect_status(browser, reviewing)
+        expect(browser, *conversation, "Waiting for a manager. Run `agentcoord approve` in another terminal.")
+
+        reply = "Sorry! <b>$24.50</b> is on its way."
+        agentcoord("approve", request.id, "--by", "manager", "--reply", reply)
+        expect(browser, *conversation, reply)
+        expect_status(browser, "")
+    assert Path("refunds/1001").exists()
 
 
 def test_replies_stream_through_nginx_before_and_after_a_502(home, browser, next_reply):

@@ -106,11 +106,13 @@ def test_the_support_example_survives_a_kill_and_a_restart_of_the_model(coord, s
         [first] = eventually(lambda: [step.result for step in coord.tasks.steps(task.id) if step.name == "reply-0"])
         assert first["order_to_refund"] == 1001
         assert any("Waiting for a manager" in line for line in chat.stdout)
-    assert server.count_calls() == 1
+    assert server.count_calls() == 2
 
     server.kill()
     with chatting("bye") as chat:
-        approve(coord)
+        # An approval would send the draft, but the model has to explain a rejection.
+        [request] = coord.approvals.list()
+        coord.approvals.vote(request.id, "reject", by="manager", note="it's out of warranty")
         # By default, this would have been the last attempt.
         eventually(lambda: len(coord.tasks.get(task.id).failed_attempts) >= 3)
         server.start()
@@ -118,8 +120,8 @@ def test_the_support_example_survives_a_kill_and_a_restart_of_the_model(coord, s
 
     reply = read_replies(coord, task.id)["reply-0-outcome"].strip()
     assert reply and f"Agent: {reply}\n" in output and "Thanks for getting in touch" in output
-    assert Path("refunds/1001").read_text() == "$24.50\n"
-    assert server.count_calls() == 2
+    assert not Path("refunds/1001").exists()
+    assert server.count_calls() == 3
 
 
 def test_the_tool_loop_only_needs_the_servers_address(coord, server, monkeypatch):
