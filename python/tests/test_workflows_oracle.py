@@ -132,9 +132,11 @@ def drive_waits(coord, seeds):
                     active.remove(driver)
                     yield driver
 
-                turns_without_worker[name] = 0 if has_worker else turns_without_worker[name] + 1
+                if not has_worker:
+                    turns_without_worker[name] += 1
                 if turns_without_worker[name] == TURNS_WITHOUT_WORKER:
                     supervisors[name].start_worker()
+                    turns_without_worker[name] = 0
             time.sleep(0.02)
     finally:
         for supervisor in supervisors.values():
