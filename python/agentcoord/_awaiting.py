@@ -113,6 +113,15 @@ def _ignore_exception(branch: asyncio.Task[Any]) -> None:
         branch.exception()
 
 
+async def let_rivals_open(state: Run) -> None:
+    """Holds a branch's step back in a replay until its siblings have begun, since a saved wait may have beaten it."""
+    if state.branches is not None and state.task.is_replaying:
+        branch = asyncio.current_task()
+        if branch is not None and branch.get_coro() is not state.coroutine:
+            for _ in range(_HANDOVER_ITERATIONS):
+                await asyncio.sleep(0)
+
+
 async def let_handler_react(state: Run) -> None:
     """Holds a new step back if a wait has just ended, since the handler may be about to cancel the step.
 

@@ -37,6 +37,10 @@ def run_wait(state: Run, step: Step, call: Call[T]) -> T:
     return run(call)
 
 
+def let_rivals_open(state: Run) -> None:
+    """Does nothing, because threads can't race a step against a wait."""
+
+
 def let_handler_react(state: Run) -> None:
     """Does nothing, because a thread's step can't be cancelled."""
 

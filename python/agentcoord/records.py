@@ -143,7 +143,7 @@ class SavedStep:
     topic: str | None = field(default=None, kw_only=True)
     """The topic that `receive` has named."""
     is_withdrawn: bool = field(default=False, kw_only=True)
-    """Whether this is a wait that the handler has cancelled, or has completed without."""
+    """Whether this is a wait that the handler has cancelled, or has ended without."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "result", split_label(self.result)[1])

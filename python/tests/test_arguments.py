@@ -35,7 +35,8 @@ ODD_VALUES = [
 ]
 TIMEOUTS = {"wait", "timeout", "grace"}
 DURATIONS = TIMEOUTS | {"seconds", "ttl", "lease", "backoff", "delay", "expires_in", "threshold", "duration"}
-WORKFLOW_METHODS = {"step", "step_as", "emit", "section", "approval", "subtasks", "sleep", "receive", "receive_as"}
+WAITS = {"approval", "ask", "subtasks", "sleep", "receive", "receive_as"}
+WORKFLOW_METHODS = WAITS | {"step", "step_as", "emit", "section"}
 # What PyO3's own errors say, or leave in their notes.
 PYO3 = re.compile("extract|while processing|argument '|not an instance of|cannot be (cast|converted|interpreted)")
 
@@ -114,6 +115,9 @@ class Api:
             held.append(coord.claim_task_by_id(coord.create_task("claimed")))
         elif cls == "Definition":
             return agentcoord.define(name="any")(lambda task, payload: None)
+        elif cls == "TaskBuilder":
+            held.append(CoordinationClient.session("test"))
+            return agentcoord.define(name="any")(lambda task: None).using(key="chat")
         elif cls == "TaskHandle":
             handle = agentcoord.define(name="any")(lambda task: None)._make_task_handle(self.task_id)
             handle._session = coord._session

@@ -171,6 +171,8 @@ def test_a_denial_that_wins_a_race_cannot_pass_for_an_approval(coord, looks):
     work(handle)
     assert effects == (["apologize"] if looks else [])
     assert ("which was denied" in (coord.tasks.get(task_id).error or "")) != looks
+    # asyncio logs the denial once its task is collected.
+    gc.collect()
 
 
 def test_the_losers_of_a_race_are_withdrawn(coord, caplog):
@@ -200,6 +202,28 @@ def test_the_losers_of_a_race_are_withdrawn(coord, caplog):
     assert result(coord, task_id) == [["stop", "halt"], "next", "headline"]
     gc.collect()
     assert not caplog.records
+
+
+def test_a_loser_that_had_taken_a_message_does_not_reorder_its_topic(coord):
+    async def handle(task):
+        async def slow_race():
+            racers = [asyncio.create_task(task.receive("race", topic=topic)) for topic in ["red", "blue"]]
+            await asyncio.wait(racers, return_when="FIRST_COMPLETED")
+            # The loser gets its message while the event loop is blocked.
+            time.sleep(0.2)
+            racers[1].cancel()
+
+        async def read():
+            await asyncio.sleep(0)
+            return [await task.receive(f"message {number}", topic="blue") for number in range(2)]
+
+        return (await asyncio.gather(slow_race(), read()))[1]
+
+    task_id = coord.create_task("race")
+    for number, topic in enumerate(["red", "blue", "blue"]):
+        coord.send_to_task(task_id, number, topic=topic)
+    work(handle)
+    assert result(coord, task_id) == [1, 2]
 
 
 def test_a_reminder_leaves_its_approval_open_until_the_handler_completes(coord):

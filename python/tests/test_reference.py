@@ -127,7 +127,8 @@ def members(body):
 def describe(cls):
     body = cls.body
     if cls.name == "Task":
-        body = body + ast.parse((PACKAGE / "_sync/workflow.py").read_text()).body[-1].body
+        module = ast.parse((PACKAGE / "_sync/workflow.py").read_text())
+        body = body + next(node for node in module.body if isinstance(node, ast.ClassDef)).body
     found, methods = members(body)
 
     paragraphs = [f"### {cls.name}"]

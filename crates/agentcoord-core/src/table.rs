@@ -87,7 +87,14 @@ impl Table {
     pub fn is_internal(self) -> bool {
         matches!(
             self,
-            Self::Ring | Self::Client | Self::Key | Self::Group | Self::Step | Self::Letter | Self::PrunedImport
+            Self::Ring
+                | Self::Client
+                | Self::Key
+                | Self::Group
+                | Self::Step
+                | Self::Letter
+                | Self::Wait
+                | Self::PrunedImport
         )
     }
 

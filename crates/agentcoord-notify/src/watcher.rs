@@ -233,7 +233,7 @@ impl<'a> RepositoryWatcher<'a> {
 /// Returns whether an event has only found that some waiting tasks still have to wait.
 fn is_recheck(item: &StreamItem) -> bool {
     let StreamItem::Event(event) = item else { return false };
-    let is_routine = |table: Table| matches!(table, Table::Task | Table::Wait) || table.is_internal();
+    let is_routine = |table: Table| table == Table::Task || table.is_internal();
     // Rechecks run on a tick, and when an idle worker confirms its place in the queue.
     (event.verb == Tick::NAME || event.verb == ConfirmTask::NAME)
         && event.images.iter().all(|image| is_routine(image.table))

@@ -428,5 +428,10 @@ fn outcome_record(py: Python<'_>, outcome: ApprovalOutcome) -> PyResult<Object> 
         note = outcome.note(),
         votes = list_of(py, outcome.votes.clone(), vote_record)?,
     );
-    (record("ApprovalOutcome", &fields)?, outcome.to_string(), outcome.reply).into_py_any(py)
+    (
+        record("ApprovalOutcome", &fields)?,
+        outcome.to_string(),
+        outcome.reply.as_deref(),
+    )
+        .into_py_any(py)
 }

@@ -11,6 +11,7 @@ from .._awaiting import (
     call_within,
     hand_over,
     let_handler_react,
+    let_rivals_open,
     pause,
     require_decided,
     resolve,
@@ -62,6 +63,8 @@ def as_run(handler: Handler[Task]) -> Handler[Task]:
 async def run_step(state: Run, call: StepCall, description: Description) -> Any:
     with OpenStep(state, call.name, description) as step:
         codec = import_codec()(state.task, step, step.name, call.cls, call.function, call.args, call.kwargs)
+        if step.is_new:
+            await let_rivals_open(state)
         if (saved := await replay(state, step)) is not None:
             return codec.decode(saved)
 

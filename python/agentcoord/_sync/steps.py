@@ -12,6 +12,7 @@ from .._waiting import (
     call_within,
     hand_over,
     let_handler_react,
+    let_rivals_open,
     pause,
     require_decided,
     resolve,
@@ -63,6 +64,8 @@ def as_run(handler: Handler[Task]) -> Handler[Task]:
 def run_step(state: Run, call: StepCall, description: Description) -> Any:
     with OpenStep(state, call.name, description) as step:
         codec = import_codec()(state.task, step, step.name, call.cls, call.function, call.args, call.kwargs)
+        if step.is_new:
+            let_rivals_open(state)
         if (saved := replay(state, step)) is not None:
             return codec.decode(saved)
 

@@ -16,12 +16,12 @@ return run_transaction(function(request)
             subtasks = subtasks .. step.targets
         end
 
-        if wait.after and step then
+        if step then
             workflow.discard_outcome(record.id, step_key, step)
             step.total = wait.kind == 'receive' and 0 or step.total
             step.blob, step.withdrawn_after = '', wait.after
             put('step', step_key, step)
-        elseif wait.after then
+        else
             -- It was dropped before it could begin, and mustn't begin in a replay either.
             workflow.put_step(key, record.id, step_key, {withdrawn_after = wait.after})
         end

@@ -190,10 +190,8 @@ pub struct Withdrawal {
     pub kind: StoredKind,
     /// Its name.
     pub name: String,
-    /// How many milliseconds it had been open in its run, if the handler has dropped it. Otherwise, the task is failing,
-    /// and the step stays unfinished for a retry to repeat.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub after: Option<u64>,
+    /// How many milliseconds it had been open in its run, or zero if that run has ended without it.
+    pub after: u64,
 }
 
 impl Verb for WithdrawWaits {

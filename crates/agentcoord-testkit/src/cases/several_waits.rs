@@ -45,11 +45,11 @@ fn park_request(run: &Run<'_>, approval: &str) -> ParkTask {
     ParkTask::new(run.claim.key.clone(), run.claim.token, suspension)
 }
 
-fn withdrawal(run: &Run<'_>, waits: &[(StoredKind, &str)], after: Option<u64>) -> WithdrawWaits {
+fn withdrawal(run: &Run<'_>, waits: &[(StoredKind, &str)]) -> WithdrawWaits {
     let waits = waits.iter().map(|&(kind, name)| Withdrawal {
         kind,
         name: name.to_owned(),
-        after,
+        after: 0,
     });
     WithdrawWaits {
         id: run.id.clone(),
@@ -181,7 +181,7 @@ pub async fn a_withdrawn_wait_cancels_its_targets_and_leaves_its_message_unread(
         (StoredKind::Approval, "publish"),
         (StoredKind::Approval, "unsaved"),
     ];
-    ada.run(withdrawal(&run, &waits, Some(0))).await.expect("claimed");
+    ada.run(withdrawal(&run, &waits)).await.expect("claimed");
 
     assert_eq!(scene.approval_status(&approval).await, ApprovalStatus::Cancelled);
     assert_eq!(scene.approval_status(&other).await, ApprovalStatus::Pending);
@@ -194,26 +194,7 @@ pub async fn a_withdrawn_wait_cancels_its_targets_and_leaves_its_message_unread(
     assert!(withdrawn.iter().all(|step| step.withdrawn_after == Some(0)));
 
     run.complete().await;
-    assert_err!(ada.run(withdrawal(&run, &waits, Some(0))).await, Error::Stale { .. });
-}
-
-/// Checks that the waits of a task that's failing stay open, so that a retry repeats them.
-pub async fn a_failing_task_only_cancels_its_waits_targets(scene: Scene) {
-    let ada = scene.agent("ada").await;
-    let run = ada.start_workflow().await;
-    let (approval, part) = open_waits(&run).await;
-
-    let waits = [(StoredKind::Subtasks, "parts"), (StoredKind::Approval, "publish")];
-    ada.run(withdrawal(&run, &waits, None)).await.expect("claimed");
-    assert_eq!(scene.approval_status(&approval).await, ApprovalStatus::Cancelled);
-    assert_eq!(scene.status(&part).await, TaskStatus::Cancelled);
-    assert!(run.steps().await.iter().all(|step| step.is_open()));
-
-    run.fail().await;
-    ada.redrive(run.key()).await.expect("failed");
-    ada.redrive(&part).await.expect("cancelled");
-    ada.start_run(run.key()).await.ask("publish").await;
-    assert_eq!(list_arrivals(&scene, &run).await, []);
+    assert_err!(ada.run(withdrawal(&run, &waits)).await, Error::Stale { .. });
 }
 
 /// Checks a restart and a prune, with one wait that has ended and one that's due to be rechecked.

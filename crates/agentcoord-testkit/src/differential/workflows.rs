@@ -406,7 +406,7 @@ impl Generator {
         named.retain(|_| !self.random.one_in(3));
         named.push((self.pick(&StoredKind::ALL[1..]), self.pick(&STEP_NAMES).to_owned()));
 
-        let after = self.pick(&[None, Some(0), Some(1_500)]);
+        let after = self.pick(&[0, 0, 1_500]);
         let waits = Vec::from_iter(named.into_iter().map(|(kind, name)| Withdrawal { kind, name, after }));
         self.encode(actor, WithdrawWaits { id, token, waits })
     }

@@ -104,7 +104,7 @@ pub struct ApprovalOutcome {
     /// The reply to an approved question, as JSON.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub reply: Option<String>,
+    pub reply: Option<Box<str>>,
 }
 
 impl ApprovalOutcome {

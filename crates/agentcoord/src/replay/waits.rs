@@ -389,6 +389,13 @@ impl Replay {
         (!self.is_over()).then(|| self.refusal(wait, reason))
     }
 
+    /// Returns whether a step's failure has just made the handler drop a wait, and may yet end the run.
+    pub(crate) fn may_be_unwinding(&self) -> bool {
+        let last_outcome_at = self.waits.last_excuse_at.max(self.waits.last_result_at);
+        let mut dropped = self.waits.dropped.values();
+        dropped.any(|wait| wait.follows_failure && last_outcome_at < wait.at)
+    }
+
     /// Returns whether a dropped wait is keeping a message from the others.
     pub(crate) fn has_dropped_message(&self) -> bool {
         let mut dropped = self.waits.dropped.values();
@@ -404,7 +411,7 @@ impl Replay {
         let describe = |(name, wait): (&String, &Dropped)| Withdrawal {
             kind: wait.kind,
             name: name.clone(),
-            after: Some(wait.after_ms),
+            after: wait.after_ms,
         };
         self.waits.dropped.iter().map(describe).collect()
     }
@@ -428,13 +435,20 @@ impl Replay {
     }
 
     /// Lists the saved waits that have no outcome, including those that this run hasn't reached.
-    pub(crate) fn list_open_waits(&self, after: Option<u64>) -> Vec<Withdrawal> {
+    pub(crate) fn list_open_waits(&self) -> Vec<Withdrawal> {
         let describe = |(name, kind): (&String, &StoredKind)| Withdrawal {
             kind: *kind,
             name: name.clone(),
-            after,
+            after: 0,
         };
         self.history.open_waits.iter().map(describe).collect()
+    }
+
+    /// Lists those that have an approval or subtasks.
+    pub(crate) fn list_waits_with_targets(&self) -> Vec<Withdrawal> {
+        let mut waits = self.list_open_waits();
+        waits.retain(|wait| matches!(wait.kind, StoredKind::Approval | StoredKind::Subtasks));
+        waits
     }
 
     pub(crate) fn record_withdrawal(&mut self, wait: &Withdrawal) {

@@ -26,6 +26,8 @@ use crate::session::CoordinationClient;
 pub(super) const BRANCH_TICKS: u32 = 20;
 /// The same if an earlier run has had such a wait, since the task wouldn't be woken for it.
 const MISSING_WAIT_TICKS: u32 = 100;
+/// How long an error gets to end the handler. The first tick may come at once.
+const UNWINDING_TICKS: u32 = 2;
 /// How soon to look at a Rust handler again, if it's being polled.
 const HANDLER_PAUSE: Duration = Duration::from_millis(1);
 /// How long waits are held up by running steps before that's logged.
@@ -123,6 +125,10 @@ impl WaitWatcher {
         };
         {
             let mut replay = run.replay();
+            // A retry would have the dropped wait again, so a later one mustn't overtake it now.
+            if ticks < UNWINDING_TICKS && replay.may_be_unwinding() {
+                return Some(next_tick);
+            }
             if replay.has_missing_waits() {
                 if !is_idle(run, &replay, survey, ticks, MISSING_WAIT_TICKS) {
                     drop(replay);

@@ -230,7 +230,7 @@ impl Task {
             id: decision.key,
             status: decision.status,
             votes: decision.votes,
-            reply,
+            reply: reply.map(Into::into),
         })
     }
 

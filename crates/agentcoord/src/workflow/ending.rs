@@ -160,7 +160,7 @@ impl Task {
         // A task that has had no wait doesn't pay for this.
         if run.replay().has_waits() || run.replay().history.has_open_waits() {
             self.withdraw_at_end(Replay::list_withdrawals).await;
-            self.withdraw_at_end(|replay| replay.list_open_waits(Some(0))).await;
+            self.withdraw_at_end(|replay| replay.list_open_waits()).await;
         }
     }
 
@@ -188,9 +188,10 @@ impl Task {
             // Once the handler has been fixed, it needs its waits again.
             _ if failure.refused_call().is_some() => {}
             RetryPolicy::Retry if self.counted_attempts() < self.detail().task.max_attempts => {}
-            // Nobody should be asked about a task that has failed, and no subtask should run beside its cleanup.
+            // Nobody should be asked about a task that has failed, and no subtask should run beside its cleanup. Since
+            // they're withdrawn, they begin again in any later run, even if this worker dies before it can fail the task.
             RetryPolicy::Retry | RetryPolicy::Fatal => {
-                self.withdraw_at_end(|replay| replay.list_open_waits(None)).await
+                self.withdraw_at_end(|replay| replay.list_waits_with_targets()).await;
             }
             RetryPolicy::PutBack | RetryPolicy::Snooze(_) => {}
         }

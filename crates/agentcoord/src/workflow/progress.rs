@@ -51,7 +51,7 @@ impl Task {
             percent,
         };
         self.report(request, is_in_step, |request| {
-            self.run().held_reports.lock().0 = request
+            self.run().held_reports.lock().0 = request;
         })
         .await
     }
@@ -62,7 +62,7 @@ impl Task {
     pub async fn report_state(&self, json: String, is_in_step: bool) -> Result<()> {
         let request = SetState::new(self.detail().task.id.clone(), self.token(), json);
         self.report(request, is_in_step, |request| {
-            self.run().held_reports.lock().1 = request
+            self.run().held_reports.lock().1 = request;
         })
         .await
     }

@@ -77,27 +77,34 @@ impl Task {
     #[boxed]
     pub(super) async fn wait_for_ending(&self, call: &Call, wait: PendingWait) -> Result<Ending, WorkflowError> {
         call.record(Event::Saved);
+        loop {
+            let ending = self.wait_to_be_chosen(call, wait.clone()).await?;
+            let has_dropped_message = self.run().replay().has_dropped_message();
+            self.let_call_act(call).await?;
+            // This isn't a new call, so an error may yet end the run before any other dropped wait is withdrawn.
+            if !has_dropped_message {
+                return Ok(ending);
+            }
+            // The message that this puts back may come first.
+            self.withdraw_dropped_waits().await?;
+        }
+    }
+
+    async fn wait_to_be_chosen(&self, call: &Call, wait: PendingWait) -> Result<Ending, WorkflowError> {
         let chosen = call.wait_until_chosen(wait, || self.new_watcher());
 
-        let ending = if self.is_in_worker() {
-            chosen.await?
+        if self.is_in_worker() {
+            chosen.await
         } else {
             // The task stays claimed, so the heartbeats have to say that it's waiting rather than hung.
             let _tracked = self.client().handlers().start(self.token());
             let _call = self.client().begin_call();
             tokio::select! {
                 biased;
-                ending = chosen => ending?,
-                () = self.lost() => return Err(stale_claim_error(self.short_id()).into()),
+                ending = chosen => ending,
+                () = self.lost() => Err(stale_claim_error(self.short_id()).into()),
             }
-        };
-
-        self.let_call_act(call).await?;
-        // This isn't a new call, so an error may yet end the run before any dropped wait is withdrawn.
-        if self.run().replay().has_dropped_message() {
-            self.withdraw_dropped_waits().await?;
         }
-        Ok(ending)
     }
 
     fn new_watcher(&self) -> WaitWatcher {

@@ -36,12 +36,7 @@ fn a_waiting_task_shows_its_state_its_progress_and_each_wait() {
     let shown = print(&["tasks", "show", &id]);
     assert_contains(
         &shown,
-        &[
-            "withdrawn by the handler",
-            "stopped waiting at skip",
-            "TOPIC",
-            "<b>crawling",
-        ],
+        &["withdrawn", "stopped waiting at skip", "TOPIC", "<b>crawling"],
     );
     assert!(!shown.contains("and for"), "{shown}");
     assert_contains(

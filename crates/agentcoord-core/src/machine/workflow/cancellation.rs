@@ -54,13 +54,10 @@ pub(in crate::machine) fn withdraw(
             (StoredKind::Subtasks, Some(step)) => subtasks += &step.targets,
             _ => {}
         }
-        if wait.after.is_none() {
-            continue;
-        }
 
         let withdrawn = |step| StepRecord {
             blob: String::new(),
-            withdrawn_after: wait.after,
+            withdrawn_after: Some(wait.after),
             ..step
         };
         match stored {

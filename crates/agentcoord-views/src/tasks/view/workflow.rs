@@ -288,7 +288,7 @@ impl StepView {
 
     pub(super) fn describe_result(&self) -> String {
         if self.withdrawn {
-            return "withdrawn by the handler".to_owned();
+            return "withdrawn".to_owned();
         }
         if let Some(said) = &self.said {
             return said.clone();

@@ -180,7 +180,7 @@ impl Player {
     fn store_withdrawals(&mut self) {
         for wait in self.replay.list_withdrawals() {
             for step in self.steps.iter_mut().filter(|step| step.name == wait.name) {
-                (step.value, step.withdrawn_after) = (None, wait.after);
+                (step.value, step.withdrawn_after) = (None, Some(wait.after));
             }
             self.replay.record_withdrawal(&wait);
         }

@@ -100,7 +100,7 @@ async fn an_incident_lists_the_messages_that_no_task_will_read(env: &TestEnv) {
         match status {
             TaskStatus::Completed => drop(run_once(&agent, &id, async |_| Ok(())).await),
             TaskStatus::Failed => drop(run_once(&agent, &id, fail).await),
-            _ => drop(agent.cancel_task(&id, None).await.unwrap()),
+            _ => agent.cancel_task(&id, None).await.unwrap(),
         }
         expected.insert((id, if status == TaskStatus::Failed { 1 } else { 2 }));
     }

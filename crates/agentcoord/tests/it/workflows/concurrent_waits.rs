@@ -221,7 +221,11 @@ async fn a_wait_begins_beside_a_step_and_ends_after_it(env: &TestEnv) {
             let work = async {
                 task.step("slow", || has_voted.notified().map(anyhow::Ok)).await?;
                 order.lock().push("slow");
-                task.step("next", async || anyhow::Ok(order.lock().push("next"))).await
+                task.step("next", async || {
+                    order.lock().push("next");
+                    anyhow::Ok(())
+                })
+                .await
             };
             let ask = task.approval("go", "Go on").into_future();
             tokio::try_join!(work, ask.inspect(|_| order.lock().push("go")))?;
