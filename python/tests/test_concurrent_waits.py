@@ -226,6 +226,29 @@ def test_a_loser_that_had_taken_a_message_does_not_reorder_its_topic(coord):
     assert result(coord, task_id) == [1, 2]
 
 
+@pytest.mark.parametrize("has_step", [True, False])
+@pytest.mark.parametrize("messages", [["note", "cancel"], ["note", "note"]])
+def test_a_later_approval_cannot_overtake_the_next_message_of_a_loop(coord, messages, has_step):
+    async def handle(task):
+        approval, seen = asyncio.create_task(task.approval("go", "Publish it")), []
+        while "cancel" not in seen:
+            message = asyncio.create_task(task.receive("message"))
+            await asyncio.wait([approval, message], return_when="FIRST_COMPLETED")
+            if approval.done():
+                return [*seen, approval.result().status]
+            seen.append(message.result())
+            await (task.step(f"turn {len(seen)}", str) if has_step else asyncio.sleep(0.05))
+        return seen
+
+    task_id = coord.create_task("post")
+    work(handle)
+    for message in messages:
+        coord.send_to_task(task_id, message)
+    vote(coord, "go")
+    work(handle)
+    assert result(coord, task_id) == (messages if "cancel" in messages else [*messages, "approved"])
+
+
 def test_a_reminder_leaves_its_approval_open_until_the_handler_completes(coord):
     reminders = []
 

@@ -9,6 +9,7 @@ import pytest
 from agentcoord import CoordinationClient, InvalidInput, Refused, TaskFailed
 from agentcoord.testing import AsyncWorkflowTest, WorkflowTest
 from clients import async_test
+from pydantic import BaseModel, Field
 
 
 @dataclass
@@ -76,6 +77,29 @@ async def test_the_reply_has_the_named_type_or_the_payloads(home, options, wrong
         await test.reply(right)
         await test.skip_wait()
         assert await test.result() == right
+
+
+@pytest.mark.parametrize("payload", [[Reply("a")], {"first": Reply("a")}, (1, 2), {"pair": [1, None]}])
+def test_a_payload_that_is_accepted_comes_back_as_it_was(home, payload):
+    with WorkflowTest(lambda task: task.ask("review", "Check this", payload=payload) == payload) as test:
+        test.start()
+        test.approve()
+        assert test.result() is True
+
+
+class Refund(BaseModel):
+    amount: int
+    account: str = Field("main", exclude=True)
+
+
+@pytest.mark.parametrize(
+    ("payload", "advice"),
+    [(Refund(amount=5, account="escrow"), "excluded or secret"), ({"lines": [Reply("a")]}, "name the reply's type")],
+)
+def test_a_payload_that_would_come_back_changed_is_refused_before_anyone_is_asked(home, payload, advice):
+    with WorkflowTest(lambda task: task.ask("review", "Check this", payload=payload)) as test:
+        test.start()
+        assert (advice in test.task().error, test.coord.approvals.list()) == (True, [])
 
 
 def test_a_rejection_raises_denied(home):

@@ -191,6 +191,7 @@ class WorkflowMethods:
         while True:
             with open_call(self._run, "approval", name) as step:
                 with waiting(self._run, step, "approval", name):
+                    reply_type.check_payload()
                     question = (reply_type.build_schema(), previous, problem)
                     call = _request(step, description, payload, None, quorum, expires_in, question)
                     outcome, summary, text = run_wait(self._run, step, call)

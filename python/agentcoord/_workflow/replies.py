@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+from contextlib import suppress
+from types import GenericAlias
 from typing import Any
 
 from .. import _json
@@ -19,14 +21,48 @@ _PLAIN_TYPES: dict[type, tuple[str, str]] = {
 }
 
 
+def _infer(value: object) -> object:
+    """Returns a value's type, with that of its items if they all have the same class and JSON doesn't."""
+    cls = type(value)
+    if cls in (int, _json.ExactFloat):
+        return float
+
+    items: Any = value
+    if cls is list or (cls is dict and all(type(key) is str for key in items)):
+        classes = {type(item) for item in (items if cls is list else items.values())}
+        if len(classes) == 1 and classes.isdisjoint({*_PLAIN_TYPES, tuple, type(None), _json.ExactFloat}):
+            return GenericAlias(cls, (*classes,) if cls is list else (str, *classes))
+    return cls
+
+
 class ReplyType:
     """The type that a handler has named, or else that of its payload. With neither, any JSON will do."""
 
     def __init__(self, cls: object, payload: object) -> None:
-        if cls is None and payload is not None:
-            cls = float if type(payload) in (int, _json.ExactFloat) else type(payload)
-        self._cls = cls
-        self._plain = _PLAIN_TYPES.get(cls) if type(cls) is type else None
+        self._is_inferred = cls is None and payload is not None
+        self._payload = payload
+        self._cls = _infer(payload) if self._is_inferred else cls
+        self._plain = _PLAIN_TYPES.get(self._cls) if type(self._cls) is type else None
+
+    def check_payload(self) -> None:
+        """Raises `TypeError` if a person who accepted the payload would give the handler something else."""
+        payload = self._payload
+        if payload is None or self._cls != _infer(payload) or type(payload).__eq__ is object.__eq__:
+            return
+
+        encoded = _json.convert("payload", payload)
+        if self._plain is not None:
+            if encoded.is_typed and self._is_inferred:
+                raise TypeError("the payload has objects in it, so name the reply's type, as in `reply=list[Line]`")
+            return
+
+        # A draft that doesn't fit yet is for the person to correct.
+        with suppress(InvalidInput):
+            if self.read(encoded.text) != payload:
+                raise TypeError(
+                    "the payload would come back changed, as when a field is excluded or secret; ask about a type that "
+                    "only has the fields that the person may see"
+                )
 
     def build_schema(self) -> str | None:
         """Raises `TypeError` if nothing can be read as this type."""

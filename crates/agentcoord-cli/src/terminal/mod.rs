@@ -2,7 +2,6 @@
 
 #![allow(clippy::disallowed_methods, reason = "other modules go through this one")]
 
-pub(crate) mod editor;
 pub(crate) mod input;
 pub(crate) mod live;
 pub(crate) mod logging;

@@ -3,7 +3,7 @@
 //! A wait begins as soon as it's called, but its outcome is only delivered while no step is running, so it can never
 //! cut one short. Waits that have already ended go ahead of the steps that have yet to start.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use agentcoord_core::Result;
 use agentcoord_core::task::{Wait, WaitCause};
@@ -33,6 +33,8 @@ pub(crate) struct Waits {
     pub(crate) is_watched: bool,
     /// When that last found nothing to deliver. The steps that were opened by then may start.
     checked_at: u64,
+    /// The topics on which the handler has got a message.
+    pub(crate) topics_in_use: BTreeSet<Subject>,
     /// How many times a call has been opened or closed.
     pub(crate) turnover: u64,
     /// What Python has last said about the handler's other branches.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use agentcoord_core::Result;
 use agentcoord_core::ids::{Id, Ticket};
 use agentcoord_core::time::{LeaseClock, NEVER};
-use agentcoord_core::workflow::Arrival;
+use agentcoord_core::workflow::{Arrival, Subject};
 use agentcoord_system::spawn::spawn_on;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -58,6 +58,8 @@ struct Look {
     version: (u64, u64),
     clock: LeaseClock,
     valid_until: Instant,
+    /// Whether the first arrival was a message that the handler may be about to ask for.
+    has_early_message: bool,
 }
 
 impl WaitWatcher {
@@ -139,14 +141,25 @@ impl WaitWatcher {
             }
         }
 
-        let is_current = |look: &&Look| look.version == survey.version && Instant::now() < look.valid_until;
+        let is_settled = {
+            let replay = run.replay();
+            !replay.open.has_steps() && is_idle(run, &replay, survey, ticks, BRANCH_TICKS)
+        };
+        let is_current = |look: &&Look| {
+            look.version == survey.version
+                && Instant::now() < look.valid_until
+                && !(look.has_early_message && is_settled)
+        };
         let Some(current) = look.as_ref().filter(is_current) else {
             // How long the backend has taken mustn't decide whether a lone, short wait suspends its task.
             let is_fresh = self.find_obstacle.is_some() && survey.pending.iter().any(|(_, wait)| wait.is_fresh);
-            let spares_timer = is_fresh && (ticks == 0 || is_idle(run, &run.replay(), survey, ticks, BRANCH_TICKS));
-            *look = self.deliver_next(run, survey, spares_timer).await;
+            let spares_timer = is_fresh && (ticks == 0 || is_settled);
+            *look = self.deliver_next(run, survey, is_settled, spares_timer).await;
             return None;
         };
+        if current.has_early_message {
+            return Some(soon);
+        }
         let Some(find_obstacle) = &self.find_obstacle else {
             return Some(current.valid_until);
         };
@@ -170,10 +183,19 @@ impl WaitWatcher {
     }
 
     /// Chooses the wait that has ended first. If there's none, this returns what it has seen.
-    async fn deliver_next(&self, run: &Run, survey: &Survey, spares_timer: bool) -> Option<Look> {
+    async fn deliver_next(&self, run: &Run, survey: &Survey, is_settled: bool, spares_timer: bool) -> Option<Look> {
+        let mut subjects = BTreeSet::from_iter(survey.pending.iter().filter_map(|(_, wait)| wait.subject.clone()));
+        // A loop is briefly without a `receive` on each turn, and a later wait mustn't overtake its next message then.
+        let mut expected = BTreeSet::new();
+        if !is_settled {
+            expected = &run.replay().waits.topics_in_use - &subjects;
+            subjects.extend(expected.iter().cloned());
+        }
+        subjects.retain(|subject| !survey.reserved.contains(subject));
+
         let read = tokio::select! {
             biased;
-            read = self.read_backend(survey) => read,
+            read = self.read_backend(survey, &subjects) => read,
             () = self.client.lost() => Err(self.client.stale_session_error()),
             // The backend may be down.
             () = async {
@@ -188,7 +210,12 @@ impl WaitWatcher {
         }
         let (name, ending) = match read {
             Ok((arrival, clock, pause)) => {
-                let pause = if spares_timer { pause.max(TICK) } else { pause };
+                let has_early_message = arrival.as_ref().is_some_and(|first| expected.contains(&first.subject));
+                let pause = if spares_timer || has_early_message {
+                    pause.max(TICK)
+                } else {
+                    pause
+                };
                 let chosen = survey.choose(arrival, &clock);
                 let Some((name, ending)) =
                     chosen.filter(|(_, ending)| !spares_timer || !matches!(ending, Ending::Deadline))
@@ -199,6 +226,7 @@ impl WaitWatcher {
                         version: survey.version,
                         clock,
                         valid_until: Instant::now() + pause,
+                        has_early_message,
                     });
                 };
                 (name, Ok(ending))
@@ -210,8 +238,12 @@ impl WaitWatcher {
         None
     }
 
-    /// Returns the first arrival for any pending wait, the time just before that was read, and how long to trust it.
-    async fn read_backend(&self, survey: &Survey) -> Result<(Option<Arrival>, LeaseClock, Duration)> {
+    /// Returns the first arrival for any of the subjects, the time just before that was read, and how long to trust it.
+    async fn read_backend(
+        &self,
+        survey: &Survey,
+        subjects: &BTreeSet<Subject>,
+    ) -> Result<(Option<Arrival>, LeaseClock, Duration)> {
         let connection = self.client.connection();
         let is_blocking = self.find_obstacle.is_none();
         if is_blocking {
@@ -233,12 +265,10 @@ impl WaitWatcher {
             pause = pause.min(left(deadline)).min(left(next_due).max(TICK));
         }
 
-        let subjects = survey.pending.iter().filter_map(|(_, wait)| wait.subject.clone());
-        let subjects = BTreeSet::from_iter(subjects.filter(|subject| !survey.reserved.contains(subject)));
         if subjects.is_empty() {
             return Ok((None, clock, pause));
         }
-        Ok((store.first_arrival(&self.task, &subjects).await?, clock, pause))
+        Ok((store.first_arrival(&self.task, subjects).await?, clock, pause))
     }
 }
 

@@ -29,6 +29,10 @@ pub fn name_receive(name: &str, topic: Option<&str>) -> String {
     topic.map_or_else(|| name.to_owned(), |topic| name_with_key(name, topic))
 }
 
+fn subject_of(topic: Option<&str>) -> Subject {
+    Subject::new(StoredKind::Receive, topic.unwrap_or_default())
+}
+
 impl Task {
     /// Takes the task's oldest unread message, and saves it under `name`. If there's none, this waits in the way that
     /// [`Task::sleep`] describes.
@@ -66,8 +70,11 @@ impl Task {
         topic: Option<String>,
         timeout: Duration,
     ) -> Result<Option<Received>, WorkflowError> {
+        let subject = subject_of(topic.as_deref());
         let message = self.run_wait(call, self.receive_once(call, topic, timeout)).await?;
-        if message.is_none() {
+        if message.is_some() {
+            self.run().replay().waits.topics_in_use.insert(subject);
+        } else {
             call.record(Event::Unsuccessful(call.id()));
         }
         Ok(message)
@@ -84,7 +91,7 @@ impl Task {
             return Ok(Some((message.to_owned(), None)));
         }
 
-        let subject = Subject::new(StoredKind::Receive, topic.as_deref().unwrap_or_default());
+        let subject = subject_of(topic.as_deref());
         let request = |number| {
             let mut request = self.save_request(call, StepKind::Receive { number });
             request.topic.clone_from(&topic);

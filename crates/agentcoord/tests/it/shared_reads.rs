@@ -116,8 +116,8 @@ async fn schedules_share_one_check_and_each_notices_its_removal() {
         let mut commands = Vec::new();
         wait::until_async("a check of every schedule", async || {
             commands.extend(traffic.take());
-            let is_schedule = |command: &String| command.contains("schedule/all/");
-            commands.windows(SCHEDULES).any(|reads| reads.iter().all(is_schedule))
+            let reads_all = |command: &String| command.matches("schedule/all/").count() == SCHEDULES;
+            commands.iter().any(reads_all)
         })
         .await;
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod approve;
 mod cancel;
+mod editor;
 mod interactive;
 mod list;
 pub(crate) mod listing;

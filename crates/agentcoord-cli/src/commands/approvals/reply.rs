@@ -11,7 +11,8 @@ use agentcoord_views::error::CliError;
 use agentcoord_views::exit::Exit;
 use agentcoord_views::output::text;
 
-use crate::terminal::{self, create_page, editor, input};
+use super::editor;
+use crate::terminal::{self, create_page, input};
 
 /// The options that give a reply.
 #[derive(Debug, clap::Args)]

@@ -9,9 +9,9 @@ use agentcoord_views::exit::Exit;
 use agentcoord_views::operations::programs::is_installed;
 use anyhow::Context as _;
 
-use super::input::can_ask;
-use super::{share_stderr, stdout_is_terminal};
 use crate::process::build_command;
+use crate::terminal::input::can_ask;
+use crate::terminal::{share_stderr, stdout_is_terminal};
 
 /// Without `VISUAL` or `EDITOR`, we use the first of these that's installed.
 const DEFAULT_EDITORS: [&str; 4] = ["editor", "nano", "vi", "notepad"];
@@ -20,7 +20,7 @@ const DEFAULT_EDITORS: [&str; 4] = ["editor", "nano", "vi", "notepad"];
 ///
 /// # Errors
 /// `USAGE` if there's no editor to use, or if the editor can't be started or the text can't be read.
-pub(crate) async fn edit(context: &Context, file_name: &str, text: &str) -> Result<Option<String>, CliError> {
+pub(super) async fn edit(context: &Context, file_name: &str, text: &str) -> Result<Option<String>, CliError> {
     let words = choose_editor(context)?;
     let directory = tempfile::tempdir().context("could not create a directory for the editor's file")?;
     let path = directory.path().join(file_name);
