@@ -79,7 +79,7 @@ fn a_reply_can_be_text_or_json() {
             "http://{}/approvals/{}",
             server.address,
             desk.find_question(task)
-        ))
+        ));
     };
 
     for (task, text) in [(&letter, "\n\"Well\", maybe."), (&stock, r#"{"mugs": 7}"#)] {

@@ -38,6 +38,11 @@ struct Handler {
 
 impl Generator {
     pub(super) fn workflow_request(&mut self) -> Request {
+        if self.random.one_in(2)
+            && let Some(request) = self.advance_subtask()
+        {
+            return request;
+        }
         if self.random.one_in(5) {
             return self.rerun_request();
         }
@@ -71,6 +76,29 @@ impl Generator {
                 self.encode(actor, CreateTasks::new(tasks))
             }
         }
+    }
+
+    /// Claims or completes a waiting parent's only subtask. Otherwise, a person nearly always gets there first.
+    fn advance_subtask(&mut self) -> Option<Request> {
+        let tasks = &self.known.workflows.tasks;
+        let is_awaited = |task: &TaskRecord| {
+            let wait = task
+                .facts()
+                .origin()
+                .and_then(|origin| tasks.get(origin.task)?.facts().wait());
+            let can_run = task.token.is_some() || task.status == TaskStatus::Pending;
+            can_run && wait.is_some_and(|wait| wait.cause == WaitCause::Subtasks(1))
+        };
+        let (key, task) = tasks.iter().find(|(_, task)| is_awaited(task))?;
+        let (key, task) = (key.clone(), task.clone());
+
+        let Some(token) = task.token else {
+            let (actor, mut body) = (self.pick_actor(), ClaimTask::new(Vec::new()));
+            body.id = Some(key);
+            return Some(self.encode(actor, body));
+        };
+        let actor = self.pick_owner(task.session);
+        Some(self.encode(actor, CompleteTask::new(key, task.id, token, None)))
     }
 
     fn pick_workflow(&mut self, matches: fn(&TaskRecord) -> bool) -> Option<(String, TaskRecord)> {
