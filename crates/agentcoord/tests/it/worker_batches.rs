@@ -155,11 +155,19 @@ async fn handlers_that_finish_one_at_a_time_fill_their_batches() {
 
     // The handlers take turns, as they do in Python's event loop.
     let turn = Arc::new(Mutex::new(()));
+    // The first 50 finish together. Otherwise, the size of their batches would depend on how quickly Redis replies.
+    let first = Arc::new(tokio::sync::Barrier::new(50));
+    let started = std::sync::atomic::AtomicUsize::new(0);
     let worker = client.worker([]).concurrency(50).limit(TASKS as u64).run(move |_| {
-        let turn = Arc::clone(&turn);
+        let (turn, first) = (Arc::clone(&turn), Arc::clone(&first));
+        let is_first = started.fetch_add(1, std::sync::atomic::Ordering::Relaxed) < 50;
         async move {
-            let _turn = turn.lock().await;
-            yield_to_slots().await;
+            if is_first {
+                first.wait().await;
+            } else {
+                let _turn = turn.lock().await;
+                yield_to_slots().await;
+            }
             Ok(())
         }
     });
