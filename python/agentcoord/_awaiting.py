@@ -125,7 +125,7 @@ async def let_rivals_open(state: Run) -> None:
 async def let_handler_react(state: Run) -> None:
     """Holds a new step back if a wait has just ended, since the handler may be about to cancel the step.
 
-    Fails the task if the caller is going on without having seen that one of its approvals was denied.
+    Fails the task if one of the caller's approvals was denied, and the caller hasn't checked its result.
     """
     reaction = _reactions.get(state) if state.has_waits else None
     if reaction is not None and not reaction.done() and reaction.get_loop() is asyncio.get_running_loop():
@@ -322,14 +322,8 @@ def must_be_awaited(method: F) -> F:
             with nullcontext() if handling is None else keep_handling(handling):
                 return await work()
         except BaseException as error:
-            if (
-                isinstance(error, Denied)
-                and branches
-                and request
-                and request.is_handed_over
-                and request in calls.requests
-            ):
-                branches.denials.append((request, cast("asyncio.Task[Any]", asyncio.current_task())))
+            if isinstance(error, Denied) and branches is not None and request is not None:
+                branches.record_denial(request, calls)
             calls.record_error()
             raise
         finally:

@@ -17,7 +17,7 @@ from typing import Any
 from .. import _native
 from .run import Run, current_run
 from .steps import is_in_step
-from .unawaited import Request
+from .unawaited import Request, WatchedCalls
 
 # The native module counts on this many seconds between reports.
 _INTERVAL = 0.05
@@ -53,6 +53,13 @@ class Branches:
         finally:
             self._waiting.discard(branch)
             self._look_soon()
+
+    def record_denial(self, request: Request, calls: WatchedCalls) -> None:
+        """Remembers a denial that was raised in the current asyncio task, if its creator could overlook it."""
+        # Once another wait has won a race against it, the creator may have a reason to check it later.
+        is_awaited_next = request.is_handed_over and request in calls.requests
+        if is_awaited_next and (branch := asyncio.current_task()):
+            self.denials.append((request, branch))
 
     def close(self) -> None:
         self._run = None
