@@ -188,7 +188,7 @@ pub const CLAIMED_INPUT_BYTES: u32 = 16 << 10; // bytes
 pub const TASKS_PER_LOOK: usize = 10_000;
 /// Maximum number of times a task can be skipped because another agent is using its files.
 pub const PASSES: u32 = 16;
-/// Time until a waiting task is first rechecked, in case a subtask can never run. The interval then doubles.
+/// Time until a wait for subtasks is first rechecked, in case one can never run. The interval then doubles.
 pub const RECHECK_FIRST: u64 = 30_000; // ms
 /// Maximum time between those rechecks.
 pub const RECHECK_MOST: u64 = 3_600_000; // ms

@@ -22,7 +22,7 @@ _PLAIN_TYPES: dict[type, tuple[str, str]] = {
 
 
 def _infer(value: object) -> object:
-    """Returns a value's type, with that of its items if they all have the same class and JSON doesn't."""
+    """Returns a value's type. A list or a dict whose objects share a class includes it, as in `list[Line]`."""
     cls = type(value)
     if cls in (int, _json.ExactFloat):
         return float
@@ -36,7 +36,7 @@ def _infer(value: object) -> object:
 
 
 class ReplyType:
-    """The type that a handler has named, or else that of its payload. With neither, any JSON will do."""
+    """The type that a handler has named, which defaults to its payload's type. With neither, any JSON is accepted."""
 
     def __init__(self, cls: object, payload: object) -> None:
         self._is_inferred = cls is None and payload is not None

@@ -16,7 +16,7 @@ local function find_recipient(record, chat, used)
     return letter and resolve('task', string.match(letter, '^[^/]*'))
 end
 
--- Returns the short ID of the key's task if that can receive a message, and otherwise that of a new one.
+-- Returns the short ID of the key's task, or starts a new task if it can't receive a message.
 local function find_or_start(key, holder, start, by)
     local options = start.options and start.options[1] or {}
     if not holder or not workflow.may_receive(holder) then

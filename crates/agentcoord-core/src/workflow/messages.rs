@@ -36,7 +36,7 @@ pub fn check_topic(topic: Option<&str>) -> Result<()> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SendToTask {
-    /// The task's full ID, or that of the task to start.
+    /// The recipient's full ID. When sending to a key, it's the ID to give a new task.
     pub id: Id,
     /// The idempotency key, which only has to be unique within the task, or among the tasks with its key.
     pub key: Option<String>,

@@ -111,7 +111,7 @@ pub async fn any_of_several_waits_wakes_the_task(scene: Scene) {
     }
 }
 
-/// Checks several orders, that a running handler is told of each arrival, and that it's gone once it has been taken.
+/// Checks several orders, that each arrival wakes a running handler, and that taking an arrival removes it.
 pub async fn waits_are_listed_in_the_order_in_which_they_ended(scene: Scene) {
     let ada = scene.agent("ada").await;
     let eve = scene.human("eve").await;

@@ -1,4 +1,4 @@
-//! Notices a call that's ready to go on, but that its handler isn't polling, and a handler that only its calls can wake.
+//! Detects calls that have been woken but not polled, and handlers that only their own calls can wake.
 
 use std::collections::HashMap;
 use std::future::poll_fn;

@@ -101,7 +101,7 @@ fn find_recipient(
     Ok(None)
 }
 
-/// Returns the short ID of the key's task if that can receive a message, and otherwise that of a new one.
+/// Returns the short ID of the key's task, or starts a new task if it can't receive a message.
 fn find_or_start(
     txn: &mut Transaction<'_>,
     holder: Option<(String, TaskRecord)>,

@@ -192,7 +192,7 @@ const OTHER_ROWS: &[&str] = &[
     "The task has finished or",
     "Every branch of the handler",
     "A wait ends while",
-    "A task fails for good",
+    "A handler fails its task permanently",
     "A person approves a question",
     "A reply doesn't fit",
     "A question has a quorum",

@@ -284,7 +284,7 @@ impl Generator {
         Statement::Race { how, waits, winners }
     }
 
-    /// Returns a wait that ends. If they may, half of those of each kind share a name.
+    /// Returns a wait that ends. With `may_share`, half the waits of each kind share a name.
     fn wait(&mut self, role: &str, may_share: bool, may_fail: bool) -> Wait {
         let millis = self.choose(&[0, 20, 20, 150]);
         let failing = if may_fail { Verdict::RejectOnce } else { Verdict::Reject };
